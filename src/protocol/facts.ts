@@ -201,6 +201,8 @@ export const databaseFacts = union('kind', {
     indexBuilds: list(indexBuild).exactOptional(),
     /** Time of the last applied write. Reported only while there is no primary, because every write changes it. */
     lastAppliedAt: unchecked<number>(),
+    /** The oplog has no entry before this time. Read on a primary, and rounded down so that it seldom changes. */
+    oplogStart: number.exactOptional(),
     /** No sync source has the oplog entries that this member needs. */
     tooStale: unchecked<true>(),
     /** Present only for a mongos. */

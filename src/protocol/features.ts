@@ -54,6 +54,8 @@ export const FEATURES = [
   'claimPbm',
   /** Runs the job of a rehearsal, and ends its sampling. */
   'rehearsals',
+  /** Runs the job `seed`, and the commands `markOplog` and `awaitMark`. */
+  'seeding',
   /** Disables the replaced passwords in restored data. */
   'replacedPasswords',
   /** Searches the saved oplog, and restores to a position in it. */

@@ -178,6 +178,10 @@ const databaseCommands = {
     since: number,
   },
   resizeOplog: { as: login, sizeMB: number },
+  /** Writes a no-op on this `host:port`, and reports its timestamp as `mark`. */
+  markOplog: { primary: text },
+  /** Succeeds once the member has applied the oplog up to the mark. */
+  awaitMark: { mark: text.regex(/^\d+$/) },
   /** Makes this member primary. The `freeze` hosts do not stand in the election. */
   switchover: { primary: text, freeze: list(text, 50) },
   verifyLogin: { as: login },

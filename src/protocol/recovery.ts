@@ -16,6 +16,7 @@ import {
   type UnionOf,
   union,
 } from './schema.ts';
+import { snapshotName } from './snapshot.ts';
 import { storage } from './storage.ts';
 
 /** A job gives up when less memory than this is left. */
@@ -88,6 +89,15 @@ const jobFields = {
 const recoveryJob = union('kind', {
   /** Creates a data directory that is set aside under this number. It has the snapshot's users, and no PBM collections. */
   directory: { ...jobFields, directory: z.int().min(1), seed: replicaSetSeed },
+  /** Creates such a directory for a member that is about to join the snapshot's replica set. Addresses are `host:port`. */
+  seed: {
+    source: recoverySource,
+    name: snapshotName,
+    directory: z.int().min(1),
+    self: text,
+    peers: list(text),
+    onlyIfFaster: flag,
+  },
   /** Reads the whole snapshot and the oplog, and needs no disk space. */
   check: jobFields,
   /** Copies `db.collection` into the running database under a name that does not exist there. */
@@ -145,7 +155,7 @@ export type IndexName = z.output<typeof indexName>;
 /** An entry of `MemberFacts.recoveries`. A job is reported until it is cancelled, or the member switches to its directory. */
 export const recoveryReport = object({
   requestId: text,
-  kind: z.enum(['directory', 'check', 'collection', 'rehearsal']),
+  kind: z.enum(['directory', 'seed', 'check', 'collection', 'rehearsal']),
   directory: number.exactOptional(),
   /** A job that was running when its agent stopped has failed with the fault `transient`. */
   state: z.enum(['running', 'succeeded', 'failed']),

@@ -53,7 +53,7 @@ const snapshotRepository = object({ storage, password: secretText });
 export type SnapshotRepository = z.output<typeof snapshotRepository>;
 
 /** Used as a file name and as a restic tag. */
-const snapshotName = text.regex(/^snapshot-[\w-]+$/);
+export const snapshotName = text.regex(/^snapshot-[\w-]+$/);
 
 /** The position of an oplog entry: the two parts of its `ts`, and its `t`. */
 const opTime = object({ seconds: z.uint32(), increment: z.uint32(), term: z.int() });

@@ -1,4 +1,5 @@
 // @module-tag archive
+// @module-tag seeding
 /** A recovery window in pods, with a real S3 service on the node. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { MongoDBStatus } from '../../src/model/index.ts';
@@ -24,11 +25,12 @@ const secret = (name: string, stringData: object): object => ({
 const items = async () => (await belay.connect(user)).db('shop').collection<{ _id: number }>('items');
 
 /** Read from the control plane, because the operator copies the status only once a minute. */
+const status = async (): Promise<MongoDBStatus> =>
+  JSON.parse(await belay.cli('get', 'mongodb', 'orders', '-n', belay.namespace, '-o', 'json')).status;
+
 const untilRestorable = (time: string): Promise<NonNullable<MongoDBStatus['backup']>> =>
   until(`the archive to reach ${time}`, async () => {
-    const { backup }: MongoDBStatus = JSON.parse(
-      await belay.cli('get', 'mongodb', 'orders', '-n', belay.namespace, '-o', 'json'),
-    ).status;
+    const { backup } = await status();
     return backup?.restorable.some(({ to }) => Date.parse(to) >= Date.parse(time)) && backup;
   });
 
@@ -108,5 +110,17 @@ describe.skipIf(ownCluster() === undefined)('a recovery window in pods', () => {
     await belay.phase('mdb/orders', 'Running');
     await belay.phase('mdbu/orders-app', 'Updated');
     expect(await (await items()).distinct('_id')).toEqual([1, 2, 4]);
+  });
+
+  test('new pods are seeded from a snapshot, also if one is deleted meanwhile', async () => {
+    await untilRestorable(await nextSecond());
+    await (await items()).insertOne({ _id: 5 });
+    await belay.patch('mdb/orders', { spec: { members: 3, initialSync: 'Snapshot' } });
+    await until('a seed to begin', async () => (await status()).members[1]?.initialSync);
+    await belay.kubectl('delete', 'pod/orders-1');
+    await belay.phase('mdb/orders', 'Running');
+    const seeded = { votes: 1, health: 'healthy', initialSync: { method: 'Snapshot' } };
+    expect((await status()).members.slice(1)).toMatchObject([seeded, seeded]);
+    expect(await (await items()).distinct('_id', {}, { readPreference: 'secondary' })).toEqual([1, 2, 4, 5]);
   });
 });

@@ -43,6 +43,7 @@ import { inDoubt, isQuiet, type Lags, readDatabase } from './observer.ts';
 import { simulatedHost } from './operations.ts';
 import { certificateOf, type Startup, simulatedProcess } from './process.ts';
 import { isRouterQuiet, readRouter, runRouterCommand } from './routerCommands.ts';
+import { SeedJobs } from './seeding/jobs.ts';
 
 export const EXTENDED_FEATURES = [
   'backups',
@@ -50,6 +51,7 @@ export const EXTENDED_FEATURES = [
   'applySettings',
   'resizeOplog',
   'switchover',
+  'seeding',
 ] as const;
 
 const SILENT: DatabaseFacts = { kind: 'unreachable', message: 'no answer within 4000 ms' };
@@ -68,6 +70,7 @@ interface Member {
   readonly lags: Lags;
   readonly commands: CommandQueue;
   readonly backups: MemberBackups | undefined;
+  readonly seeds: SeedJobs;
   goal: Goal['kind'];
   startup: Startup | null;
   database: DatabaseFacts | null;
@@ -174,6 +177,7 @@ export class Agent {
     const { storage } = machine;
     const member: Member = {
       backups: storage && new MemberBackups({ machine, storage, serviceId, clock: this.#clock, changed }),
+      seeds: new SeedJobs({ machine, serviceId, clock: this.#clock, changed }),
       serviceId,
       supervisor,
       lags: new Map(),
@@ -369,7 +373,7 @@ export class Agent {
     return { clusterUid: record.owner?.clusterUid ?? null, facts: this.#facts(member) };
   }
 
-  #facts({ serviceId, supervisor, database, backups }: Member): MemberFacts {
+  #facts({ serviceId, supervisor, database, backups, seeds }: Member): MemberFacts {
     const run = this.#machine.runs.get(serviceId) ?? null;
     const { facts: process, configVersion, configError } = supervisor;
     const silent: DatabaseFacts = { kind: 'unreachable', message: 'its port does not answer yet' };
@@ -384,7 +388,7 @@ export class Agent {
       data: dataFacts(this.#machine, serviceId),
       enforced: { authenticationModes: true, resourceLimits: true },
       newestRun: this.#volumeOf({ serviceId })?.newestRun ?? null,
-      ...(backups && { features: EXTENDED_FEATURES, ...backups.facts }),
+      ...(backups && { features: EXTENDED_FEATURES, ...backups.facts, ...seeds.facts }),
     };
   }
 
@@ -438,6 +442,8 @@ export class Agent {
   run(serviceId: string, command: MemberCommand, options: RunOptions): Promise<CommandOutcome> {
     return this.#fences.pass(options.fence, (signal) => {
       const member = this.#member(serviceId);
+      const seeding = member.seeds.run(command);
+      if (seeding !== null) return Promise.resolve(seeding);
       if (isPbmCommand(command) && member.backups)
         return this.#runBackup(serviceId, member.backups, command, options);
       if (isRepairCommand(command)) {

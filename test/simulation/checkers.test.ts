@@ -44,7 +44,7 @@ class Fixture {
     const timeline = Object.defineProperty({}, 'now', { get: () => this.now });
     const { disk, machines, listening, injector } = this;
     const network = { reaches: () => true };
-    const sim = { trace: { fail }, timeline, machines, listening, queryCache: null, network };
+    const sim = { trace: { fail }, log() {}, timeline, machines, listening, queryCache: null, network };
     const noFaults = { rates: {}, faults: [] };
     return make({
       sim: { ...sim, installation: { disk }, planes: [{ alive: true }] },
@@ -618,6 +618,20 @@ test('SNAPSHOT detects a successful snapshot that is not in the storage', () => 
 test('A13 detects a successful switchover to a member that was never primary', () => {
   expect(succeeded({ type: 'Switchover', member: 'c-0' }, nothing)).toEqual([]);
   expect(succeeded({ type: 'Switchover', member: 'c-1' }, nothing)).toEqual(['A13']);
+});
+
+test.each([
+  ['starts as a member', [{ host: 'a:1', votes: 1 }], 5, ['SEED']],
+  ['votes on old writes', [], 4, ['SEED']],
+  ['votes after a new write', [], 5, []],
+])('SEED a seeded member that %s', (_, members, wall, broken) => {
+  const fixture = new Fixture();
+  fixture.now = 5;
+  const watcher = fixture.watcher('SEED');
+  const step = (mongod: Loose): void => watcher.member?.(mongod as never, [{ kind: 'saveConfig' } as never]);
+  step({ host: 'a:1', options: {}, data: { seeded: true, config: { members }, last: { wall } } });
+  step({ host: 'b:1', writable: true, data: { config: { members: [{ host: 'a:1', votes: 1 }] } } });
+  expect(fixture.broken).toEqual(broken);
 });
 
 test('the tests above made every checker fire', () => {

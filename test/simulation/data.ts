@@ -59,6 +59,8 @@ export class DataDirectory {
   vote: { readonly term: number; readonly candidate: number } | null = null;
   cloning = false;
   corrupt = false;
+  /** It began as the copy of a snapshot. */
+  seeded = false;
   rbid = 1;
   /** Null until it is resized. */
   oplogSizeMB: number | null = null;

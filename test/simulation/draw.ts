@@ -1,6 +1,7 @@
 import { extend } from './extended/scenario.ts';
 import { withTasks } from './maintainedScenario.ts';
 import { drawSets, type Scenario, type ScenarioKind } from './scenario.ts';
+import { drawSeededScenario } from './seeding/scenario.ts';
 import { drawShardedScenario } from './shardedScenario.ts';
 
 /** Draws the scenario of a seed. */
@@ -8,6 +9,8 @@ export const drawScenario = (seed: number, kind: ScenarioKind): Scenario => exte
 
 function drawBasic(seed: number, kind: ScenarioKind): Scenario {
   switch (kind) {
+    case 'seeded':
+      return drawSeededScenario(seed);
     case 'replicaSets':
       return drawSets(seed);
     case 'sharded':

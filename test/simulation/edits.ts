@@ -59,7 +59,12 @@ export const OPERATION_TYPES = [
   'Suspend',
   'Resume',
 ] as const;
-type OperationType = (typeof OPERATION_TYPES)[number] | 'StartBalancer' | 'StopBalancer' | 'Switchover';
+type OperationType =
+  | (typeof OPERATION_TYPES)[number]
+  | 'StartBalancer'
+  | 'StopBalancer'
+  | 'Switchover'
+  | 'Resync';
 
 export type Edit = EditKind & { readonly at: Millis; readonly cluster: string };
 

@@ -16,6 +16,7 @@ interface Options {
   readonly sharded?: boolean;
   readonly maintained?: boolean;
   readonly damaged?: boolean;
+  readonly seeded?: boolean;
   readonly trace?: boolean;
 }
 
@@ -27,10 +28,11 @@ const options = new Command('npm run sim --')
   .option('--sharded', 'simulate a sharded cluster')
   .option('--maintained', 'add maintenance tasks')
   .option('--damaged', 'damage a database that has backups, and follow the advice in its status')
+  .option('--seeded', 'seed new and resynced members from a snapshot')
   .option('--trace', 'print the scenario and every event of a single seed')
   .parse()
   .opts<Options>();
-const kind = kindOf(options);
+const kind = options.seeded ? 'seeded' : kindOf(options);
 const passed = options.seeds === 1 ? await runOne() : await runMany();
 process.exitCode = passed ? 0 : 1;
 

@@ -5,6 +5,7 @@ const FLAGS: Readonly<Record<RunKind, string>> = {
   sharded: ' --sharded',
   maintained: ' --maintained',
   maintainedSharded: ' --sharded --maintained',
+  seeded: ' --seeded',
   damaged: ' --damaged',
   damagedSharded: ' --sharded --damaged',
 };

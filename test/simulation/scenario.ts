@@ -27,6 +27,8 @@ export interface ClusterPlan {
   readonly interruption: boolean;
   /** It has a backup storage for snapshots. */
   readonly snapshots?: boolean;
+  /** New members are seeded from them. */
+  readonly seeds?: true;
 }
 
 export interface ShardedPlan {
@@ -37,7 +39,7 @@ export interface ShardedPlan {
 }
 
 /** The same seed gives an unrelated scenario for replica sets and for a sharded cluster. */
-export type ScenarioKind = 'replicaSets' | 'sharded' | 'maintained' | 'maintainedSharded';
+export type ScenarioKind = 'replicaSets' | 'seeded' | 'sharded' | 'maintained' | 'maintainedSharded';
 
 export type RunKind = ScenarioKind | 'damaged' | 'damagedSharded';
 

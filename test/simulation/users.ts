@@ -143,6 +143,7 @@ export class Users {
         return { type: 'Restart', members: [member] };
       case 'Replace':
       case 'Move':
+      case 'Resync':
       case 'Switchover':
         return { type, member };
       default:
@@ -234,6 +235,7 @@ function clusterSpec(plan: ClusterPlan): Loose {
           mongosCount: sharded.routers,
         }),
     version: plan.version,
+    ...(plan.seeds && { initialSync: 'Snapshot' }),
     security: { tls: { mode: plan.tlsMode } },
     ...(plan.hosts === null ? {} : { placement: { hosts: plan.hosts } }),
     ...(plan.snapshots && { backup: { storage: 'disk' } }),

@@ -27,6 +27,7 @@ import { createFirstUser, reconcileUsers } from '../features/commands/users.ts';
 import { checkRestore } from '../features/databaseSettings/check.ts';
 import { restoreClusterSettings, restoreConfigSettings } from '../features/databaseSettings/commands.ts';
 import { claimPbm, returnPbm } from '../features/pbm/existing.ts';
+import { awaitMark, markOplog } from '../features/seeding/mark.ts';
 
 /**
  * The outcome, always: failures of server and driver become `refused` with their class, no answer in time or an
@@ -95,6 +96,10 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return rotateCertificates(context, command);
     case 'resizeOplog':
       return resizeOplog(context, command);
+    case 'markOplog':
+      return markOplog(context, command.primary);
+    case 'awaitMark':
+      return awaitMark(context, command.mark);
     case 'suspendUsers':
       return suspendUsers(context, command);
     case 'checkSelection':

@@ -29,6 +29,7 @@ import { type Inventory, type ServiceRecord, sameOwner } from '../core/host/inve
 import { readSpace } from '../core/host/space.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
 import { runRehearsal } from '../features/rehearsal/job.ts';
+import { prepareSeed } from '../features/seeding/seed.ts';
 import { restoreClusterCollection } from '../features/snapshotRestore/clusterCollection.ts';
 import {
   type CopyRecord,
@@ -208,7 +209,7 @@ export class Recoveries {
     const key = keyOf(requestId);
     const known = this.#store.entries.get(key);
     if (!this.#runner.accepts(key)) return done();
-    if (job.kind === 'directory' && this.#hasDirectory(job.directory))
+    if ('directory' in job && this.#hasDirectory(job.directory))
       return refusedHere('DirectoryExists', `data directory ${job.directory} already exists`, 'permanent');
     const stage = job.kind === 'rehearsal' ? 'sample' : 'files';
     const entry: Entry = {
@@ -216,7 +217,7 @@ export class Recoveries {
       report: {
         requestId,
         kind: job.kind,
-        ...(job.kind === 'directory' && { directory: job.directory }),
+        ...('directory' in job && { directory: job.directory }),
         state: 'running',
         stage,
         message: STAGES[stage],
@@ -275,10 +276,10 @@ export class Recoveries {
         (watched) => this.#perform(watched, entry, job),
       );
       report = { ...entry.report, ...result, state: 'succeeded', doneBytes: 0, totalBytes: 0 };
-      if (job.kind === 'directory') abort.signal.throwIfAborted();
+      if ('directory' in job) abort.signal.throwIfAborted();
       // The report is saved first, so that after a crash no directory is without its job.
       this.#store.write({ ...entry, report });
-      if (job.kind === 'directory') {
+      if ('directory' in job) {
         setAsideDirectory(this.#volume, dataPathOf(context), job.directory);
         entry.report = report;
         data.refresh();
@@ -361,6 +362,10 @@ export class Recoveries {
   > {
     if (job.kind === 'directory')
       return { ...(await prepareDirectory(context, job)), message: 'the data directory is prepared' };
+    if (job.kind === 'seed') {
+      await prepareSeed(context, job, this.#options.config);
+      return { message: 'the files are ready' };
+    }
     if (job.kind === 'check')
       return { replayBytes: await checkSource(context, job), message: 'the snapshot is readable' };
     if (job.kind === 'rehearsal') {
@@ -383,7 +388,7 @@ export class Recoveries {
   /** Call before the member switches to this directory, which no cancellation may delete from then on. */
   switching(directory: number | undefined): void {
     for (const [key, { report }] of this.#store.entries) {
-      const prepared = report.kind === 'directory' && report.directory === directory;
+      const prepared = directory !== undefined && report.directory === directory;
       if (prepared || report.kind === 'collection' || report.kind === 'rehearsal')
         void this.#runner.abort(key, 'the member switched its data directory');
       if (prepared) this.#store.forget(key);

@@ -44,6 +44,7 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   'spec.adoption': ['a:1', 'b:1'].map((seed) => ({ seeds: [seed], keyFileSecretRef: { name: 'key' } })),
   'spec.dataAccess': [{}, { readWrite: true }],
   'spec.deletionProtection': [true, false],
+  'spec.initialSync': ['Snapshot', 'Logical'],
   'spec.paused': [true, false],
   'spec.suspend': [true, false],
 };

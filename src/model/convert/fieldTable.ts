@@ -286,6 +286,9 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
     undefined,
     NOT_SENT,
   ),
+  initialSync: withBelay(
+    '[seeds new members from a snapshot](../tasks/members.md#seed-members-from-a-snapshot)',
+  ),
   dataSource: withBelay('backup to create the database from'),
   replicaSetName: onlyBelay('name of the replica set, if it differs from that of the resource; immutable'),
   adoption: onlyBelay('[takes over a running replica set](../tasks/kubernetes-adopt.md)'),

@@ -25,6 +25,7 @@ export const SPEC_EXTENSIONS = {
   deletionProtection: extension,
   paused: extension,
   suspend: extension,
+  initialSync: extension,
   dataSource: extension,
   dataAccess: extension,
   replicaSetName: extension,

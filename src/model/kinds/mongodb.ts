@@ -138,6 +138,12 @@ const common = {
     .optional()
     .describe('Timeouts, limits and intervals. Changing them restarts no member.'),
   backup: backupSchema.optional().describe('Scheduled backups and point-in-time recovery.'),
+  initialSync: z
+    .enum(['Auto', 'Snapshot', 'Logical'])
+    .optional()
+    .describe(
+      "How a new or resynced member gets its data. Snapshot: from the newest usable snapshot. Auto: the same, if that has at least 1 GiB. Logical: by MongoDB's initial sync, which is also the fallback. Defaults to Auto with spec.backup.recoveryWindow, and otherwise to Logical.",
+    ),
   dataSource: dataSourceSchema.optional().describe('Backup to initialize a new cluster from. Immutable.'),
   dataAccess: dataAccessSchema.optional().describe('Data access for assistants through mongodb-mcp-server.'),
   deletionProtection: z

@@ -107,7 +107,15 @@ export const memberStatusSchema = z.strictObject({
   maintenance: lockSchema
     .optional()
     .describe('Maintenance lock on the member. Downtime is expected while it is locked.'),
-  progressPercent: z.number().optional().describe('Progress of an initial sync, 0 to 100.'),
+  progressPercent: z.number().optional().describe('Progress of an initial sync or of seeding, 0 to 100.'),
+  initialSync: z
+    .object({
+      method: z.enum(['Snapshot', 'Logical']).describe("A snapshot, or MongoDB's initial sync."),
+      reason: z.string().describe('Why this method is used.'),
+      backup: z.string().optional().describe('The snapshot. With Logical, the one that was given up.'),
+    })
+    .optional()
+    .describe('How the member gets or got its data, as chosen by spec.initialSync.'),
   killedAt: timestampText()
     .optional()
     .describe('When the agent last killed this member because it did not shut down in time.'),

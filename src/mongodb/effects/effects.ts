@@ -24,6 +24,7 @@ import { COLLECTION_RESTORE_EFFECTS } from './protection/collectionRestore/steps
 import { REHEARSAL_EFFECTS } from './protection/rehearsal/steps.ts';
 import { RESTORE_EFFECTS } from './protection/restore/effects.ts';
 import { REPAIR_EFFECTS } from './repair/steps.ts';
+import { SEEDING_EFFECTS } from './seeding/steps.ts';
 
 const EFFECTS: EffectTable<Step> = {
   ...PROVISIONING_EFFECTS,
@@ -42,6 +43,7 @@ const EFFECTS: EffectTable<Step> = {
   ...REHEARSAL_EFFECTS,
   ...REMOVAL_EFFECTS,
   ...REPAIR_EFFECTS,
+  ...SEEDING_EFFECTS,
 };
 
 /** Runs one step. The retry class of a thrown BelayError determines the outcome. */

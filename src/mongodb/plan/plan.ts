@@ -52,6 +52,7 @@ import { autoReplaceNote } from './repair/autoReplace.ts';
 import { planUrgentRenewals } from './repair/certificates.ts';
 import { planDamageReports, planRepairs } from './repair/planner.ts';
 import { planHealth } from './repair/unhealthyMembers.ts';
+import { planSeeding } from './seeding/planner.ts';
 import { explainBlocks } from './status/advice/explain.ts';
 import { definitionOf } from './steps.ts';
 
@@ -108,6 +109,7 @@ const START_MEMBERS: readonly Planner[] = [
   planDeploy,
   planSuppliedCertificates,
   planFirstPublish,
+  planSeeding,
   planRepairsDuringBootstrap,
   planChangedBeforeBootstrap,
   (input) => planStarting(input, autoReplaceNote),

@@ -23,6 +23,7 @@ import { COLLECTION_RESTORE_STEPS } from './protection/collectionRestore/steps.t
 import { REHEARSAL_STEPS } from './protection/rehearsal/steps.ts';
 import { RESTORE_STEPS } from './protection/restore/steps.ts';
 import { REPAIR_STEPS } from './repair/steps.ts';
+import { SEEDING_STEPS } from './seeding/steps.ts';
 
 export const STEPS: StepTable<Step> = {
   ...PROVISIONING_STEPS,
@@ -41,6 +42,7 @@ export const STEPS: StepTable<Step> = {
   ...REHEARSAL_STEPS,
   ...REMOVAL_STEPS,
   ...REPAIR_STEPS,
+  ...SEEDING_STEPS,
 };
 
 export const definitionOf: DefinitionOf = (step) => STEPS[step.kind] as StepDefinition<Step>;

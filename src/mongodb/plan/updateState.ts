@@ -33,6 +33,7 @@ import { trackRestores } from './protection/restore/progress.ts';
 import { trackStops } from './protection/restore/separation.ts';
 import { adoptRunningConfigs } from './repair/restoredState.ts';
 import { updateRepairs } from './repair/update.ts';
+import { updateSeeding } from './seeding/update.ts';
 import { STEPS } from './steps.ts';
 
 /** Runs before planning. Returns the same object if nothing changed, so that nothing is written. */
@@ -80,6 +81,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = pruneSettingsRetries(next);
   next = updateRefusals(next, desired, observed);
   next = updateBackups(next, desired, observed, now);
+  next = updateSeeding(next, desired, observed, now);
   next = trackRehearsals(next, desired, observed, now);
   return pruneRemoved(updateScale(next, desired, observed), observed);
 }

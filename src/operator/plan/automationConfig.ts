@@ -110,6 +110,7 @@ const BELAY_FIELDS = [
   'maintenance',
   'paused',
   'suspend',
+  'initialSync',
   'dataSource',
   'dataAccess',
   'adoption',

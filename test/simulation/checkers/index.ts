@@ -17,6 +17,7 @@ import { pausedAndForeign } from './pausedAndForeign.ts';
 import { primaryLast } from './primaryLast.ts';
 import { ready } from './ready.ts';
 import { reconfigs } from './reconfigs.ts';
+import { seeds } from './seeds.ts';
 import { sharding } from './sharding.ts';
 import { snapshots } from './snapshots.ts';
 import { upgradeOrder } from './upgradeOrder.ts';
@@ -48,6 +49,7 @@ export const CHECKERS: Readonly<Record<string, Checker>> = {
   'A5.3': sharding,
   'A8.2': upgradeOrder,
   A13: operations,
+  SEED: seeds,
   SNAPSHOT: snapshots,
   WRITES: writes,
 };

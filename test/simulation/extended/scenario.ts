@@ -18,7 +18,7 @@ const LONG_OUTAGE: Millis = 150 * SECOND;
 const byTime = (a: { readonly at: Millis }, b: { readonly at: Millis }): number => a.at - b.at;
 
 export function extend(scenario: Scenario): Scenario {
-  if (scenario.seed < EXTENDED_FROM) return scenario;
+  if (scenario.seed < EXTENDED_FROM || scenario.kind === 'seeded') return scenario;
   const rng = makeRng(scenario.seed).fork('extended');
   const end = scenario.faultsEndAt + 40 * SECOND;
   const clusters = scenario.clusters.map((plan) => ({

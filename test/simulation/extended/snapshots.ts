@@ -1,6 +1,6 @@
 /**
  * A model of an agent's backup jobs. A snapshot takes the stages of the real one and puts its member under `fsyncLock`;
- * the rule for giving up that lock is the product's. Nothing is copied.
+ * the rule for giving up that lock is the product's.
  */
 import { voters } from '../../../simulator/src/member/config.ts';
 import { reached } from '../../../simulator/src/member/optime.ts';
@@ -34,6 +34,8 @@ const PERMISSION_LIMIT: Millis = 3 * MINUTE;
 export class Storage {
   /** By directory, then by name. */
   readonly snapshots = new Map<string, Map<string, PbmBackup>>();
+  /** By the id of the snapshot. */
+  readonly files = new Map<string, Pick<Mongod['data'], 'log' | 'firstFcv' | 'vote'>>();
   /** The directory in PBM's config, by replica set id. */
   readonly configured = new Map<unknown, string>();
 
@@ -190,6 +192,8 @@ export class MemberBackups {
   #confirm(id: string, job: SnapshotJob, mongod: Mongod): void {
     const backup = backupOf(job, mongod, this.#options);
     const lastWrite = mongod.data.last.op;
+    const { log, firstFcv, vote } = mongod.data;
+    this.#options.storage.files.set(job.name, { log: [...log], firstFcv, vote });
     mongod.fsyncUnlock();
     this.#update(id, at('confirming'));
     const { snapshots } = this.#options.storage;

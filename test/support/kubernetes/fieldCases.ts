@@ -82,6 +82,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^dataSource$/, { backup: 'nightly' }],
   [/^adoption$/, { seeds: ['old-0.old:27017'], keyFileSecretRef: { name: 'old-key' } }],
   [/^replicaSetName$/, 'rs0'],
+  [/^initialSync$/, 'Snapshot'],
   [/^dataAccess$/, { enabled: true }],
 ];
 

@@ -424,6 +424,7 @@ spec:
                 deletionProtection: {description: Refuse the deletion of the database while this is true., x-kubernetes-preserve-unknown-fields: true}
                 paused: {description: Pause reconciliation. Belay makes no changes to the cluster while this is true., x-kubernetes-preserve-unknown-fields: true}
                 suspend: {description: Stop all members and keep their volumes and credentials., x-kubernetes-preserve-unknown-fields: true}
+                initialSync: {description: "How a new or resynced member gets its data. Snapshot: from the newest usable snapshot. Auto: the same, if that has at least 1 GiB. Logical: by MongoDB's initial sync, which is also the fallback. Defaults to Auto with spec.backup.recoveryWindow, and otherwise to Logical.", x-kubernetes-preserve-unknown-fields: true}
                 dataSource: {description: Backup to initialize a new cluster from. Immutable., x-kubernetes-preserve-unknown-fields: true}
                 dataAccess: {description: Data access for assistants through mongodb-mcp-server., x-kubernetes-preserve-unknown-fields: true}
                 replicaSetName: {description: Name of the replica set. Defaults to metadata.name. Immutable., x-kubernetes-preserve-unknown-fields: true}

@@ -1,4 +1,6 @@
 /** What has been read from a member over one connection, and the facts that follow from it. */
+
+import type { Millis } from '../../../base/units.ts';
 import { firstReading, type MemberReading, memberFacts, type Reachable } from '../../../driver/member.ts';
 import { type HelloReading, knownPrimary } from '../../../driver/replies.ts';
 import { type IndexBuild, ROUTER_UNREACHED, type RouterFacts } from '../../../protocol/facts.ts';
@@ -8,6 +10,7 @@ export interface Observation extends MemberReading {
   router: RouterFacts | null;
   indexBuilds?: readonly IndexBuild[];
   clusterAuthMode?: string;
+  oplogStart?: Millis;
 }
 
 export const firstObservation = (
@@ -33,6 +36,7 @@ export const factsOf = (seen: Observation): Reachable => ({
   ...memberFacts(seen),
   ...(seen.clusterAuthMode ? { clusterAuthMode: seen.clusterAuthMode } : {}),
   ...(seen.indexBuilds?.length ? { indexBuilds: seen.indexBuilds } : {}),
+  ...(seen.oplogStart ? { oplogStart: seen.oplogStart } : {}),
   // A router reports isWritablePrimary too.
   ...(seen.router === null ? {} : { router: seen.router, writablePrimary: false }),
 });

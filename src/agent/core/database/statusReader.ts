@@ -1,9 +1,10 @@
 /** The commands that read a member's status into an `Observation`. They throw if the server does not respond. */
 import type { MongoClient } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
-import type { Millis } from '../../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { type Ask, codeOf } from '../../../driver/command.ts';
 import { readFcv, versionOf } from '../../../driver/member.ts';
+import { oplogEdge } from '../../../driver/oplog.ts';
 import { ReplicationMonitor } from '../../../driver/replication.ts';
 import { plainConfig, readStatus, replicaSetIdOf } from '../../../driver/replies.ts';
 import { seriesOf } from '../../../model/index.ts';
@@ -26,6 +27,8 @@ export interface ReaderOptions {
 /** `rejected`: the monitor user was dropped, or its password has changed. */
 type LoginState = 'valid' | 'rejected';
 
+const OPLOG_START_EVERY: Millis = 10 * MINUTE;
+
 const UNAUTHORIZED = 13;
 export const AUTHENTICATION_FAILED = 18;
 const NO_REPLICATION_ENABLED = 76;
@@ -39,6 +42,7 @@ export class StatusReader {
   readonly #options: ReaderOptions;
   #replication = new ReplicationMonitor();
   #fcvAt: Millis = 0;
+  #oplogAt: Millis = 0;
 
   constructor(options: ReaderOptions) {
     this.#options = options;
@@ -102,6 +106,7 @@ export class StatusReader {
         now: clock.now(),
       });
       await this.#pollFcv(seen, ask);
+      if (status.state === 'PRIMARY') await this.#pollOplogStart(seen, client);
       seen.indexBuilds = await bounded(clock, readIndexBuilds(client)).catch(() => seen.indexBuilds ?? []);
     } catch (failure) {
       const code = codeOf(failure);
@@ -141,6 +146,15 @@ export class StatusReader {
     if (seen.fcv !== null && now - this.#fcvAt < every) return;
     seen.fcv = await readFcv(ask);
     this.#fcvAt = now;
+  }
+
+  async #pollOplogStart(seen: Observation, client: MongoClient): Promise<void> {
+    const { clock } = this.#options;
+    if (seen.oplogStart !== undefined && Math.abs(clock.now() - this.#oplogAt) < OPLOG_START_EVERY) return;
+    this.#oplogAt = clock.now();
+    const reading = oplogEdge(client, 'oldest', { readConcern: { level: 'local' } });
+    const start = ((await bounded(clock, reading).catch(() => null))?.ts.t ?? 0) * SECOND;
+    seen.oplogStart = start - (start % OPLOG_START_EVERY);
   }
 
   #ask(client: MongoClient): Ask {

@@ -37,7 +37,8 @@ export function memberLine(member: MemberStatus, width: number): string {
 }
 
 function tailOf(member: MemberStatus): string {
-  if (member.progressPercent !== undefined) return `initial sync ${Math.round(member.progressPercent)} %`;
+  if (member.progressPercent !== undefined)
+    return `${member.initialSync?.method === 'Snapshot' ? 'seeding' : 'initial sync'} ${Math.round(member.progressPercent)} %`;
   if (member.state === 'PRIMARY') return 'lag –';
   if (member.state === 'SECONDARY' && member.lagMillis !== undefined) return `lag ${lag(member.lagMillis)}`;
   return withoutName(member.message ?? '', member.name);

@@ -7,6 +7,7 @@ import { certifiedNames } from '../../plan/core/certificates/publicNames.ts';
 import { assignedAuthMode, authModeField, clusterAuthModeOf } from '../../plan/core/clusterAuth.ts';
 import { parseConfigHash } from '../../plan/core/configHash.ts';
 import { keysIn, keysOf } from '../../plan/core/keyIds.ts';
+import { withMember } from '../../plan/core/state.ts';
 import {
   agentCredentialPhase,
   assignedConfig,
@@ -16,6 +17,7 @@ import {
   type MemberGoalConfig,
   type MemberState,
 } from '../../plan/index.ts';
+import type { DataSwitch } from '../../plan/seeding/types.ts';
 import { notConfirmed, outcomeOf, run, runAs } from './commands.ts';
 import type { MemberCertificate } from './credentials.ts';
 import type { Effect } from './effect.ts';
@@ -74,6 +76,13 @@ export async function publish(
     activated: { ...assignedConfig(state, desired, name, configVersion, assigned), ...summary },
   });
 }
+
+/** Restarts the member on another data directory. */
+export const publishWithData = (
+  work: Work,
+  { member: name, configVersion, data }: DataSwitch,
+): Promise<Effect> =>
+  publish({ ...work, state: withMember(work.state, name, { data }) }, name, configVersion);
 
 /** The certificate for the member's next config: a new one if it needs one. */
 export async function nextCertificate(

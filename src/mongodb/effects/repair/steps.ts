@@ -1,7 +1,6 @@
-import { withMember } from '../../plan/core/state.ts';
 import type { RepairStep } from '../../plan/repair/types.ts';
 import { command, runAs } from '../core/commands.ts';
-import { nextCertificate, publish } from '../core/memberConfigs.ts';
+import { nextCertificate, publishWithData } from '../core/memberConfigs.ts';
 import { done, type EffectTable, member, notPlaced } from '../core/work.ts';
 
 export const REPAIR_EFFECTS: EffectTable<RepairStep> = {
@@ -25,6 +24,5 @@ export const REPAIR_EFFECTS: EffectTable<RepairStep> = {
     await work.credentials.promote(work.state.uid, name, certificate);
     return done({ activated: { ...target.activated, certificate: assigned } });
   },
-  resetData: (work, { member: name, configVersion, data }) =>
-    publish({ ...work, state: withMember(work.state, name, { data }) }, name, configVersion),
+  resetData: publishWithData,
 };

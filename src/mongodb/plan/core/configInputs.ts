@@ -152,7 +152,7 @@ export function configServerList(state: Pick<State, 'members'>): string | null {
       m.place !== undefined ||
       m.resync !== undefined ||
       // A member stays listed while its runtime is recreated on its volume.
-      ((m.stage !== 'planned' || m.volumeId !== null) && m.stage !== 'syncing'),
+      ((m.stage !== 'planned' || m.volumeId !== null) && m.stage !== 'syncing' && m.seed === undefined),
   );
   const hosts = settled.map(memberHost).filter((h) => h !== null);
   const name = servers[0]?.replicaSet;

@@ -18,6 +18,7 @@ import type { CollectionRestoreStep } from '../protection/collectionRestore/type
 import type { RehearsalStep } from '../protection/rehearsal/types.ts';
 import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore/types.ts';
 import type { RepairStep } from '../repair/types.ts';
+import type { SeedingStep } from '../seeding/types.ts';
 import type { AssignedConfig } from './types.ts';
 
 /** One small effect, idempotent or deduplicated by its id. `via` names the member that receives the command. */
@@ -37,6 +38,7 @@ export type Step =
   | CollectionRestoreStep
   | RehearsalStep
   | RepairStep
+  | SeedingStep
   | RemovalStep;
 
 export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>;
@@ -78,6 +80,7 @@ export type Reason =
   | 'Replacing'
   | 'Moving'
   | 'Resyncing'
+  | 'Seeding'
   | 'TlsChanged'
   | 'ClusterAuthChanged'
   | 'ExposureChanged'
@@ -105,6 +108,7 @@ export type WaitReason =
   | 'ObservationStale'
   | 'NoHostAvailable'
   | 'InitialSync'
+  | 'Seeding'
   | 'RepairRetrying'
   | 'WouldLoseMajority'
   | 'DisruptionInProgress'
@@ -258,6 +262,8 @@ export interface StepResult {
   readonly autoMergeWas?: boolean;
   /** reconfig: the term that the server assigned. */
   readonly term?: number;
+  /** markOplog: the timestamp of the write. */
+  readonly mark?: string;
   /** setSuspend: the resulting generation. */
   readonly generation?: number;
 }

@@ -22,6 +22,7 @@ import type { CollectionRequest, CollectionRestoreState } from '../protection/co
 import type { RehearsalRequest, RehearsalState } from '../protection/rehearsal/types.ts';
 import type { RestoreRequest, RestoreState } from '../protection/restore/types.ts';
 import type { MemberDamage } from '../repair/types.ts';
+import type { MemberSeeding } from '../seeding/types.ts';
 import type { CertificateOffer, CertificateSource, ObservedCertificates } from './certificates/types.ts';
 import type { ClusterAuthState } from './clusterAuth.ts';
 import type { KeyfileState } from './keyIds.ts';
@@ -113,6 +114,8 @@ export interface Desired extends DesiredExposure {
   readonly deleting: null | { readonly keepVolumes: boolean; readonly keepBackups?: true };
   /** Absent unless backups are enabled. */
   readonly backup?: DesiredBackup;
+  /** Absent: initial sync, without a reason in plans and the status. */
+  readonly initialSync?: NonNullable<MongoDBSpec['initialSync']>;
   /** Present until the user changes a spec that an earlier release admitted (model/kinds/specRevision.ts). */
   readonly earlierRevision?: { readonly warnings: readonly string[] };
 }
@@ -147,7 +150,7 @@ export type MemberStage =
   | 'upgrading'
   | 'removing';
 
-export interface MemberState extends MemberExposure, MemberDamage {
+export interface MemberState extends MemberExposure, MemberDamage, MemberSeeding {
   /** `orders-0`; also the member's service hostname. */
   readonly name: string;
   /** Increases monotonically and is never reused. */

@@ -10,6 +10,7 @@ import { pendingOf } from '../core/state.ts';
 import type { Desired, ObservedMember, PendingOperation } from '../core/types.ts';
 import { newestRunOf, reportsNewestRun } from '../core/versions.ts';
 import type { Placement } from '../lifecycle/provisioning/types.ts';
+import { withDownloaded } from '../seeding/steps.ts';
 import { definitionOf } from '../steps.ts';
 
 /** Assumes that members recover, pending operations succeed and new members start. Null if nothing can be predicted. */
@@ -20,7 +21,8 @@ export function afterWaits(model: Model, now: Millis): Model | null {
   if (completed === null) return null;
   const done = withExited(completed, unproven(model));
   const up = startingMembers(done).reduce((next, name) => withStarted(next, name), done);
-  return healthy === null && up === model ? null : up;
+  const seeded = model.state.members.reduce((next, { name }) => withDownloaded(next, name), up);
+  return healthy === null && seeded === model ? null : seeded;
 }
 
 /** Members of a reverted upgrade whose newer binary has not run on their data. The planner waits for them to exit. */

@@ -59,8 +59,8 @@ export function frozenProcess(input: Members, view: MemberView, now: Millis): nu
 }
 
 function isExcluded(input: Members, { member, database }: MemberView): boolean {
-  const { stage, excluded, replicaSet, replacement, resync } = member;
-  if (stage === 'syncing' || stage === 'active' || resync?.phase === 'syncing') return false;
+  const { stage, excluded, replicaSet, replacement, resync, seed } = member;
+  if (stage === 'syncing' || stage === 'active' || resync?.phase === 'syncing' || seed) return false;
   if (excluded) return true;
   if (stage !== 'healthy' || database !== null || replacement !== undefined) return false;
   const ready = input.state.replicaSets.some((set) => set.name === replicaSet && set.stage === 'ready');

@@ -102,6 +102,7 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
         { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
       ),
     );
+  if (member.seed !== undefined) return null;
   if (member.resync !== undefined && (member.resync.phase === 'leaving' || !database?.tooStale))
     return wait(
       'OperationInProgress',

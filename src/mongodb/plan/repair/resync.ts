@@ -36,13 +36,14 @@ export const finishResyncs = ({ all, state }: Members): State =>
     )
     .reduce((next, { member }) => withDamage(next, member, 'resync', undefined), state);
 
-export function withDataReset(state: State, { name, resync, stage }: MemberState): State {
+export function withDataReset(state: State, { name, resync, stage, initialSync }: MemberState): State {
   if (resync === undefined) return state;
   const joined = ['syncing', 'active', 'reloading', 'upgrading'].includes(stage);
   return withMember(state, name, {
     resync: { ...resync, phase: 'syncing' },
     stage: joined ? 'healthy' : stage,
     caughtUpSince: null,
+    ...(initialSync && { initialSync: undefined, seed: undefined }),
   });
 }
 

@@ -60,7 +60,7 @@ function notHealthyYet(
   view: MemberView,
   members: readonly MemberView[],
 ): readonly Decision[] {
-  if (view.database === null || isHealthy(view, members)) return [];
+  if (view.database === null || view.member.seed || isHealthy(view, members)) return [];
   const { name, stage } = view.member;
   if (stage === 'removing' && isOutsideSet(input, view.member)) return []; // expected to stop
   const state = stateOf(view) ?? 'unknown';

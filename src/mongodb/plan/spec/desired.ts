@@ -95,6 +95,7 @@ export function desiredFrom(source: DesiredSource): Desired {
         ? null
         : { keepVolumes: false, ...keepsBackups(metadata.annotations) },
     ...desiredBackup(spec, metadata.name),
+    ...initialSyncOf(spec),
     ...desiredExposure(spec),
     ...(spec.dataAccess?.enabled ? { dataAccess: spec.dataAccess } : {}),
   };
@@ -111,6 +112,11 @@ function internalClusterOf({ metadata, spec }: DesiredSource): Pick<Desired, 'in
   if (given !== undefined) return given === 'X509' ? { internalCluster: given } : {};
   const ignored = asksForX509(keptFields(metadata.annotations ?? {})[INTERNAL_CLUSTER]);
   return ignored && memberX509Obstacle(spec) === null ? { internalCluster: 'deferred' } : {};
+}
+
+function initialSyncOf({ initialSync, backup }: MongoDBSpec): Pick<Desired, 'initialSync'> {
+  if (initialSync !== undefined) return { initialSync };
+  return backup?.enabled && backup.recoveryWindow !== undefined ? { initialSync: 'Auto' } : {};
 }
 
 function desiredPods({ metadata, spec }: DesiredSource): Pick<Desired, 'kubernetes'> {

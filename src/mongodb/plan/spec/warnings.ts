@@ -100,6 +100,11 @@ export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
       'spec.security.authentication.internalCluster',
       "every certificate from the supplied CA with the members' O, OU and DC has full access; let the CA issue those attributes to no client and no other database",
     ),
+    ...when(
+      (spec.initialSync ?? 'Logical') !== 'Logical' && spec.backup?.enabled !== true,
+      'spec.initialSync',
+      'needs snapshots: set spec.backup.recoveryWindow, or schedule backups of type snapshot',
+    ),
     ...componentWarnings(spec),
   ];
 }

@@ -95,7 +95,7 @@ function memberEvents(before: MongoDBStatus | null, after: MongoDBStatus): Event
   if (after.phase === 'Deleting') return events;
   for (const member of after.members) {
     const old = before?.members.find((m) => m.name === member.name);
-    events.push(...replacementEvents(old, member, after));
+    events.push(...replacementEvents(old, member, after), ...seedingEvents(old, member));
     if (member.killedAt !== undefined && member.killedAt !== old?.killedAt)
       events.push({
         type: 'Warning',
@@ -122,6 +122,20 @@ function faultEvents({ name, health, failure }: MemberStatus, after: MongoDBStat
   return [
     { type: 'Warning', reason: health === 'unknown' ? 'MemberUnreachable' : 'MemberUnhealthy', message },
   ];
+}
+
+function seedingEvents(old: MemberStatus | undefined, { name, initialSync }: MemberStatus): EventDraft[] {
+  if (initialSync?.backup === undefined || initialSync.method === old?.initialSync?.method) return [];
+  const { method, backup, reason } = initialSync;
+  return method === 'Snapshot'
+    ? [{ type: 'Normal', reason: 'Seeding', message: `seeding ${name} from snapshot ${backup}` }]
+    : [
+        {
+          type: 'Warning',
+          reason: 'SeedingFailed',
+          message: `${name} falls back to initial sync: ${reason}`,
+        },
+      ];
 }
 
 /** The start and end of a member replacement. */

@@ -1,6 +1,7 @@
 /** The status of members and replica sets, and client endpoints. */
 import type { MemberHealth, MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { ConfigMember, ProcessFacts, ReplSetConfig } from '../../../protocol/facts.ts';
+import { syncPercent } from '../core/activity/seeding.ts';
 import type { Plan, Step } from '../core/decisions.ts';
 import {
   configRowOf,
@@ -50,7 +51,8 @@ export function memberStatus(
   const health: MemberHealth = facts === null ? 'unknown' : isHealthy(view, all) ? 'healthy' : 'unhealthy';
   const shown = shownState(view, all);
   // The state is pushed and the progress is polled, so the progress can outlast the sync.
-  const syncPercent = shown === 'STARTUP2' ? database?.initialSyncPercent : null;
+  const copied = shown === 'STARTUP2' ? database?.initialSyncPercent : null;
+  const percent = member.seed ? syncPercent(view) : copied;
   const authMode = database?.clusterAuthMode ?? 'keyFile';
   const message =
     holder !== null && health !== 'healthy' ? maintenanceText(holder) : memberMessage(view, plan);
@@ -83,7 +85,8 @@ export function memberStatus(
     ...(message === null ? {} : { message }),
     ...(failure === null ? {} : { failure: failure.message }),
     ...(holder === null ? {} : { maintenance: lockStatus(holder) }),
-    ...(syncPercent == null ? {} : { progressPercent: syncPercent }),
+    ...(percent == null ? {} : { progressPercent: percent }),
+    ...(member.initialSync && { initialSync: member.initialSync }),
     ...(facts === null && view.observed?.observedAt
       ? { lastSeen: new Date(view.observed.observedAt).toISOString() }
       : {}),

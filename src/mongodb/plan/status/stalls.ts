@@ -137,6 +137,7 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   RestoreInProgress: 'scheduled',
   Backoff: 'retried',
   RepairRetrying: 'retried',
+  Seeding: 'retried',
   ClientsLookAgain: 'scheduled',
   MaintenanceWindow: 'scheduled',
   OplogWindow: 'scheduled',

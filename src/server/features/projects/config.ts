@@ -89,6 +89,7 @@ const extensionSchema = z.strictObject({
       resources: value,
       storage: value,
       backup: value,
+      initialSync: value,
       dataSource: value,
       adoption: map.optional(),
       shard: componentSchema,

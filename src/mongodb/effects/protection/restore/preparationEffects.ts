@@ -74,7 +74,7 @@ export async function startRecovery(
     const message =
       'source' in job && usesRclone(job.source.storage) && lacks(own[0]?.facts, 'rcloneStorages')
         ? `the agent of ${member} cannot use this type of storage; upgrade it`
-        : agentProblems(own, job)[0]?.message;
+        : agentProblems(own, job.kind === 'seed' ? {} : job)[0]?.message;
     if (message !== undefined)
       return { outcome: { kind: 'failed', code: 'Refused', message, retry: 'never' } };
     return await command(work, member, { kind: 'startRecovery', requestId, job });

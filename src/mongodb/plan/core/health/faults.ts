@@ -24,6 +24,7 @@ export function causeOf(
   const failure = failureOf(view);
   if (view.facts === null) return failure?.persistent ? failure.cause : 'HostUnreachable';
   if (failure !== null) return failure.cause;
+  if (view.member.seed !== undefined) return 'InitialSync';
   if (isStopping(view)) return 'Restarting';
   if (view.database === null || stateOf(view) === 'STARTUP') return processCause(view, now);
   if (isRouter(view.member)) return knowsPrimary(set) ? 'ConfigServersUnreachable' : null;

@@ -14,8 +14,8 @@ const ABOUT: Readonly<Record<MemberStage, string>> = {
   removing: 'is being removed',
 };
 
-export const busyText = ({ name, stage }: Pick<MemberState, 'name' | 'stage'>): string =>
-  `${name} ${ABOUT[stage]}`;
+export const busyText = ({ name, stage, seed }: Pick<MemberState, 'name' | 'stage' | 'seed'>): string =>
+  `${name} ${seed && stage !== 'removing' ? 'is being seeded from a snapshot' : ABOUT[stage]}`;
 
 /** What an operation that needs a settled cluster waits for, or null. Those that change membership have their own checks. */
 export function unsettled({ state }: PlannerInput): string | null {

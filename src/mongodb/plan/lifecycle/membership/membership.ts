@@ -1,5 +1,6 @@
 import type { Bytes } from '../../../../base/units.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
+import { awaitsSeed, seedingWait } from '../../core/activity/seeding.ts';
 import { electableSecondary } from '../../core/availability/peers.ts';
 import { isDamaged } from '../../core/damage.ts';
 import type { Decision, Reason, Step, Wait } from '../../core/decisions.ts';
@@ -264,6 +265,7 @@ function join(input: PlannerInput, set: ManagedSet, members = set.views): Change
       v.member.stage === 'healthy' &&
       v.member.resync?.phase !== 'leaving' &&
       !isBeingReplaced(state, v.member) &&
+      !awaitsSeed(input.desired, v) &&
       // A member removed by a forced reconfiguration rejoins like a new one.
       (v.database?.initiated === false || stateOf(v) === 'REMOVED') &&
       rowOf(config, v.member) === undefined,
@@ -272,16 +274,23 @@ function join(input: PlannerInput, set: ManagedSet, members = set.views): Change
   const rows: ConfigMember[] = [];
   for (const { member } of joining) {
     const host = memberHost(member);
+    // Clients must not read from a snapshot's old data.
+    const settings = { priority: 0, votes: 0, ...(member.seed && { hidden: true }) } as const;
     // A manual reconfiguration may have used the index as an id.
     if (host !== null)
-      rows.push(withFreeId({ _id: member.index, host, priority: 0, votes: 0 }, [...set.rows, ...rows]));
+      rows.push(withFreeId({ _id: member.index, host, ...settings }, [...set.rows, ...rows]));
   }
   if (rows.length === 0) return null;
-  const text = `${joining.map((v) => v.member.name).join(', ')} join without vote and priority`;
+  const [logical] = joining.flatMap(({ member: { initialSync }, database }) =>
+    initialSync?.method === 'Logical' && !database?.usersExist
+      ? `, by initial sync: ${initialSync.reason}`
+      : [],
+  );
+  const text = `${joining.map((v) => v.member.name).join(', ')} join without vote and priority${logical ?? ''}`;
   return {
     ...changeTo(set, withJoined(input, set.rows, rows), text),
     syncs: true,
-    ...copiesFrom(input.all, config),
+    ...(joining.some((v) => !v.member.seed) && copiesFrom(input.all, config)),
     because:
       substitute?.member.replacement?.because ??
       (joining.some((v) => v.member.resync) ? 'Resyncing' : 'ScaleUp'),
@@ -325,7 +334,7 @@ function wantedRow(
   member: MemberState,
 ): ConfigMember | null {
   const [row, wanted] = [rowOf(set.config, member), wantedMember(state, desired, member)];
-  if (row === undefined || wanted === null) return null;
+  if (row === undefined || wanted === null || member.seed !== undefined) return null;
   const {
     priority,
     votes,
@@ -368,7 +377,8 @@ function promotion(
 
 /** No event triggers the second observation, so it is scheduled. */
 function syncing(input: PlannerInput, view: MemberView): Wait {
-  const { name, caughtUpSince } = view.member;
+  const { name, caughtUpSince, seed } = view.member;
+  if (seed !== undefined) return seedingWait(input, view);
   if (holderOf(input.observed, name) !== null)
     return wait(
       'InitialSync',

@@ -43,7 +43,7 @@ export function updateStages(state: State, desired: Desired, observed: Observed,
     if ((stage === 'reloading' || stage === 'upgrading') && hasRecovered(view, all)) {
       // A replacement member continues to join; it may already vote.
       const onItsWay = isRouter(view.member) ? 'healthy' : 'syncing';
-      const back = isReplacement(state, view.member) ? onItsWay : 'active';
+      const back = isReplacement(state, view.member) || view.member.seed ? onItsWay : 'active';
       next = withMember(next, view.member.name, {
         stage: back,
         unanswered: [],
@@ -72,7 +72,8 @@ function updateJoining(
   const row = configRowOf(view, all);
   const wanted = wantedMember(state, desired, view.member);
   if (row === null) return state;
-  const { name, stage, caughtUpSince } = view.member;
+  const { name, stage, caughtUpSince, seed } = view.member;
+  if (seed !== undefined) return stage === 'syncing' ? state : withMember(state, name, { stage: 'syncing' });
   // A surplus member counts as active until it can be removed.
   if (wanted === null || (row.votes === wanted.votes && !isReplacement(state, view.member)))
     return withMember(state, name, { stage: 'active', caughtUpSince: null, voteSent: false });

@@ -295,6 +295,7 @@ function starting(
   const { member, facts } = view;
   const { name, serviceId, activated } = member;
   if (serviceId === null || activated === null || member.lost || failedOnOldData(view)) return [];
+  if (facts !== null && member.seed?.phase === 'discarding') return [];
   const expired = hasExpired(member, input.now) && view.database === null;
   const failure = expired ? null : failureOf(view);
   const block = failure && failureBlock(input, view, failure);

@@ -46,11 +46,17 @@ export interface Safeguards {
   readonly held: readonly (BackupRequest | undefined)[];
 }
 
+const seedSources = (input: PlannerInput): readonly (BackupRequest | undefined)[] =>
+  input.state.members
+    .filter(({ seed }) => seed?.phase === 'downloading')
+    .map(({ initialSync }) => backupsOf(input).find(({ name }) => name === initialSync?.backup));
+
 /** A backup replaces an older one only after a storage check has found its files. */
 const safeguardsOf = (input: PlannerInput): Safeguards => ({
   confirmed: goodBackups(input).filter((backup) => wasChecked(input, backup)),
   held: [
     ...pitrBases(input),
+    ...seedSources(input),
     ...backupsOf(input).filter(
       (backup) => backup.neededBy !== null || (input.state.earlierData && isEarlier(input, backup)),
     ),

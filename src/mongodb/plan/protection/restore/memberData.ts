@@ -26,6 +26,7 @@ export const usableEpoch = (input: PlannerInput, reserved: number): number =>
 function highestInUse({ all, state }: PlannerInput): number {
   const known = all.flatMap(({ member, facts, database }) => [
     member.data?.epoch ?? 0,
+    member.seed?.directory ?? 0,
     facts?.data?.epoch ?? 0,
     database?.term ?? 0,
     database?.config?.version ?? 0,

@@ -134,6 +134,7 @@ function switchedMember(input: PlannerInput, view: MemberView, data: DataGoal): 
     stage,
     data,
     awaitsStart: true,
+    ...(member.initialSync && { initialSync: undefined, seed: undefined }),
     caughtUpSince: null,
     voteSent: false,
     activated: workingConfig(input, view),

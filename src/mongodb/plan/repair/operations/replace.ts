@@ -1,5 +1,6 @@
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
+import { syncPercent } from '../../core/activity/seeding.ts';
 import { findView } from '../../core/cluster.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import { isDamaged, isOnLostHost } from '../../core/damage.ts';
@@ -284,13 +285,13 @@ function cleanupStatus({ state, observed, desired }: PlannerInput, old: string):
     : `; cleanup on host ${left.host} failed and will be retried: ${refused.message}`;
 }
 
-function percentOf(input: PlannerInput, { name, stage }: MemberState, old: string): number {
+function percentOf(input: PlannerInput, { name, stage, seed }: MemberState, old: string): number {
   if (stage === 'planned') return 0;
   if (stage === 'imported') return PLACED;
-  if (stage !== 'syncing') return STARTED;
+  if (stage !== 'syncing' && seed === undefined) return STARTED;
   if (!input.state.members.some((m) => m.name === old)) return FREE;
   const view = input.all.find((v) => v.member.name === name);
-  const synced = view?.database?.state === 'SECONDARY' ? 100 : (view?.database?.initialSyncPercent ?? 0);
+  const synced = view?.database?.state === 'SECONDARY' ? 100 : syncPercent(view);
   return Math.round(STARTED + ((SYNCED - STARTED) * synced) / 100);
 }
 

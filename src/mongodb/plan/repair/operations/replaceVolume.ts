@@ -6,6 +6,7 @@
  */
 
 import { exclusiveRestore } from '../../core/activity/restore.ts';
+import { syncPercent } from '../../core/activity/seeding.ts';
 import { findView } from '../../core/cluster.ts';
 import { isDamaged, lacksVolume } from '../../core/damage.ts';
 import { configRowOf, isHealthy } from '../../core/interpret.ts';
@@ -61,7 +62,7 @@ export const REPLACE_VOLUME: OperationRule = {
       return cancelled(`another repair of ${name} has taken over`);
     if (resync === undefined && view?.member.stage === 'active' && isHealthy(view, input.all))
       return { completed: members, ended: { state: 'Succeeded', message: `${name} has a new volume` } };
-    return { completed: [], ended: null, current: name, percent: view?.database?.initialSyncPercent ?? 0 };
+    return { completed: [], ended: null, current: name, percent: syncPercent(view) };
   },
   cancel: (input, { uid }) => {
     const view = input.all.find(({ member }) => member.resync?.id === uid);

@@ -1,6 +1,7 @@
 import { formatBytes } from '../../../../base/units.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
+import { syncPercent } from '../../core/activity/seeding.ts';
 import { findView } from '../../core/cluster.ts';
 import { isDamaged, setMembers } from '../../core/damage.ts';
 import {
@@ -61,7 +62,7 @@ export const RESYNC: OperationRule = {
       };
     if (resync === undefined)
       return { completed: members, ended: { state: 'Succeeded', message: `${name} was resynced` } };
-    return { completed: [], ended: null, current: name, percent: view.database?.initialSyncPercent ?? 0 };
+    return { completed: [], ended: null, current: name, percent: syncPercent(view) };
   },
   cancel: (input, { members: [name = ''] }) => {
     const view = findView(input, name);

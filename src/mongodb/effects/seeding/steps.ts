@@ -1,0 +1,44 @@
+import { memberHost } from '../../plan/core/topology.ts';
+import { views } from '../../plan/index.ts';
+import { backupsOf } from '../../plan/protection/backup/catalog.ts';
+import { sourceOf } from '../../plan/protection/restore/source.ts';
+import type { SeedingStep } from '../../plan/seeding/types.ts';
+import { command, outcomeOf, run } from '../core/commands.ts';
+import type { Effect } from '../core/effect.ts';
+import { publishWithData } from '../core/memberConfigs.ts';
+import { type EffectTable, member, type Work } from '../core/work.ts';
+import { recoverySource, startRecovery } from '../protection/restore/preparationEffects.ts';
+
+async function download(work: Work, name: string, requestId: string): Promise<Effect> {
+  const { desired, state, reading: observed, clock } = work;
+  const target = member(work, name);
+  const key = { namespace: desired.namespace, name: target.initialSync?.backup ?? '' };
+  const backups = backupsOf({ desired, state, observed, now: clock.now(), all: views(state, observed) });
+  const source = sourceOf(key, backups.find((backup) => backup.name === key.name) ?? null);
+  if ('unavailable' in source)
+    return { outcome: { kind: 'failed', code: 'Refused', message: source.unavailable, retry: 'never' } };
+  const set = source.replicaSets.find((each) => each.name === target.replicaSet);
+  const peers = state.members.filter((each) => each.replicaSet === target.replicaSet && each !== target);
+  return startRecovery(work, name, requestId, async () => ({
+    kind: 'seed',
+    source: await recoverySource(work, source, set),
+    name: source.pbmName,
+    directory: target.seed?.directory ?? 0,
+    self: memberHost(target) ?? '',
+    peers: peers.flatMap((peer) => memberHost(peer) ?? []),
+    onlyIfFaster: desired.initialSync !== 'Snapshot',
+  }));
+}
+
+export const SEEDING_EFFECTS: EffectTable<SeedingStep> = {
+  downloadSnapshot: (work, step) => download(work, step.member, step.requestId),
+  cancelDownload: (work, step) =>
+    command(work, step.member, { kind: 'cancelRecovery', requestId: step.requestId }),
+  startOnSnapshot: publishWithData,
+  discardSeed: publishWithData,
+  markOplog: async (work, step) => {
+    const reply = await run(work, step.member, { kind: 'markOplog', primary: step.primary });
+    return { outcome: outcomeOf(reply, reply.kind === 'done' ? { mark: String(reply.result['mark']) } : {}) };
+  },
+  confirmSeed: (work, step) => command(work, step.member, { kind: 'awaitMark', mark: step.mark }),
+};
