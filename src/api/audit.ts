@@ -2,25 +2,16 @@
 
 import { z } from 'zod';
 import { AUDIT_TYPES } from '../base/access.ts';
-import { choiceParameter, limit, routes } from './route.ts';
+import { choiceParameter, limit, lineParameter, routes, timeParameter } from './route.ts';
 import { list, named, object, text, timestamp } from './schema.ts';
 
-const line = z
-  .string()
-  .regex(/^\P{Cc}+$/u, 'must be text without control characters')
-  .optional();
-const time = z.iso
-  .datetime({ offset: true, error: 'must be a time such as 2026-01-31T08:00:00Z' })
-  .transform(Date.parse)
-  .optional();
-
 export const AUDIT_FILTER = z.object({
-  namespace: line.describe('Only this namespace'),
-  actor: line.describe('Name of a token or user'),
+  namespace: lineParameter.describe('Only this namespace'),
+  actor: lineParameter.describe('Name of a token or user'),
   type: choiceParameter(AUDIT_TYPES),
-  target: line.describe('Kind/name, such as MongoDB/orders'),
-  since: time.describe('Earliest time (RFC 3339)'),
-  until: time.describe('Only records before this time (RFC 3339)'),
+  target: lineParameter.describe('Kind/name, such as MongoDB/orders'),
+  since: timeParameter.describe('Earliest time (RFC 3339)'),
+  until: timeParameter.describe('Only records before this time (RFC 3339)'),
   continue: z
     .string()
     .regex(/^\d{1,15}$/, 'must come from the previous page')

@@ -105,7 +105,7 @@ const delivery = object({
   queued: integer.describe('Alerts that the receiver has not accepted yet.'),
   failure: object({ message: text, attempts: integer, since: timestamp, retryAt: timestamp })
     .exactOptional()
-    .describe('Present while the oldest notification cannot be delivered.'),
+    .describe('Present while a notification cannot be delivered.'),
   delivered: list(object({ id: text, at: timestamp, summary: text, warning: text.exactOptional() })).describe(
     'The latest delivered notifications, newest first. A warning names refused recipients.',
   ),

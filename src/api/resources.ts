@@ -5,7 +5,15 @@ import { MIB } from '../base/units.ts';
 import { KINDS } from '../model/kinds/registry.ts';
 import { type ApiObject, anyDocument, documentTypes, listOf, objectOf } from './objects.ts';
 import { plan, warning } from './preview.ts';
-import { flagParameter, limit, routes, textParameter } from './route.ts';
+import {
+  choiceParameter,
+  flagParameter,
+  limit,
+  lineParameter,
+  routes,
+  textParameter,
+  timeParameter,
+} from './route.ts';
 import { component, integer, items, list, named, number, object, text } from './schema.ts';
 
 const WATCH = {
@@ -73,7 +81,13 @@ const events = {
   tag: 'Event',
   summary: 'List or watch events, oldest first',
   role: 'viewer',
-  query: WATCH,
+  query: {
+    ...WATCH,
+    type: choiceParameter(['Normal', 'Warning']),
+    reason: lineParameter.describe('Only this reason, such as PrimaryElected'),
+    since: timeParameter.describe('Earliest time (RFC 3339)'),
+    until: timeParameter.describe('Only events before this time (RFC 3339)'),
+  },
   responses: { 200: ['Events', listOf('Event')] },
 } as const;
 

@@ -103,3 +103,13 @@ export const limit = z
   )
   .default(100)
   .meta({ description: 'Maximum items per page', type: 'integer', minimum: 1, maximum: PAGE_LIMIT });
+
+export const lineParameter = z
+  .string()
+  .regex(/^\P{Cc}+$/u, 'must be text without control characters')
+  .optional();
+
+export const timeParameter = z.iso
+  .datetime({ offset: true, error: 'must be a time such as 2026-01-31T08:00:00Z' })
+  .transform(Date.parse)
+  .optional();

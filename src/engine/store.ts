@@ -3,6 +3,7 @@
 import type { KnownKind, SpecOf, StatusOf } from '../base/objectTypes.ts';
 import type { Millis } from '../base/units.ts';
 import type { AuditQuery, AuditRecord, StoredAuditRecord } from './audit.ts';
+import type { Acknowledgement, IncidentQuery, IncidentRecord, StoredIncident } from './incidents.ts';
 
 /** As in Kubernetes. Times are ISO 8601 in UTC; `resourceVersion` is a store-wide decimal counter. */
 export interface ObjectMetadata {
@@ -167,6 +168,17 @@ export interface StoredEvent extends NewEvent {
   readonly id: string;
   readonly count: number;
   readonly firstAt: Millis;
+  /** The first and the latest occurrences within the query's period, oldest first. */
+  readonly times: readonly Millis[];
+}
+export interface EventFilter {
+  readonly namespace?: string | undefined;
+  readonly namespaces?: readonly string[] | undefined;
+  readonly uid?: string;
+  readonly type?: NewEvent['type'] | undefined;
+  readonly reason?: string | undefined;
+  readonly since?: Millis | undefined;
+  readonly until?: Millis | undefined;
 }
 
 /** One transaction. */
@@ -179,6 +191,9 @@ export interface Batch {
   /** Skipped if unchanged, or if no object has this key and uid. */
   readonly status?: readonly { readonly key: ObjectKey; readonly uid: string; readonly value: unknown }[];
   readonly events?: readonly NewEvent[];
+  /** Created or replaced by id. A replacement keeps the acknowledgement. */
+  readonly incidents?: readonly IncidentRecord[];
+  readonly acknowledge?: { readonly id: string; readonly value: Acknowledgement };
   /** Finalizers to remove. Removing a deleted object's last one removes the object, but not its events. */
   readonly releases?: readonly {
     readonly key: ObjectKey;
@@ -254,12 +269,9 @@ export interface Store {
   lastBeat(holder: string): Promise<number>;
   openIntents(clusterUid: string): Promise<readonly JournalEntry[]>;
   journal(query: { readonly clusterUid: string; readonly limit: number }): Promise<readonly JournalEntry[]>;
-  events(query: {
-    readonly namespace?: string;
-    readonly namespaces?: readonly string[] | undefined;
-    readonly uid?: string;
-    readonly limit: number;
-  }): Promise<readonly StoredEvent[]>;
+  /** Newest first. */
+  incidents(query: IncidentQuery): Promise<readonly StoredIncident[]>;
+  events(query: EventFilter & { readonly limit: number }): Promise<readonly StoredEvent[]>;
   recordEvents(events: readonly NewEvent[]): Promise<void>;
 
   // secrets and tokens, already encrypted or hashed by src/security

@@ -64,10 +64,19 @@ export interface Alert {
   readonly resolvedAt?: string;
   /** The problem was reported before, and still lasts. */
   readonly reminder?: true;
+  /** The members' faults in detail, or else the cause of the incident. */
+  readonly cause?: string;
+  /** The effect, where it differs from the usual one of this type. */
+  readonly impact?: string;
+  /** The id of the incident, which related alerts share. */
+  readonly incident?: string;
+  /** The console's page for the incident, or else for the subject. */
+  readonly url?: string;
 }
 
 export interface Notification {
   /** The same in every attempt to deliver it. */
   readonly id: string;
   readonly alerts: readonly Alert[];
+  readonly installation?: { readonly id: string; readonly url?: string };
 }

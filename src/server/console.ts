@@ -14,7 +14,18 @@ import { contentSecurityPolicy } from './http/securityHeaders.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The routes of src/web/App.tsx. */
-export const PAGES = ['/', '/new', '/adopt', '/databases/*', '/hosts', '/notifications', '/tokens', '/audit'];
+export const PAGES = [
+  '/',
+  '/new',
+  '/adopt',
+  '/databases/*',
+  '/incidents',
+  '/incidents/*',
+  '/hosts',
+  '/notifications',
+  '/tokens',
+  '/audit',
+];
 const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript',
   '.css': 'text/css',

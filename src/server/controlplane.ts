@@ -36,9 +36,11 @@ import { LOCAL_ACCESS } from './features/backups/storageAccess.ts';
 import { drillReconciler } from './features/drills/reconciler.ts';
 import { scheduleDrills } from './features/drills/schedule.ts';
 import { Watcher } from './features/external/watcher.ts';
+import { IncidentRecorder } from './features/incidents/recorder.ts';
 import { DatabaseMetrics } from './features/metrics/databases.ts';
 import { DESTINATION_KIND } from './features/notifications/destinations.ts';
 import { Notifier } from './features/notifications/notifier.ts';
+import { SILENCE_KIND } from './features/notifications/silences.ts';
 import { Pods } from './features/pods/pods.ts';
 import { PROJECT_KIND } from './features/projects/projects.ts';
 import { collectIndexUse } from './features/queries/useCollector.ts';
@@ -54,6 +56,9 @@ export interface ControlPlaneOptions extends ListenOptions {
   readonly masterKey: MasterKey;
   readonly log: Log;
   readonly clock?: Clock;
+  /** For links in notifications. It may be unknown until the API listens. */
+  readonly consoleUrl?: () => string | undefined;
+  readonly incidentQuietPeriod?: number | undefined;
   /** Platforms besides `hosts` and `kubernetes`. */
   readonly platforms?: Platforms;
   readonly zerops?: ZeropsOptions | undefined;
@@ -124,7 +129,14 @@ async function compose(
   undo.push(() => folder.release());
 
   const kinds = [
-    ...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS, 'RestoreDrill', PROJECT_KIND, DESTINATION_KIND]),
+    ...new Set<string>([
+      ...PROVIDER_KINDS,
+      ...FLEET_KINDS,
+      'RestoreDrill',
+      PROJECT_KIND,
+      DESTINATION_KIND,
+      SILENCE_KIND,
+    ]),
   ];
   const { holder } = folder;
   const engine: Engine = new Engine({
@@ -243,7 +255,11 @@ async function compose(
   undo.push(stopResolving);
   engine.add(drillReconciler(common));
   const metrics = new DatabaseMetrics({ informer: engine.informer, agents, clock, watcher });
-  engine.add(new Notifier({ ...common, rows: (databases) => metrics.rows(databases) }));
+  const { consoleUrl, incidentQuietPeriod: quietPeriod } = options;
+  engine.add(new IncidentRecorder({ ...common, quietPeriod }));
+  engine.add(
+    new Notifier({ ...common, consoleUrl, quietPeriod, rows: (databases) => metrics.rows(databases) }),
+  );
   const stopDrills = scheduleDrills(common);
   undo.push(stopDrills);
   const stopIndexUse = collectIndexUse(common);

@@ -1,4 +1,5 @@
 /** The list of everything that the control plane serves over HTTP. */
+
 import type { FastifyInstance } from 'fastify';
 import { serveConsole } from './console.ts';
 import { tokenRoutes } from './features/access/routes.ts';
@@ -10,6 +11,7 @@ import { connectionRoutes } from './features/connections/routes.ts';
 import { externalRoutes } from './features/external/routes.ts';
 import { fleetRoutes } from './features/fleet/routes.ts';
 import { healthRoutes } from './features/health/routes.ts';
+import { incidentRoutes } from './features/incidents/routes.ts';
 import { maintenanceRoutes } from './features/maintenance/routes.ts';
 import { mcpRoutes } from './features/mcp/routes.ts';
 import { McpSessions } from './features/mcp/sessions.ts';
@@ -47,6 +49,7 @@ export function apiRoutes(
     ...fleetRoutes(deps),
     ...externalRoutes(deps),
     ...notificationRoutes(deps),
+    ...incidentRoutes(deps),
     ...operationRoutes(deps),
     ...backupRoutes(deps),
     ...resourceRoutes(deps),

@@ -50,6 +50,7 @@ export interface ServerOptions
   /** A directory with the first organisation and key of the Ops Manager API. */
   readonly opsManagerBootstrap?: string | undefined;
   readonly notificationsFile?: string | undefined;
+  readonly incidentQuietPeriod?: number | undefined;
   readonly metricsTokenFile?: string | undefined;
   /** Enables the gRPC maintenance endpoint. */
   readonly maintenance?: Omit<MaintenanceEndpointOptions, 'tls' | 'names'>;
@@ -99,7 +100,10 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const storeUrl = options.storeUrl ?? storeUrlOf(dataDir);
   const masterKey = await findMasterKey(options, storeUrl);
   const { maintenancePriority } = options;
+  let consoleUrl = options.signIn?.consoleUrl;
   const controlPlane = await openControlPlane({
+    consoleUrl: () => consoleUrl,
+    incidentQuietPeriod: options.incidentQuietPeriod,
     ...(maintenancePriority === undefined ? {} : { maintenancePriority }),
     maintenanceLimit: options.maintenanceLimit,
     storeUrl,
@@ -114,7 +118,9 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   const cleanUp = new DisposableStack();
   try {
     await trust.open();
-    return await serve(options, controlPlane, trust, masterKey, cleanUp);
+    const server = await serve(options, controlPlane, trust, masterKey, cleanUp);
+    consoleUrl ??= publicOrigin(options, server);
+    return server;
   } catch (error) {
     cleanUp.dispose();
     await trust.close();
@@ -319,4 +325,14 @@ async function ensureAdminToken(dataDir: string, { tokens }: ControlPlane): Prom
   const made = await tokens.createApiToken({ name: 'first admin', role: 'admin', validFor: null });
   await atomicWriteFile(file, `${made.token.reveal()}\n`, 0o600);
   return file;
+}
+
+/** Links are opened on other machines, so a wildcard address becomes the name that agents use. */
+function publicOrigin(
+  { listen }: ServerOptions,
+  { url, agentUrls: [agentUrl = url] }: RunningServer,
+): string {
+  const origin = new URL(url);
+  if (isWildcard(listen.host)) origin.hostname = new URL(agentUrl).hostname;
+  return origin.origin;
 }

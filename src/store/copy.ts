@@ -16,6 +16,7 @@ const KEYS: Readonly<Record<Exclude<keyof Tables, 'changes' | 'heartbeats'>, str
   states: 'uid',
   journal: 'seq',
   events: 'seq',
+  incidents: 'id',
   leases: 'name',
   sealed: 'name',
   tokens: 'id',
@@ -23,7 +24,7 @@ const KEYS: Readonly<Record<Exclude<keyof Tables, 'changes' | 'heartbeats'>, str
   audit: 'seq',
 };
 /** The schema version that added a table. */
-const ADDED_IN: Readonly<Record<string, number>> = { audit: 3 };
+const ADDED_IN: Readonly<Record<string, number>> = { audit: 3, incidents: 5 };
 const PAGE = 500;
 
 /** Reads one snapshot of the source, without blocking or migrating it, and writes the empty target in one transaction. */

@@ -8,6 +8,10 @@ export interface StoreLimits {
   readonly eventsPerObject: number;
   /** Events kept in all, so that objects that are long gone do not fill the disk. */
   readonly events: number;
+  /** Closed incidents kept per database: two a week for two years. */
+  readonly incidentsPerDatabase: number;
+  /** Closed incidents kept in all, including those of deleted databases. */
+  readonly incidents: number;
   /** Finished steps kept per cluster; open intents are never trimmed. */
   readonly journalPerCluster: number;
   /** Finished steps kept in all; deleted clusters leave theirs behind and age out here. */
@@ -32,6 +36,8 @@ export const STORE_LIMITS: StoreLimits = {
   changes: 10_000,
   eventsPerObject: 100,
   events: 50_000,
+  incidentsPerDatabase: 200,
+  incidents: 100_000,
   journalPerCluster: 500,
   journal: 200_000,
   auditPerType: 100_000,

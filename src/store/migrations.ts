@@ -39,6 +39,7 @@ export const MIGRATIONS: readonly Migration[] = [
   { version: 2, what: 'how long steps were held back', up: addHeldBack },
   { version: 3, what: 'sessions and the audit log', up: addAccess },
   { version: 4, what: 'heartbeats of control planes', up: addHeartbeats },
+  { version: 5, what: 'incidents and the times of repeated events', up: addIncidents },
 ];
 
 async function createEverything(tx: Tx, types: ColumnTypes): Promise<void> {
@@ -117,4 +118,17 @@ async function addHeartbeats(tx: Tx, { text, bigint }: ColumnTypes): Promise<voi
     holder ${text} primary key, beat ${bigint} not null, expires_at ${bigint} not null,
     agents ${bigint} not null, unreachable ${text} not null)`.execute(tx);
   await sql`create index heartbeats_expiry on heartbeats (expires_at)`.execute(tx);
+}
+
+/** As with the heartbeats, the table can exist already. */
+async function addIncidents(tx: Tx, { text, bigint }: ColumnTypes): Promise<void> {
+  await sql`alter table events add column earlier ${text} not null default ''`.execute(tx);
+  await sql`drop table if exists incidents`.execute(tx);
+  await sql`create table incidents (
+    id ${text} primary key, namespace ${text} not null, name ${text} not null, category ${text} not null,
+    started_at ${bigint} not null, ended_at ${bigint}, closed ${bigint} not null, value ${text} not null,
+    acknowledgement ${text} not null, timeline ${text} not null)`.execute(tx);
+  await sql`create index incidents_database on incidents (name, namespace, closed, ended_at, id)`.execute(tx);
+  await sql`create index incidents_start on incidents (started_at, id, namespace, ended_at)`.execute(tx);
+  await sql`create index incidents_end on incidents (closed, ended_at, id)`.execute(tx);
 }

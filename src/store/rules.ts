@@ -1,13 +1,16 @@
 /** What happens to objects, leases and events when they are written: the same for every database. No I/O here. */
+
 import { createHash } from 'node:crypto';
 import { equalValues } from '../base/equal.ts';
 import type {
+  EventFilter,
   JournalOutcome,
   Lease,
   NewEvent,
   NewObject,
   ObjectChange,
   ObjectMetadata,
+  StoredEvent,
   StoredObject,
 } from '../engine/store.ts';
 import { beingDeleted, describeKey } from './errors.ts';
@@ -145,6 +148,21 @@ export function normalEvent(event: NewEvent, messageChars: number): NewEvent & {
   const parts = [event.namespace, ...subjectParts(event), event.type, event.reason, message];
   const id = createHash('sha256').update(JSON.stringify(parts)).digest('hex').slice(0, 32);
   return { ...event, message, at: Math.trunc(event.at), id };
+}
+
+/** Room for 50 earlier times of an event. */
+export const EARLIER_CHARS = 50 * 14;
+
+/** The event with its times in the filter's period, or nothing if it has none. */
+export function withTimes(
+  event: Omit<StoredEvent, 'times'>,
+  earlier: string,
+  { since = -Infinity, until = Infinity }: EventFilter,
+): readonly StoredEvent[] {
+  const times = [...new Set([event.firstAt, ...earlier.split(' ').slice(0, -1).map(Number), event.at])]
+    .filter((at) => at >= since && at < until)
+    .sort((a, b) => a - b);
+  return times.length === 0 ? [] : [{ ...event, times }];
 }
 
 /** What the limit per object counts by; not every subject has a uid. */

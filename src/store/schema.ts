@@ -14,6 +14,7 @@ export interface Tables {
   states: { uid: string; version: number; value: string };
   journal: JournalTable;
   events: EventsTable;
+  incidents: IncidentsTable;
   leases: { name: string; holder: string; epoch: number; expires_at: number };
   /** One row per start of a control plane. */
   heartbeats: { holder: string; beat: number; expires_at: number; agents: number; unreachable: string };
@@ -85,6 +86,22 @@ export interface EventsTable {
   at: number;
   first_at: number;
   count: number;
+  /** The times before `at`, newest first, each followed by a space. The last one may be cut off. */
+  earlier: Generated<string>;
+}
+
+/** `value` is the incident without its timeline. The columns before it repeat the fields that queries use. */
+interface IncidentsTable {
+  id: string;
+  namespace: string;
+  name: string;
+  category: string;
+  started_at: number;
+  ended_at: number | null;
+  closed: number;
+  value: string;
+  acknowledgement: string;
+  timeline: string;
 }
 
 export interface TokensTable {

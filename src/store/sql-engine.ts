@@ -17,8 +17,17 @@ import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, notFound, stateConflict } from './errors.ts';
 import { encodeJson } from './json.ts';
 import { precompiled, rowByKey } from './lookup.ts';
-import { applyRelease, applyStatus, normalEvent, settles, subjectOf } from './rules.ts';
+import {
+  applyRelease,
+  applyStatus,
+  EARLIER_CHARS,
+  normalEvent,
+  settles,
+  subjectOf,
+  withTimes,
+} from './rules.ts';
 import type { EventsTable, JournalTable } from './schema.ts';
+import { writeIncidents } from './sql-incidents.ts';
 import { checkFence } from './sql-leases.ts';
 import { readObject, settle } from './sql-objects.ts';
 import { deleteSealedRows } from './sql-security.ts';
@@ -44,6 +53,7 @@ export async function applyBatch(write: Write, batch: Batch): Promise<number | n
     );
   }
   if (batch.events !== undefined) await addEvents(write, batch.events);
+  write.count(await writeIncidents(write.tx, write.limits, batch));
   for (const prefix of batch.secretPrefixesToDelete ?? []) await deleteSealedRows(write, prefix);
   return version;
 }
@@ -229,6 +239,9 @@ export async function addEvents(write: Write, events: readonly NewEvent[]): Prom
       .onConflict((on) =>
         on.column('id').doUpdateSet((eb) => ({
           count: eb('events.count', '+', 1),
+          earlier: sql<string>`substr(
+            cast(case when events.at < excluded.at then events.at else excluded.at end as text) || ' ' || events.earlier,
+            1, ${sql.lit(EARLIER_CHARS)})`,
           at: eb
             .case()
             .when('events.at', '>', at)
@@ -270,11 +283,21 @@ export async function readEvents(
   if (query.namespaces !== undefined) select = select.where('namespace', 'in', query.namespaces);
   if (query.namespace !== undefined) select = select.where('namespace', '=', query.namespace);
   if (query.uid !== undefined) select = select.where('uid', '=', query.uid);
-  const rows = await select.orderBy('at', 'desc').orderBy('seq', 'desc').limit(query.limit).execute();
-  return rows.reverse().map(decodeEvent);
+  if (query.type !== undefined) select = select.where('type', '=', query.type);
+  if (query.reason !== undefined) select = select.where('reason', '=', query.reason);
+  if (query.since !== undefined) select = select.where('at', '>=', query.since);
+  if (query.until !== undefined) select = select.where('first_at', '<', query.until);
+  select = select.orderBy('at', 'desc').orderBy('seq', 'desc');
+  // An event can occur before and after a period, and not within it.
+  const exact = query.since === undefined || query.until === undefined;
+  const rows = await (exact ? select.limit(query.limit) : select).execute();
+  return rows
+    .flatMap((row) => withTimes(decodeEvent(row), row.earlier, query))
+    .slice(0, query.limit)
+    .reverse();
 }
 
-const decodeEvent = (row: Omit<EventsTable, 'seq'>): StoredEvent => ({
+const decodeEvent = (row: Selectable<EventsTable>): Omit<StoredEvent, 'times'> => ({
   id: row.id,
   namespace: row.namespace,
   regarding: { kind: row.kind, name: row.name, uid: row.uid },

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
 import type { AuditQuery, AuditRecord, StoredAuditRecord } from '../engine/audit.ts';
+import type { IncidentQuery, StoredIncident } from '../engine/incidents.ts';
 import type {
   Batch,
   Heartbeat,
@@ -30,6 +31,7 @@ import type { StoreLimits } from './limits.ts';
 import { migrate } from './migrations.ts';
 import { PendingAudit } from './pendingAudit.ts';
 import * as engine from './sql-engine.ts';
+import { readIncidents } from './sql-incidents.ts';
 import * as leases from './sql-leases.ts';
 import * as objects from './sql-objects.ts';
 import * as security from './sql-security.ts';
@@ -186,6 +188,10 @@ export class SqlStore implements Store {
 
   journal(query: { readonly clusterUid: string; readonly limit: number }): Promise<readonly JournalEntry[]> {
     return this.#read((db) => engine.readJournal(db, query.clusterUid, query.limit));
+  }
+
+  incidents(query: IncidentQuery): Promise<readonly StoredIncident[]> {
+    return this.#read((db) => readIncidents(db, query));
   }
 
   events(query: Parameters<Store['events']>[0]): Promise<readonly StoredEvent[]> {

@@ -1,6 +1,7 @@
 import { trimAudit } from './audit.ts';
 import type { Dialect, Tx } from './dialect.ts';
 import type { StoreLimits } from './limits.ts';
+import { trimIncidents } from './sql-incidents.ts';
 
 /** One write transaction under way, with what it has done so far. */
 export class Write {
@@ -42,6 +43,7 @@ export class Write {
 export async function housekeep(write: Write): Promise<void> {
   await trimChanges(write);
   await trimEvents(write);
+  await trimIncidents(write.tx, write.limits.incidents);
   await trimJournal(write);
   await trimAudit(write.tx, write.limits.auditPerType);
 }

@@ -5,6 +5,7 @@ import { Link, Route, Switch, useLocation } from 'wouter';
 import { useGet } from './api/client.ts';
 import { IdentityContext, signOut, useCan, useIdentity } from './api/session.ts';
 import { Hosts } from './hosts/Hosts.tsx';
+import { IncidentPage, Incidents } from './incidents/Incidents.tsx';
 import logo from './logo.svg';
 import { Audit } from './pages/Audit.tsx';
 import { Fleet } from './pages/Fleet.tsx';
@@ -57,6 +58,12 @@ export function App({ signInError }: { signInError: Error | null }): ReactNode {
                   <Database key={`${namespace}/${name}`} namespace={namespace} name={name} tab={tab} />
                 )}
               </Route>
+              <Route path="/incidents">
+                <Incidents />
+              </Route>
+              <Route path="/incidents/:namespace/:id">
+                {({ namespace, id }) => <IncidentPage namespace={namespace} id={id} />}
+              </Route>
               <Route path="/hosts">
                 <Hosts />
               </Route>
@@ -88,7 +95,10 @@ function Header(): ReactNode {
   const seesHosts = useCan('viewer');
   const administers = useCan('admin');
   const leave = useMutation({ mutationFn: signOut });
-  const section = ['/hosts', '/notifications', '/tokens', '/audit'].includes(location) ? location : '/';
+  const section =
+    ['/incidents', '/hosts', '/notifications', '/tokens', '/audit'].find((path) =>
+      location.startsWith(path),
+    ) ?? '/';
   const link = (href: string, text: string): ReactNode => (
     <Link href={href} aria-current={href === section ? 'page' : undefined}>
       {text}
@@ -102,6 +112,7 @@ function Header(): ReactNode {
       </Link>
       <nav className="tabs" aria-label="Main">
         {link('/', 'Databases')}
+        {link('/incidents', 'Incidents')}
         {seesHosts && link('/hosts', 'Hosts')}
         {administers && link('/notifications', 'Notifications')}
         {administers && link('/tokens', 'Tokens')}

@@ -68,7 +68,7 @@ export class Alerting {
         (database) => subjectOf(database) === subject && statusOf(database)?.phase !== 'Suspended',
       );
     notifier.tracker.retain(exists);
-    const { open, alerts } = notifier.tracker.transitions(this.#open, MAX_QUEUED, now, exists);
+    const { open, alerts } = notifier.tracker.transitions(this.#open, now, { room: MAX_QUEUED, exists });
     this.#open = open;
     for (const alert of alerts) this.#send(alert);
   }

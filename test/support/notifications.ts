@@ -10,6 +10,7 @@ import type { Alert, Notification } from '../../src/protocol/notifications.ts';
 import { masterKeyFrom } from '../../src/security/seal.ts';
 import { openSecrets } from '../../src/security/secrets.ts';
 import type { CertificateAuthority, Secrets } from '../../src/security/types.ts';
+import { IncidentRecorder } from '../../src/server/features/incidents/recorder.ts';
 import {
   DESTINATION_KIND,
   listDestinations,
@@ -19,6 +20,7 @@ import type { ReadRows } from '../../src/server/features/notifications/measureme
 import { Notifier } from '../../src/server/features/notifications/notifier.ts';
 import type { Send } from '../../src/server/features/notifications/send.ts';
 import type { DestinationRequest } from '../../src/server/features/notifications/settings.ts';
+import { SILENCE_KIND } from '../../src/server/features/notifications/silences.ts';
 import { ManualClock } from './engine/clock.ts';
 import { openMemoryStore } from './store/memory.ts';
 
@@ -30,7 +32,7 @@ export class NotifiedFleet {
   readonly attempts: { readonly by: string; readonly notification: Notification }[] = [];
   readonly errors: string[] = [];
   /** The receiver. */
-  answer: () => ReturnType<Send> = async () => null;
+  answer: (notification: Notification) => ReturnType<Send> = async () => null;
   /** What the agents measure. */
   rows: ReadRows = async () => [];
   caNotAfter: number = this.clock.now() + 3650 * DAY;
@@ -47,17 +49,27 @@ export class NotifiedFleet {
       warn: ignore,
       error: (text, fields) => void this.errors.push(`${text} ${JSON.stringify(fields)}`),
     };
-    const engine = new Engine({ store, clock, log, holder, kinds: ['MongoDB', 'Host', DESTINATION_KIND] });
+    const engine = new Engine({
+      store,
+      clock,
+      log,
+      holder,
+      kinds: ['MongoDB', 'Host', DESTINATION_KIND, SILENCE_KIND],
+    });
     const send: Send = (_target, notification) => {
       this.attempts.push({ by: holder, notification });
-      return this.answer();
+      return this.answer(notification);
     };
     const ca = { authority: { notAfter: this.caNotAfter } } as CertificateAuthority;
     const secrets = await this.#secrets;
     const installation = await this.store.initSetting('installation', 'test');
     const rows: ReadRows = (databases) => this.rows(databases);
     const agents = { host: () => null };
-    engine.add(new Notifier({ engine, store, clock, log, secrets, ca, agents, installation, rows, send }));
+    const consoleUrl = (): string => 'http://127.0.0.1';
+    engine.add(new IncidentRecorder({ engine, store, clock, log }));
+    engine.add(
+      new Notifier({ consoleUrl, engine, store, clock, log, secrets, ca, agents, installation, rows, send }),
+    );
     this.#engines.set(holder, engine);
     await engine.open();
   }

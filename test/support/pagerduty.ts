@@ -9,6 +9,7 @@ export const PAGERDUTY_EVENT = z
     event_action: z.enum(['trigger', 'acknowledge', 'resolve']),
     dedup_key: z.string().min(1).max(255),
     client: z.string().optional(),
+    client_url: z.url().optional(),
     payload: z
       .strictObject({
         summary: z.string().min(1).max(1024),

@@ -16,3 +16,20 @@ export function timeOf(flag: string, text: string, now: Millis): Millis {
 
 const UNITS: Readonly<Record<string, Millis>> = { s: SECOND, m: MINUTE, h: HOUR, d: DAY };
 const parseDuration = (text: string): Millis => Number.parseFloat(text) * (UNITS[text.slice(-1)] ?? SECOND);
+
+/** The query parameters for `--since` and `--until`. */
+export function periodOf(
+  since: string | undefined,
+  until: string | undefined,
+  now: Millis,
+): Readonly<Record<'since' | 'until', string | undefined>> {
+  const parse = (flag: string, text: string | undefined): string | undefined =>
+    text === undefined ? undefined : new Date(timeOf(flag, text, now)).toISOString();
+  const period = { since: parse('since', since), until: parse('until', until) };
+  if (period.since && period.until && period.since >= period.until)
+    throw usage(
+      '--since must be earlier than --until',
+      'durations count back from now: --since 12h --until 2h',
+    );
+  return period;
+}

@@ -17,6 +17,10 @@ const eventSpec = z.strictObject({
   count: z.int().min(1).default(1).describe('Number of occurrences.'),
   firstTimestamp: timestampText().optional().describe('Time of the first occurrence.'),
   lastTimestamp: timestampText().optional().describe('Time of the most recent occurrence.'),
+  timestamps: z
+    .array(timestampText())
+    .optional()
+    .describe('Times of the first and the last 51 occurrences, within the requested period.'),
 });
 
 /** Something that happened. Equal events are one with a count. */

@@ -33,6 +33,7 @@ import { restoreSettingsWarnings } from './restoreSettings.ts';
 import { hasNewSource, newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { deletedByChange, deletionWarnings } from './retention.ts';
 import { applySecret } from './secretDocuments.ts';
+import { recordSpecChange } from './specChanges.ts';
 import { storageTypeProblems } from './storageTypes.ts';
 import {
   certificateProblems,
@@ -386,6 +387,7 @@ async function write(
   }
   const version = current.metadata.resourceVersion;
   const object = await deps.store.update(key, { spec, labels, annotations }, version);
+  if (object?.kind === 'MongoDB') await recordSpecChange(deps, current, object);
   const outcome = object?.metadata.resourceVersion === version ? 'unchanged' : 'configured';
   return { outcome, object, previous: current, name: key, warnings };
 }

@@ -63,6 +63,7 @@ export function presentEvent(event: StoredEvent): ApiObject<'Event'> {
       count: event.count,
       firstTimestamp: new Date(event.firstAt).toISOString(),
       lastTimestamp: new Date(event.at).toISOString(),
+      timestamps: event.times.map((at) => new Date(at).toISOString()),
     },
   };
 }

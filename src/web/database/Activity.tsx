@@ -6,25 +6,14 @@ import type { Operation } from '../api/types.ts';
 import { isActive, useRun } from '../change/run.ts';
 import { journalLabel } from '../change/steps.ts';
 import { Watch } from '../change/Watch.tsx';
+import { DatabaseIncidents } from '../incidents/DatabaseIncidents.tsx';
 import { capitalize, databaseUrl, utc, words } from '../ui/format.ts';
-import {
-  Ago,
-  byUid,
-  Card,
-  Empty,
-  Failure,
-  Loaded,
-  Notice,
-  Pill,
-  SmallButton,
-  State,
-  Table,
-} from '../ui/parts.tsx';
+import { Ago, byUid, Card, Empty, Failure, Loaded, Notice, SmallButton, State, Table } from '../ui/parts.tsx';
+import { Events } from './Events.tsx';
 import { type DatabaseProps, useRights } from './rights.ts';
 
 export function Activity({ database }: DatabaseProps): ReactNode {
   const run = useRun(database);
-  const events = useGet('GET namespaces/{ns}/mongodb/{name}/events', at(database.metadata), 3000);
   const journal = useGet('GET namespaces/{ns}/mongodb/{name}/operations', at(database.metadata), 3000);
   const now = database.status?.now;
   const blocked = blocksOf(database.status).length > 0;
@@ -41,26 +30,8 @@ export function Activity({ database }: DatabaseProps): ReactNode {
       )}
       {run && <Watch database={database} run={run} />}
       <Operations database={database} />
-      <Card title="Events">
-        <Loaded query={events}>
-          {({ items }) => (
-            <Table
-              rows={items.toReversed()}
-              rowKey={byUid}
-              pageSize={10}
-              empty={<Empty title="No events" />}
-              columns={{
-                When: ({ spec }) => <Ago time={spec.lastTimestamp} />,
-                Reason: ({ spec }) => (
-                  <Pill tone={spec.type === 'Warning' ? 'warn' : 'neutral'}>{spec.reason}</Pill>
-                ),
-                Details: ({ spec }) => spec.message,
-                Count: ({ spec }) => spec.count,
-              }}
-            />
-          )}
-        </Loaded>
-      </Card>
+      <DatabaseIncidents of={database.metadata} />
+      <Events database={database} />
       <Card title="Step journal">
         <Loaded query={journal}>
           {({ items }) => (

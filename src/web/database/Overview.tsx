@@ -10,6 +10,7 @@ import {
 import type { Condition } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { Adoption } from '../adopt/Adoption.tsx';
+import { DatabaseIncidents } from '../incidents/DatabaseIncidents.tsx';
 import { databaseUrl, labelTone, type Tone, words } from '../ui/format.ts';
 import { Ago, Card, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
 import { Charts } from './Charts.tsx';
@@ -48,6 +49,7 @@ export function Overview({ database }: DatabaseProps): ReactNode {
       <Adoption database={database} />
       <Topology database={database} />
       {urgent && warningList}
+      <DatabaseIncidents of={database.metadata} recent />
       {!isWatched(database) && <Charts database={database} />}
       <Card title="Conditions">
         <Table

@@ -1,9 +1,11 @@
 /** The contract of every Store, which the engine and the APIs rely on. */
+
 import { afterEach, beforeEach, describe } from 'vitest';
 import type { StoreLimits } from '../../../src/store/limits.ts';
 import { another, type Bench, type PlaceOptions, type StorePlace } from './bench.ts';
 import { ManualClock } from './clock.ts';
 import { eventTests, journalTests, leaseTests, stateTests } from './engine-suite.ts';
+import { incidentTests } from './incident-suite.ts';
 import { listTests, objectTests, watchTests } from './object-suite.ts';
 import { securityTests } from './security-suite.ts';
 import { sharedTests } from './shared-suite.ts';
@@ -13,6 +15,8 @@ const LIMITS: Partial<StoreLimits> = {
   changes: 20,
   eventsPerObject: 5,
   events: 20,
+  incidentsPerDatabase: 3,
+  incidents: 5,
   journalPerCluster: 5,
   auditPerType: 3,
   slack: 2,
@@ -53,6 +57,7 @@ export function describeStore(
     leaseTests(at);
     journalTests(at);
     eventTests(at);
+    incidentTests(at);
     securityTests(at);
     sharedTests(at);
   });

@@ -291,6 +291,19 @@ export function eventTests(at: Bench): void {
     expect(second).toMatchObject({ type: 'Warning', count: 1 });
   });
 
+  test('a repeated event keeps its first and latest times, and is filtered by them', async () => {
+    const times = Array.from({ length: 60 }, (_, i) => 1_800_000_000_000 + 10 * i);
+    await at.store.recordEvents([...times.map((at) => event('A', { at })), event('B', { type: 'Warning' })]);
+    expect(await at.store.events({ reason: 'A', limit: 9 })).toMatchObject([
+      { times: [times[0], ...times.slice(-51)] },
+    ]);
+    expect(await at.store.events({ since: times[20], until: times[22], limit: 9 })).toMatchObject([
+      { times: times.slice(20, 22) },
+    ]);
+    expect(await reasons({ since: times[20]! + 1, until: times[21] })).toEqual([]);
+    expect(await reasons({ type: 'Warning' })).toEqual(['B']);
+  });
+
   test('the newest events come, oldest of them first, by namespace or object', async () => {
     const other = { regarding: { kind: 'MongoDB', name: 'users', uid: 'u2' } };
     await at.store.recordEvents([

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../src/base/clock.ts';
 import { equalValues } from '../../../src/base/equal.ts';
 import type { AuditQuery, AuditRecord, StoredAuditRecord } from '../../../src/engine/audit.ts';
+import type { IncidentQuery, StoredIncident } from '../../../src/engine/incidents.ts';
 import type {
   Batch,
   Fence,
@@ -35,6 +36,7 @@ import * as rules from '../../../src/store/rules.ts';
 import { parseSelector } from '../../../src/store/selector.ts';
 import { type ChangeFilter, type ChangeSlice, watchChanges } from '../../../src/store/watch.ts';
 import { filterAudit, trimMemoryAudit } from './memoryAudit.ts';
+import { extraIncidents, filterIncidents, writeIncidents } from './memoryIncidents.ts';
 import { type MemoryDisk, MemoryWrite, memoryDisk } from './memoryTables.ts';
 
 export interface MemoryStoreOptions {
@@ -219,13 +221,18 @@ class MemoryStore implements Store {
     return newest(entriesOf(this.#open(), query.clusterUid), query.limit);
   }
 
+  async incidents(query: IncidentQuery): Promise<readonly StoredIncident[]> {
+    return filterIncidents(this.#open().incidents.values(), query);
+  }
+
   async events(query: Parameters<Store['events']>[0]): Promise<readonly StoredEvent[]> {
     const found = [...this.#open().events.values()]
       .filter(({ event }) => query.namespace === undefined || event.namespace === query.namespace)
       .filter(({ event }) => query.namespaces?.includes(event.namespace) ?? true)
       .filter(({ event }) => query.uid === undefined || event.regarding.uid === query.uid)
       .sort((a, b) => a.event.at - b.event.at || a.seq - b.seq)
-      .map(({ event }) => event);
+      .flatMap(({ event, earlier }) => rules.withTimes(event, earlier, query))
+      .filter(({ type, reason }) => type === (query.type ?? type) && reason === (query.reason ?? reason));
     return newest(found, query.limit);
   }
 
@@ -439,6 +446,7 @@ function applyBatch(write: MemoryWrite, batch: Batch, now: number, limits: Store
     settle(write, current, rules.applyRelease(current, finalizer, now, limits.valueBytes));
   }
   addEvents(write, batch.events ?? [], limits);
+  writeIncidents(write, batch, limits);
   for (const prefix of batch.secretPrefixesToDelete ?? []) removeSealed(write, prefix);
   return version;
 }
@@ -512,7 +520,10 @@ function addEvents(write: MemoryWrite, events: readonly NewEvent[], limits: Stor
     const count = (known?.event.count ?? 0) + 1;
     const next = { ...event, id, at, count, firstAt: known?.event.firstAt ?? event.at };
     const subject = rules.subjectOf(event);
-    write.set(disk.events, id, frozen({ seq: known?.seq ?? ++disk.seq, subject, event: next }));
+    const earlier = known
+      ? `${Math.min(known.event.at, event.at)} ${known.earlier}`.slice(0, rules.EARLIER_CHARS)
+      : '';
+    write.set(disk.events, id, frozen({ seq: known?.seq ?? ++disk.seq, subject, event: next, earlier }));
   }
   for (const subject of new Set(events.map(rules.subjectOf))) trimSubject(write, subject, limits);
 }
@@ -535,6 +546,7 @@ function housekeep(disk: MemoryDisk, rows: number, limits: StoreLimits): void {
   if (disk.rowsSinceHousekeeping < limits.rowsPerHousekeeping) return;
   disk.rowsSinceHousekeeping = 0;
   trimMemoryAudit(disk.audit, limits.auditPerType);
+  for (const { id } of extraIncidents(disk.incidents.values(), limits.incidents)) disk.incidents.delete(id);
   const floor = disk.version - limits.changes;
   if (floor > disk.kept) {
     disk.changes = disk.changes.slice(floor - disk.kept);

@@ -1,4 +1,5 @@
 import type { StoredAuditRecord } from '../../../src/engine/audit.ts';
+import type { StoredIncident } from '../../../src/engine/incidents.ts';
 import type {
   Heartbeat,
   JournalEntry,
@@ -22,6 +23,7 @@ export interface MemoryDisk {
   readonly states: Map<string, MemoryState>;
   readonly journal: Map<string, { readonly seq: number; readonly entry: JournalEntry }>;
   readonly events: Map<string, MemoryEvent>;
+  readonly incidents: Map<string, StoredIncident>;
   readonly leases: Map<string, Lease>;
   readonly heartbeats: Map<string, Heartbeat & { readonly expiresAt: number }>;
   readonly sealed: Map<string, SealedRow>;
@@ -40,7 +42,8 @@ export interface MemoryState {
 interface MemoryEvent {
   readonly seq: number;
   readonly subject: string;
-  readonly event: StoredEvent;
+  readonly event: Omit<StoredEvent, 'times'>;
+  readonly earlier: string;
 }
 
 /** An empty disk. */
@@ -54,6 +57,7 @@ export const memoryDisk = (): MemoryDisk => ({
   states: new Map(),
   journal: new Map(),
   events: new Map(),
+  incidents: new Map(),
   leases: new Map(),
   heartbeats: new Map(),
   sealed: new Map(),

@@ -1,9 +1,17 @@
 /** Declares the commands that run the control plane, the agents and the operator. */
-import { Option } from 'commander';
+
+import { InvalidArgumentError, Option } from 'commander';
+import { HOUR, SECOND } from '../../../base/units.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { collect, parsePriority } from '../../core/options.ts';
+import { collect, parsePriority, parseTimeout } from '../../core/options.ts';
 import { withInstallFlags } from '../install/definitions.ts';
 import { storeOption, withStore } from '../state/definitions.ts';
+
+function parseQuietPeriod(text: string): number {
+  const millis = parseTimeout(text);
+  if (millis >= 20 * SECOND && millis <= HOUR) return millis;
+  throw new InvalidArgumentError('Expected a duration from 20s to 1h.');
+}
 
 const signInFlags = (command: CliCommand): CliCommand =>
   command
@@ -114,6 +122,11 @@ export function serverCommand(program: CliCommand): void {
     .option(
       '--ops-manager-bootstrap <dir>',
       'create an Ops Manager API key from the files orgId, publicKey and privateKey',
+    )
+    .option(
+      '--incident-quiet-period <duration>',
+      'close an incident after this time without a recurrence (default: 5m)',
+      parseQuietPeriod,
     )
     .option('--notifications-file <file>', 'YAML file that declares notification destinations')
     .option('--metrics-token-file <file>', 'file with a bearer token that can read only /api/v1/metrics')

@@ -32,6 +32,7 @@ export interface ServerFlags extends InstallFlags, MaintenanceListen, TlsFlags, 
   readonly store?: string;
   readonly masterKeyFile?: string;
   readonly opsManagerBootstrap?: string;
+  readonly incidentQuietPeriod?: number;
   readonly notificationsFile?: string;
   readonly metricsTokenFile?: string;
   readonly publicUrl?: readonly string[];
@@ -51,6 +52,7 @@ export async function server(options: ServerFlags): Promise<void> {
       ...(options.masterKeyFile === undefined ? {} : { masterKeyFile: options.masterKeyFile }),
       ...(options.publicUrl === undefined ? {} : { publicUrls: options.publicUrl }),
       opsManagerBootstrap: options.opsManagerBootstrap,
+      incidentQuietPeriod: options.incidentQuietPeriod,
       notificationsFile: options.notificationsFile,
       metricsTokenFile: options.metricsTokenFile,
       zerops: zeropsOf(options),

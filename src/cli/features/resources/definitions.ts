@@ -30,10 +30,18 @@ export function readCommands(program: CliCommand): void {
   program
     .subcommand('events [kind] [name]', 'list events, oldest first')
     .option('--limit <number>', 'maximum number of events', parseCount, 100)
+    .option('--since <time>', 'earliest time, such as 12h or 2026-01-31T08:00:00Z')
+    .option('--until <time>', 'only events before this time')
+    .addOption(new Option('--type <type>', 'only events of this type').choices(['Normal', 'Warning']))
+    .option('--reason <reason>', 'only events with this reason, such as PrimaryElected')
     .option('-w, --watch', 'watch for new events')
     .option('-A, --all-namespaces', 'list events in all namespaces')
     .run(async (c, o, words) =>
       (await import('./events.ts')).events(c, words, {
+        since: text(o, 'since'),
+        until: text(o, 'until'),
+        type: text(o, 'type'),
+        reason: text(o, 'reason'),
         limit: o['limit'] as number,
         watch: flag(o, 'watch'),
         allNamespaces: flag(o, 'allNamespaces'),

@@ -1,12 +1,17 @@
 import { urlOf } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError, usage } from '../../../base/error.ts';
-import { listAll, locate } from '../../core/connection/client.ts';
+import { formatMoment } from '../../../base/units.ts';
+import { occurrencesOf } from '../../../model/display/events.ts';
+import { locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
 import { table, type Widths } from '../../core/output.ts';
+import { periodOf } from '../../core/pastTime.ts';
 import { rowsOf } from './rows.ts';
 
-export interface EventOptions {
+type Filter = Readonly<Record<'since' | 'until' | 'type' | 'reason', string | undefined>>;
+
+export interface EventOptions extends Filter {
   readonly limit: number;
   readonly watch: boolean;
   readonly allNamespaces: boolean;
@@ -21,14 +26,22 @@ export async function events(
   const { terminal, client, output } = context;
   const source = await sourceOf(context, words, options);
   const wide = output === 'wide';
+  const { since, until, type, reason, limit } = options;
+  const filter = { ...periodOf(since, until, context.now()), type, reason };
   if (!options.watch) {
-    const items = await itemsOf(context, source, words, options.limit);
+    const items = await itemsOf(context, source, words, filter, limit);
     if (structured(context)) await printData(context, items);
     else if (output === 'name') for (const item of items) terminal.out(nameOf(item));
     else if (items.length === 0)
       terminal.err(`no events${options.allNamespaces ? '' : ` in namespace ${context.namespace}`}`);
     else {
-      const { headings, rows } = rowsOf('Event', items, wide, options.allNamespaces, context.now());
+      const shown = occurrencesOf(items).slice(-limit);
+      const { headings, rows } = rowsOf('Event', shown, wide, options.allNamespaces, context.now());
+      if (since ?? until) {
+        headings.unshift('TIME');
+        for (const [i, { spec }] of shown.entries())
+          rows[i]?.unshift(formatMoment(Date.parse(spec.lastTimestamp ?? '')));
+      }
       terminal.out(table(headings, rows));
     }
     return;
@@ -37,7 +50,7 @@ export async function events(
   let buffered: ApiObject[] | null = [];
   const rows = (items: readonly ApiObject[]) =>
     rowsOf('Event', items, wide, options.allNamespaces, context.now());
-  for await (const event of client.watch(urlOf(source.route, source), {}, context.io.interrupted())) {
+  for await (const event of client.watch(urlOf(source.route, source), filter, context.io.interrupted())) {
     if (output === 'name') {
       if (event.type !== 'LISTED') terminal.out(nameOf(event.object));
     } else if (event.type === 'LISTED') {
@@ -56,14 +69,18 @@ async function itemsOf(
   { client, namespace }: Context,
   { route, params }: Awaited<ReturnType<typeof sourceOf>>,
   words: readonly string[],
+  filter: Filter,
   limit: number,
-): Promise<readonly ApiObject[]> {
+): Promise<readonly ApiObject<'Event'>[]> {
   try {
-    return (await client.call(route, { params, query: { limit } })).items;
+    return (await client.call(route, { params, query: { ...filter, limit } })).items as ApiObject<'Event'>[];
   } catch (failure) {
     if (!(failure instanceof BelayError) || failure.code !== 'NotFound' || words.length === 0) throw failure;
     const { kind, name } = await targetOf(words);
-    const all = await listAll(client, 'events', kind.namespaced ? namespace : 'default');
+    const { items: all } = await client.call('GET namespaces/{ns}/events', {
+      params: { ns: kind.namespaced ? namespace : 'default' },
+      query: { ...filter, limit: 1000 },
+    });
     const about = all.filter(
       ({ spec: { regarding } }) => regarding.kind === kind.kind && regarding.name === name,
     );

@@ -21,7 +21,12 @@ import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
 import { desiredFrom, knownStatus } from '../../../mongodb/plan/index.ts';
 import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
-import { ALERT_TYPES, type AlertRemedy, type AlertType } from '../../../protocol/notifications.ts';
+import {
+  ALERT_TYPES,
+  type Alert,
+  type AlertRemedy,
+  type AlertType,
+} from '../../../protocol/notifications.ts';
 import { archiveGaps, isArchiveBehind, isOplogRunningOut } from '../../core/archiveHealth.ts';
 import {
   AGENT_CERTIFICATE_WARNING,
@@ -37,6 +42,7 @@ import {
   RUNNING_OVERDUE_AFTER,
 } from './limits.ts';
 import { DEFAULT_LIMITS, type Limits } from './settings.ts';
+import { detailsOf } from './text.ts';
 
 export interface Finding {
   readonly type: AlertType;
@@ -46,6 +52,9 @@ export interface Finding {
   readonly after: Millis;
   /** When it began, if the status says so. */
   readonly since?: Millis;
+  /** Occurrences that are too short for an alert add up. */
+  readonly cumulative?: boolean;
+  readonly details?: Pick<Alert, 'cause' | 'impact'>;
   readonly message: string;
   readonly remedies: readonly AlertRemedy[];
 }
@@ -186,7 +195,15 @@ const degraded: Rule = (database) => {
         ? problem.members
         : [conditionOf(database, 'Ready')?.reason ?? problem.cause];
       return causes.map(
-        (cause): Finding => ({ type: 'Degraded', cause, after, message, remedies: statusRemedies(database) }),
+        (cause): Finding => ({
+          type: 'Degraded',
+          cause,
+          after,
+          cumulative: after > 0,
+          details: detailsOf(database.status),
+          message,
+          remedies: statusRemedies(database),
+        }),
       );
     });
   const recovered = health.problems.length === 0 && members.every((member) => member.health === 'healthy');
@@ -203,10 +220,12 @@ const notWritable: Rule = (database) => {
       (problem) => isOutage(problem) && !(problem.expected && (restoring || problem.lock !== undefined)),
     )
     .map(
-      ({ replicaSet: cause = 'routers' }): Finding => ({
+      ({ replicaSet: cause = 'routers', expected }): Finding => ({
         type: 'NotWritable',
         cause,
         after: FIRE_AFTER,
+        cumulative: !expected,
+        details: detailsOf(database.status),
         message,
         remedies: statusRemedies(database),
       }),
@@ -315,7 +334,11 @@ const backUp = (database: Database): readonly AlertRemedy[] => [
   describe(database, 'find the cause in the BackupReady condition and the events'),
   remedy(
     'then take a backup',
-    backUpText(desiredOf(database), database.status.backup?.lastSnapshot !== undefined),
+    backUpText(
+      desiredOf(database),
+      database.status.backup?.lastSnapshot !== undefined ||
+        database.spec.backup?.schedules.some(({ type }) => type === 'snapshot'),
+    ),
   ),
 ];
 

@@ -7,28 +7,31 @@ import type { Alert, Notification } from '../../../protocol/notifications.ts';
 import { SMTP_TIMEOUT } from './limits.ts';
 import type { Settings } from './settings.ts';
 import { parseSmtpUrl } from './smtpUrl.ts';
-import { oneLine, remedyText, summaryOf, titleOf } from './text.ts';
+import { causeLines, installationLines, oneLine, remedyText, summaryOf, titleOf } from './text.ts';
 import type { SendFailure } from './webhook.ts';
 
 function section(alert: Alert): string {
-  const { severity, message, remedies, startedAt, resolvedAt } = alert;
+  const { severity, message, remedies, startedAt, resolvedAt, url } = alert;
   return [
     oneLine(titleOf(alert)),
     `  ${oneLine(message)}`,
+    ...causeLines(alert).map((line) => `  ${line}`),
     resolvedAt === undefined ? `  ${severity}, since ${startedAt}` : `  from ${startedAt} to ${resolvedAt}`,
+    ...(url === undefined ? [] : [`  ${url}`]),
     ...remedies.map(
       (remedy) => `  - ${remedyText({ ...remedy, description: oneLine(remedy.description) }, '\n      ')}`,
     ),
   ].join('\n');
 }
 
-export function emailOf({ id, alerts }: Notification, from: string, to: readonly string[]) {
+export function emailOf(notification: Notification, from: string, to: readonly string[]) {
+  const { id, alerts } = notification;
   const critical = alerts.some(({ state, severity }) => state === 'firing' && severity === 'critical');
   return {
     from: { name: 'Belay', address: from },
     to: to.map((address) => ({ name: '', address })),
     subject: oneLine(`[Belay] ${critical ? 'CRITICAL ' : ''}${summaryOf(alerts)}`),
-    text: `${alerts.map(section).join('\n\n')}\n`,
+    text: `${[...alerts.map(section), ...installationLines(notification)].join('\n\n')}\n`,
     messageId: `<${id}@${from.split('@')[1]}>`,
     // Asks for no out-of-office replies (RFC 3834).
     headers: { 'Auto-Submitted': 'auto-generated' },
@@ -66,7 +69,9 @@ export async function sendEmail(
   } catch (error) {
     if (signal.aborted)
       return { message: `the mail server did not answer within ${SMTP_TIMEOUT / SECOND} s` };
-    return { message: failureText(error as SmtpError) };
+    const { command, responseCode = 0 } = error as SmtpError;
+    const rejected = command === 'DATA' && responseCode >= 500;
+    return { message: failureText(error as SmtpError), ...(rejected && { rejected }) };
   } finally {
     connection.destroy();
   }

@@ -7,6 +7,8 @@ export const MAX_DESTINATIONS = 20;
 export const FIRE_AFTER: Millis = MINUTE;
 /** A member that keeps crashing is one problem. */
 export const RESOLVE_AFTER: Millis = 20 * SECOND;
+/** By default, a fault that recurs within this time continues its incident. */
+export const QUIET_PERIOD: Millis = 5 * MINUTE;
 /** Problems that begin within this time share a notification. */
 export const GROUP_WAIT: Millis = 5 * SECOND;
 /** The least time between writes of a destination's state, and between its requests. Slack allows one a second. */
@@ -41,11 +43,14 @@ export const SMTP_TIMEOUT: Millis = 20 * SECOND;
 export const FIRST_RETRY: Millis = 5 * SECOND;
 export const MAX_RETRY: Millis = 5 * MINUTE;
 export const MAX_RETRY_AFTER: Millis = HOUR;
+/** About a day of attempts for an alert that the receiver rejects. */
+export const REJECTED_ATTEMPTS = 34;
 
 export const ALERTS_PER_NOTIFICATION = 100;
 export const DELIVERIES_KEPT = 10;
 /** These keep a destination's state below the store's limit for one value. Further problems wait for room. */
 export const MAX_QUEUED = 300;
+export const MAX_REJECTED = 100;
 export const MAX_OPEN = 10_000;
 export const MAX_CAUSES = 20;
 export const MAX_REMEDIES = 6;

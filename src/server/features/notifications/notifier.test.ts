@@ -316,3 +316,39 @@ test('a short oplog window resolves only on a measurement', async () => {
   await fleet.clock.advance(3 * MINUTE);
   expect(sent()).toEqual(['firing OplogWindowShort', 'resolved OplogWindowShort']);
 });
+
+test('a rejected alert holds up no other, and is delivered once the receiver accepts it', async () => {
+  const accepted: string[] = [];
+  let refused = 'db2';
+  fleet.answer = async ({ alerts }) => {
+    if (alerts.length > 3 || alerts.some(({ name }) => name === refused))
+      return { message: 'status 400', rejected: true };
+    accepted.push(...alerts.map(({ name }) => name));
+    return null;
+  };
+  await fleet.addDestination();
+  for (let i = 0; i < 9; i++) await fleet.report(`shop/db${i}`, statusWith({ 1: DOWN }));
+  await fleet.clock.advance(30 * SECOND);
+  expect(accepted).toHaveLength(8);
+  await fleet.clock.advance(10 * MINUTE);
+  await lasting(8 * SECOND, { 1: DOWN });
+  expect(await fleet.delivery()).toMatchObject({
+    queued: 1,
+    failure: { message: 'status 400 (Degraded: shop/db2 was set aside)' },
+  });
+  refused = '';
+  await fleet.addDestination();
+  await fleet.clock.advance(2 * SECOND);
+  expect(accepted.slice(8)).toEqual(['orders', 'db2']);
+  expect((await fleet.delivery())?.failure).toBeUndefined();
+});
+
+test('a rejected alert is not repeated after its resolution', async () => {
+  fleet.answer = async ({ alerts }) =>
+    alerts[0]?.state === 'firing' ? { message: 'status 413', rejected: true } : null;
+  await fleet.addDestination();
+  await lasting(MINUTE, { 1: DOWN });
+  await lasting(10 * MINUTE);
+  expect(sent().at(-1)).toBe('resolved Degraded');
+  expect(await fleet.delivery()).toMatchObject({ queued: 0 });
+});

@@ -14,6 +14,7 @@ import { isKind } from '../../../engine/store.ts';
 import { RISKS_ANNOTATION } from '../../../model/kinds/risk.ts';
 import type { CertificateAuthority } from '../../../security/types.ts';
 import { readinessOf } from '../../core/readiness.ts';
+import { recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { batches } from '../metrics/exposition.ts';
 import {
@@ -21,12 +22,15 @@ import {
   databaseFindings,
   type Findings,
   hostFindings,
+  type Measured,
   NOTHING,
   UNKNOWN,
 } from './conditions.ts';
 import type { StoredDestination } from './destinations.ts';
 import { DESTINATION_KIND, deliver } from './destinations.ts';
+import { groupedTransitions, ungrouped } from './grouping.ts';
 import { beatTime, withBeatEnded, withBeatStarted, withheld } from './heartbeat.ts';
+import { withLinks, withoutAcknowledgedReminders } from './incidentLinks.ts';
 import { MAX_QUEUED, PACE, SWEEP_EVERY } from './limits.ts';
 import { Measurements, type ReadRows } from './measurements.ts';
 import {
@@ -38,10 +42,12 @@ import {
   withDelivery,
   withFailure,
   withNotification,
+  withRejection,
   withTransitions,
 } from './outbox.ts';
 import type { Send } from './send.ts';
 import { intervalOf, type Limits, limitsOf, reminderOf } from './settings.ts';
+import { isActive, SILENCE_KIND } from './silences.ts';
 import { type Subject, Tracker } from './tracker.ts';
 
 interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'clock' | 'log'> {
@@ -51,6 +57,8 @@ interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'clock' | 'log'> {
   readonly installation: string;
   readonly rows: ReadRows;
   readonly send?: Send;
+  readonly quietPeriod?: Millis | undefined;
+  readonly consoleUrl?: (() => string | undefined) | undefined;
 }
 
 /** A destination whose lease this process holds. */
@@ -67,7 +75,23 @@ interface Owned {
   accepted?: { readonly id: string; readonly warning: string | undefined };
 }
 
-const subjectOf = ({ metadata }: StoredObject): Subject => `MongoDB/${metadata.namespace}/${metadata.name}`;
+export const subjectOf = ({ metadata }: StoredObject): Subject =>
+  `MongoDB/${metadata.namespace}/${metadata.name}`;
+
+/** One unreadable object must stop neither the informer nor the other notifications. */
+export function findingsOf(
+  { clock, log }: Pick<Deps, 'clock' | 'log'>,
+  database: StoredObject<'MongoDB'>,
+  limits: Limits,
+  measured?: Measured,
+): Findings {
+  try {
+    return databaseFindings(database, clock.now(), limits, measured);
+  } catch (error) {
+    log.error('cannot check for alerts', { subject: subjectOf(database), error: String(error) });
+    return UNKNOWN;
+  }
+}
 
 export class Notifier implements Reconciler {
   readonly kind = DESTINATION_KIND;
@@ -101,7 +125,7 @@ export class Notifier implements Reconciler {
     const owned = this.#owned.get(uid) ?? {
       destination,
       limits: limitsOf(destination.spec.thresholds),
-      tracker: new Tracker(),
+      tracker: new Tracker(this.#deps.quietPeriod),
       sweepAt: 0,
       waking: false,
       stored: null,
@@ -120,21 +144,34 @@ export class Notifier implements Reconciler {
     // A heartbeat's failure has nothing to retry once the destination has another format.
     if (outbox.failure !== null && queuedIn(outbox) === 0) outbox = { ...outbox, failure: null };
     const now = clock.now();
-    const transitions = owned.tracker.transitions(
-      outbox.open,
-      MAX_QUEUED - queuedIn(outbox),
-      now,
-      (subject) => this.#covers(owned, subject),
-      reminderOf(destination.spec),
-    );
-    outbox = withTransitions(outbox, transitions, now);
-    if (sendTime(outbox, generation) <= now)
-      outbox = withNotification(outbox, randomUUID(), destination.spec.format);
+    const options = {
+      room: MAX_QUEUED - queuedIn(outbox),
+      exists: (subject: Subject) => this.#covers(owned, subject),
+      isSilenced: (subject: Subject) => this.#isSilenced(subject, now),
+      remindEvery: reminderOf(destination.spec),
+    };
+    // A program may depend on any type of alert, so it gets them all.
+    const transitions =
+      destination.spec.format === 'generic'
+        ? owned.tracker.transitions(ungrouped(outbox.open), now, options)
+        : groupedTransitions(owned.tracker, outbox.open, now, options);
+    const alerts = await withoutAcknowledgedReminders(store, transitions.alerts);
+    outbox = withTransitions(outbox, { ...transitions, alerts }, now);
+    if (sendTime(outbox, generation) <= now) outbox = await this.#withNext(outbox, destination);
     await this.#save(owned, fence, outbox);
     if (sendTime(outbox, generation) > now)
       return Math.min(owned.sweepAt, transitions.nextAt, sendTime(outbox, generation));
     if (engine.leases.holds(fence)) await this.#save(owned, fence, await this.#attempt(owned, outbox));
     return clock.now() + PACE;
+  }
+
+  async #withNext(outbox: Outbox, { spec, metadata }: StoredDestination): Promise<Outbox> {
+    const { store, installation: id, consoleUrl } = this.#deps;
+    const next = withNotification(outbox, randomUUID(), spec.format, metadata.generation);
+    if (next === outbox || next.sending === null) return next;
+    const url = consoleUrl?.();
+    const alerts = await withLinks(store, next.sending.alerts, url);
+    return { ...next, sending: { ...next.sending, alerts, installation: { id, ...(url && { url }) } } };
   }
 
   async #attempt(owned: Owned, outbox: Outbox): Promise<Outbox> {
@@ -146,6 +183,7 @@ export class Notifier implements Reconciler {
       const { name, generation } = owned.destination.metadata;
       if (failure !== null)
         log.warn('notification not delivered', { destination: name, error: failure.message });
+      if (failure?.rejected) return withRejection(outbox, sending, failure, generation, clock.now());
       if (failure !== null && !failure.partial) return withFailure(outbox, failure, generation, clock.now());
       owned.accepted = { id: sending.id, warning: failure?.message };
     }
@@ -232,14 +270,15 @@ export class Notifier implements Reconciler {
     owned.sweepAt = now + SWEEP_EVERY;
   }
 
-  /** One unreadable object must stop neither the informer nor the other notifications. */
   #findings(database: StoredObject<'MongoDB'>, limits: Limits): Findings {
-    try {
-      return databaseFindings(database, this.#deps.clock.now(), limits, this.#measurements.of(database));
-    } catch (error) {
-      this.#deps.log.error('cannot check for alerts', { subject: subjectOf(database), error: String(error) });
-      return UNKNOWN;
-    }
+    return findingsOf(this.#deps, database, limits, this.#measurements.of(database));
+  }
+
+  #isSilenced(subject: Subject, now: Millis): boolean {
+    const { informer } = this.#deps.engine;
+    const [kind = '', namespace = '', name = ''] = subject.split('/');
+    const uid = informer.get({ kind, namespace, name })?.metadata.uid;
+    return uid !== undefined && isActive(informer.get(recordKey(SILENCE_KIND, uid)), now);
   }
 
   #changed(change: ObjectChanged): void {

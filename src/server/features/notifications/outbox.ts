@@ -10,13 +10,28 @@ import {
   DELIVERIES_KEPT,
   FIRST_RETRY,
   GROUP_WAIT,
+  MAX_REJECTED,
   MAX_RETRY,
   MAX_RETRY_AFTER,
   PACE,
+  REJECTED_ATTEMPTS,
 } from './limits.ts';
 import { summaryOf } from './text.ts';
 import type { OpenAlerts, Transitions } from './tracker.ts';
 import type { SendFailure } from './webhook.ts';
+
+interface Failure {
+  readonly message: string;
+  readonly attempts: number;
+  readonly since: Millis;
+  /** Of the destination. A change to it ends the backoff. */
+  readonly generation: number;
+}
+
+interface Rejected extends Failure {
+  readonly alert: Alert;
+  readonly retryAt: Millis;
+}
 
 export interface Outbox {
   readonly open: OpenAlerts;
@@ -24,13 +39,11 @@ export interface Outbox {
   /** Stored before its first attempt, so that every attempt, from any control plane, has the same id and body. */
   readonly sending: Notification | null;
   readonly sendAt: Millis;
-  readonly failure: {
-    readonly message: string;
-    readonly attempts: number;
-    readonly since: Millis;
-    /** Of the destination. A change to it ends the backoff. */
-    readonly generation: number;
-  } | null;
+  readonly failure: Failure | null;
+  /** Alerts that the receiver refused for their content. They are retried singly, while nothing else waits. */
+  readonly rejected?: readonly Rejected[];
+  /** The most alerts in the next notification, after a larger one was refused. */
+  readonly size?: number;
   readonly delivered: DeliveryStatus['delivered'];
 }
 
@@ -62,15 +75,34 @@ export function withTransitions(outbox: Outbox, transitions: Transitions, now: M
   };
 }
 
+const retryTime = (rejected: Rejected, generation: number): Millis =>
+  rejected.generation === generation ? rejected.retryAt : 0;
+
+const nextRejected = ({ rejected = [] }: Outbox, generation: number): Rejected | undefined =>
+  rejected.toSorted((a, b) => retryTime(a, generation) - retryTime(b, generation))[0];
+
+/** A later alert supersedes a rejected one with its key, which must not arrive after it. */
+const rejectedWithout = ({ rejected = [] }: Outbox, alerts: readonly Alert[]): readonly Rejected[] =>
+  rejected.filter(({ alert }) => !alerts.some(({ key }) => key === alert.key));
+
 /** Infinite if there is nothing to send. */
 export function sendTime(outbox: Outbox, generation: number): Millis {
-  if (queuedIn(outbox) === 0) return Number.POSITIVE_INFINITY;
-  return outbox.failure !== null && outbox.failure.generation !== generation ? 0 : outbox.sendAt;
+  if (queuedIn(outbox) > 0)
+    return outbox.failure !== null && outbox.failure.generation !== generation ? 0 : outbox.sendAt;
+  const rejected = nextRejected(outbox, generation);
+  return rejected ? retryTime(rejected, generation) : Number.POSITIVE_INFINITY;
 }
 
 /** With more alerts than one notification holds, the critical ones go first. */
-export function withNotification(outbox: Outbox, id: string, format: DestinationFormat): Outbox {
-  const size = format === 'pagerduty' ? 1 : ALERTS_PER_NOTIFICATION;
+export function withNotification(
+  outbox: Outbox,
+  id: string,
+  format: DestinationFormat,
+  generation: number,
+): Outbox {
+  const rejected = queuedIn(outbox) === 0 && nextRejected(outbox, generation);
+  if (rejected) return { ...outbox, sending: { id, alerts: [rejected.alert] } };
+  const size = format === 'pagerduty' ? 1 : (outbox.size ?? ALERTS_PER_NOTIFICATION);
   // A larger one was made for the destination's earlier format.
   if (outbox.sending !== null && outbox.sending.alerts.length <= size) return outbox;
   const all = [...(outbox.sending?.alerts ?? []), ...outbox.queue];
@@ -91,6 +123,11 @@ export function withDelivery(
     sending: null,
     sendAt: now + PACE,
     failure: null,
+    rejected: rejectedWithout(outbox, alerts),
+    size: Math.min(
+      ALERTS_PER_NOTIFICATION,
+      outbox.queue.length > 0 ? 2 * (outbox.size ?? Infinity) : Infinity,
+    ),
     delivered: [delivery, ...outbox.delivered].slice(0, DELIVERIES_KEPT),
   };
 }
@@ -106,17 +143,50 @@ export function withFailure(outbox: Outbox, failure: SendFailure, generation: nu
   };
 }
 
-export function statusOf(outbox: Outbox): DeliveryStatus {
-  const { open, failure, sendAt, delivered } = outbox;
+/** Halves a refused notification, and sets a single alert aside. */
+export function withRejection(
+  outbox: Outbox,
+  { alerts }: Notification,
+  { message }: SendFailure,
+  generation: number,
+  now: Millis,
+): Outbox {
+  const next = { ...outbox, sending: null, failure: null, sendAt: now + PACE };
+  const [alert] = alerts;
+  if (alert === undefined || alerts.length > 1)
+    return { ...next, queue: [...alerts, ...outbox.queue], size: Math.ceil(alerts.length / 2) };
+  const before = outbox.rejected?.find(
+    (old) => old.alert.key === alert.key && old.alert.state === alert.state,
+  );
+  const attempts = (before?.attempts ?? 0) + 1;
+  const entry = {
+    alert,
+    attempts,
+    generation,
+    message: `${message} (${summaryOf(alerts)} was set aside)`,
+    since: before?.since ?? now,
+    retryAt: now + backoff(attempts, FIRST_RETRY, MAX_RETRY_AFTER),
+  };
+  const rejected = [...rejectedWithout(outbox, alerts), ...(attempts < REJECTED_ATTEMPTS ? [entry] : [])];
   return {
-    firing: Object.keys(open).length,
-    queued: queuedIn(outbox),
+    ...next,
+    rejected: rejected.slice(-MAX_REJECTED),
+    size: outbox.queue.length > 0 ? 1 : ALERTS_PER_NOTIFICATION,
+  };
+}
+
+export function statusOf(outbox: Outbox): DeliveryStatus {
+  const { open, sendAt, delivered, sending } = outbox;
+  const failure = outbox.failure ? { ...outbox.failure, retryAt: sendAt } : outbox.rejected?.at(-1);
+  return {
+    firing: Object.values(open).filter(({ unsent }) => !unsent).length,
+    queued: queuedIn(outbox) + rejectedWithout(outbox, sending?.alerts ?? []).length,
     ...(failure && {
       failure: {
         message: failure.message,
         attempts: failure.attempts,
         since: formatMoment(failure.since),
-        retryAt: formatMoment(sendAt),
+        retryAt: formatMoment(failure.retryAt),
       },
     }),
     delivered,

@@ -16,11 +16,12 @@ function dedupKey(installation: string, { key }: Alert): string {
 export function pagerDutyEvent(routingKey: string, installation: string, alert: Alert): object {
   const event = { routing_key: routingKey, dedup_key: dedupKey(installation, alert) };
   if (alert.state === 'resolved') return { ...event, event_action: 'resolve' };
-  const { message, severity, startedAt, kind, namespace, type, remedies } = alert;
+  const { message, severity, startedAt, kind, namespace, type, remedies, cause, url } = alert;
   return {
     ...event,
     event_action: 'trigger',
     client: 'Belay',
+    ...(url && { client_url: url }),
     payload: {
       summary: oneLine(`${titleOf(alert)}: ${message}`)
         .slice(0, MAX_SUMMARY)
@@ -31,7 +32,12 @@ export function pagerDutyEvent(routingKey: string, installation: string, alert: 
       component: kind,
       ...(namespace !== '' && { group: namespace }),
       class: type,
-      custom_details: { message, remedies: remedies.map((remedy) => remedyText(remedy, ' ')) },
+      custom_details: {
+        message,
+        cause,
+        installation,
+        remedies: remedies.map((remedy) => remedyText(remedy, ' ')),
+      },
     },
   };
 }

@@ -68,6 +68,8 @@ test('a destination is set, tested, listed and removed, and its URL appears nowh
 test('a failure names its cause and the delay that the receiver asks for', async () => {
   const send = (): ReturnType<typeof sendWebhook> =>
     sendWebhook(secret(receiver.url), 'generic', { id: 'a', alerts: [] });
+  receiver.answer = { status: 413, headers: { connection: 'close' } };
+  expect(await send()).toMatchObject({ rejected: true });
   receiver.answer = { status: 429, headers: { 'retry-after': '30', connection: 'close' } };
   expect(await send()).toEqual({ message: 'the receiver answered with status 429', retryAfter: 30_000 });
   await receiver.close();

@@ -1,5 +1,8 @@
 /** Alerts as plain text. Pure. */
-import type { Alert, AlertRemedy } from '../../../protocol/notifications.ts';
+import type { MongoDBStatus } from '../../../model/index.ts';
+import { isMemberProblem } from '../../../model/kinds/health.ts';
+import type { Alert, AlertRemedy, Notification } from '../../../protocol/notifications.ts';
+import { MAX_TEXT } from './limits.ts';
 
 export const subjectText = ({ kind, namespace, name }: Alert): string =>
   kind === 'MongoDB' ? `${namespace}/${name}` : kind === 'Host' ? `host ${name}` : name;
@@ -15,3 +18,32 @@ export const oneLine = (text: string): string => text.replace(/[\p{Cc}\p{Zl}\p{Z
 
 export const remedyText = ({ description, command, losesData }: AlertRemedy, separator: string): string =>
   `${losesData ? 'CAN LOSE DATA: ' : ''}${description}${command === undefined ? '' : `:${separator}${command}`}`;
+
+export const shortened = (text: string, length: number = MAX_TEXT): string =>
+  (text.length > length ? `${text.slice(0, length)}…` : text).toWellFormed();
+
+/** The unplanned problems, with what the status message leaves out: why processes ended, and which hosts are silent. */
+export function detailsOf({ health, members }: MongoDBStatus): Pick<Alert, 'cause' | 'impact'> {
+  const causes = (health?.problems ?? [])
+    .filter(({ expected }) => !expected)
+    .map((problem) => {
+      const silent = problem.cause === 'HostUnreachable' || problem.cause === 'AgentNotConnected';
+      const notes = members
+        .filter(({ name }) => isMemberProblem(problem) && problem.members.includes(name))
+        .flatMap(({ failure, hostName }) => (silent && hostName ? `host ${hostName}` : (failure ?? [])));
+      return notes.length === 0 ? problem.message : `${problem.message} (${[...new Set(notes)].join(', ')})`;
+    });
+  return {
+    ...(causes.length > 0 && { cause: shortened(causes.join('; ')) }),
+    ...(health?.writes === 'Unknown' && { impact: 'writes may have stopped' }),
+  };
+}
+
+/** Empty if the message says it all. */
+export const causeLines = ({ cause, message }: Alert): readonly string[] =>
+  cause === undefined || message.includes(cause) ? [] : [`Cause: ${oneLine(cause)}`];
+
+export const installationLines = ({ installation }: Notification): readonly string[] =>
+  installation
+    ? [`Belay installation ${installation.id}${installation.url ? ` at ${installation.url}` : ''}`]
+    : [];

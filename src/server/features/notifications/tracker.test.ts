@@ -20,7 +20,7 @@ function alertsWithBreaks(seconds: number): readonly string[] {
       remedies: [],
     };
     tracker.observe('MongoDB/shop/orders', elapsed < 30 ? { found: [finding], undecided: [] } : NOTHING, now);
-    const result = tracker.transitions(open, 10, now, () => true);
+    const result = tracker.transitions(open, now, { room: 10 });
     open = result.open;
     sent.push(...result.alerts.map(({ state }) => `${state} after ${second} s`));
   }
@@ -48,7 +48,7 @@ test.each([
       (cause): Finding => ({ type: 'Degraded', cause, after: MINUTE, message, remedies: [] }),
     );
     tracker.observe('MongoDB/shop/orders', { found, undecided: [] }, now);
-    const result = tracker.transitions(open, 10, now, () => true);
+    const result = tracker.transitions(open, now, { room: 10 });
     open = result.open;
     sent += result.alerts.length;
   }

@@ -1,8 +1,10 @@
-/** Times the findings for one destination, and decides which alerts fire and resolve. It has no I/O and no clock. */
+/** Times the findings for one destination or for the incidents, and decides which alerts fire and resolve. It has no I/O and no clock. */
+
 import { formatMoment, type Millis } from '../../../base/units.ts';
 import type { Alert, AlertType } from '../../../protocol/notifications.ts';
 import type { Finding, Findings } from './conditions.ts';
-import { FIRE_AFTER, MAX_CAUSES, MAX_OPEN, MAX_REMEDIES, MAX_TEXT, RESOLVE_AFTER } from './limits.ts';
+import { FIRE_AFTER, MAX_CAUSES, MAX_OPEN, MAX_REMEDIES, QUIET_PERIOD, RESOLVE_AFTER } from './limits.ts';
+import { shortened } from './text.ts';
 
 /** `KIND/NAMESPACE/NAME` */
 export type Subject = string;
@@ -15,6 +17,19 @@ interface OpenAlert {
   readonly causes: readonly string[];
   /** When a critical problem was last reported. */
   readonly sentAt?: Millis;
+  /** With grouping: it has resolved, and stays for the quiet period. */
+  readonly endedAt?: Millis;
+  /** With grouping: a worse alert was sent in its place. */
+  readonly unsent?: true;
+}
+
+export interface Options {
+  /** The most alerts to return. */
+  readonly room: number;
+  readonly maxOpen?: number;
+  readonly exists?: (subject: Subject) => boolean;
+  readonly isSilenced?: (subject: Subject) => boolean;
+  readonly remindEvery?: Millis | null;
 }
 
 interface Timed {
@@ -52,25 +67,39 @@ const RESOLUTIONS: Readonly<Record<AlertType, string>> = {
 
 const CRITICAL: readonly AlertType[] = ['NotWritable', 'DataAtRisk', 'DataMissing', 'ArchiveOplogRunningOut'];
 
-const shortened = (text: string): string =>
-  (text.length > MAX_TEXT ? `${text.slice(0, MAX_TEXT)}…` : text).toWellFormed();
+export const severityOf = (type: string): Alert['severity'] =>
+  CRITICAL.includes(type as AlertType) ? 'critical' : 'warning';
 
-const subjectOf = (key: string): Subject => key.slice(key.indexOf('/') + 1);
+export const subjectOfKey = (key: string): Subject => key.slice(key.indexOf('/') + 1);
 
-function identityOf(key: string): Pick<Alert, 'key' | 'type' | 'severity' | 'kind' | 'namespace' | 'name'> {
+export function identityOf(
+  key: string,
+): Pick<Alert, 'key' | 'type' | 'severity' | 'kind' | 'namespace' | 'name'> {
   const [type, kind, namespace, name] = key.split('/') as [AlertType, Alert['kind'], string, string];
-  const severity = CRITICAL.includes(type) ? 'critical' : 'warning';
-  return { key, type, severity, kind, namespace, name };
+  return { key, type, severity: severityOf(type), kind, namespace, name };
 }
 
-const firingAlert = (key: string, { message, remedies }: Finding, since: Millis): Alert => ({
+const firingAlert = (key: string, { message, remedies, details }: Finding, since: Millis): Alert => ({
   ...identityOf(key),
   state: 'firing',
   message: shortened(message),
+  ...details,
   remedies: remedies
     .slice(0, MAX_REMEDIES)
     .map((remedy) => ({ ...remedy, description: shortened(remedy.description) })),
   startedAt: formatMoment(since),
+});
+
+export const resolvedAlert = (key: string, from: Millis, to: Millis, { exists }: Options): Alert => ({
+  ...identityOf(key),
+  state: 'resolved',
+  message:
+    exists?.(subjectOfKey(key)) === false
+      ? 'it was suspended or deleted, or this destination no longer covers it'
+      : RESOLUTIONS[identityOf(key).type],
+  remedies: [],
+  startedAt: formatMoment(from),
+  resolvedAt: formatMoment(to),
 });
 
 /** Holds only subjects with a problem. After a change of control plane its timers start again, which loses no alert. */
@@ -84,12 +113,28 @@ export class Tracker {
   /** The last finding that fired, by alert key. */
   readonly #fired = new Map<string, Finding>();
 
+  /** Cumulative findings that ended before they were due, by alert key and then by cause. */
+  readonly #paused = new Map<string, Map<string, { readonly timed: Timed; readonly at: Millis }>>();
+  /** Until then, agents are still connecting to a control plane that has just started, which is no recurring fault. */
+  #settledAt: Millis | undefined;
+  readonly quietPeriod: Millis;
+
+  constructor(quietPeriod: Millis = QUIET_PERIOD) {
+    this.quietPeriod = quietPeriod;
+  }
+
   /** True if an alert may fire or resolve as a result. */
   observe(subject: Subject, { found, undecided }: Findings, now: Millis): boolean {
     const before = this.#current.get(subject);
-    for (const timed of before?.found ?? [])
-      if (timed.finding.since !== undefined && !found.some(({ type }) => type === timed.finding.type))
-        this.#interrupted.set(`${timed.finding.type}/${subject}`, { timed, at: now });
+    this.#settledAt ??= now + RESOLVE_AFTER;
+    for (const timed of before?.found ?? []) {
+      const { type, cause, since, cumulative } = timed.finding;
+      const [key, ended] = [`${type}/${subject}`, { timed, at: now }];
+      const lasting = found.filter((finding) => finding.type === type);
+      if (since !== undefined && lasting.length === 0) this.#interrupted.set(key, ended);
+      if (cumulative && timed.startedAt >= this.#settledAt && now < timed.dueAt && !lasting.some((finding) => finding.cause === cause))
+        this.#paused.set(key, (this.#paused.get(key) ?? new Map()).set(cause, ended));
+    }
     if (found.length + undecided.length === 0) return this.#current.delete(subject);
     let changed = found.length !== before?.found.length || undecided.join() !== before.undecided.join();
     // A condition whose reason keeps changing must still fire.
@@ -99,14 +144,23 @@ export class Tracker {
         .map(({ dueAt }) => dueAt);
     const timed = found.map((finding): Timed => {
       const { type, cause, after, since = now } = finding;
+      const key = `${type}/${subject}`;
+      // The reason for an exit can arrive a moment after the exit, and is gone once the member has started.
+      const latched = this.#latched.get(`${key}/${cause}`)?.timed;
+      if (latched && (finding.details?.cause?.length ?? 0) > (latched.finding.details?.cause?.length ?? 0))
+        this.#latched.set(`${key}/${cause}`, { key, timed: { ...latched, finding } });
       const known = before?.found.find((old) => old.finding.type === type && old.finding.cause === cause);
       if (known !== undefined && known.finding.after <= after)
         return { ...known, finding: { ...finding, after: known.finding.after } };
       changed = true;
-      const key = `${type}/${subject}`;
       const ended = this.#interrupted.get(key);
       if (ended?.timed.finding.cause === cause && now < ended.at + RESOLVE_AFTER)
         return { ...ended.timed, finding };
+      const paused = finding.cumulative && this.#paused.get(key)?.get(cause);
+      if (paused && now < paused.at + this.quietPeriod) {
+        this.#paused.get(key)?.delete(cause);
+        return { ...paused.timed, finding, dueAt: now + paused.timed.dueAt - paused.at };
+      }
       // A stored status may be stale, so even an old problem must be seen for a while.
       const seenAt = Math.min(now + Math.min(after, FIRE_AFTER), ...pending(finding));
       const dueAt = Math.max(since + after, seenAt);
@@ -125,14 +179,27 @@ export class Tracker {
     for (const subject of this.#current.keys()) if (!keep(subject)) this.#current.delete(subject);
   }
 
-  /** At most `room` alerts. Repeating the call with the same `before` repeats them, so a failed write loses none. */
-  transitions(
-    before: OpenAlerts,
-    room: number,
-    now: Millis,
-    exists: (subject: Subject) => boolean,
-    remindEvery: Millis | null = null,
-  ): Transitions {
+  #found(key: string): readonly Timed[] {
+    const { type } = identityOf(key);
+    return this.#current.get(subjectOfKey(key))?.found.filter(({ finding }) => finding.type === type) ?? [];
+  }
+
+  /** One alert for each present cause that is due. */
+  firing(key: string, since: Millis, now: Millis): readonly Alert[] {
+    return this.#found(key).flatMap(({ finding, dueAt }) =>
+      dueAt > now ? [] : firingAlert(key, finding, since),
+    );
+  }
+
+  /** The end of the last occurrence that was too short to fire. Infinite during any occurrence. */
+  lastSeen(key: string): Millis {
+    if (this.#found(key).length > 0) return Infinity;
+    return Math.max(0, ...Array.from(this.#paused.get(key)?.values() ?? [], ({ at }) => at));
+  }
+
+  /** Repeating the call with the same `before` repeats them, so a failed write loses none. */
+  transitions(before: OpenAlerts, now: Millis, options: Options): Transitions {
+    const { room, maxOpen = MAX_OPEN, remindEvery = null, isSilenced = () => false } = options;
     const open = { ...before };
     const alerts = new Map<string, Alert>();
     let count = Object.keys(open).length;
@@ -141,16 +208,19 @@ export class Tracker {
       const known = open[key];
       if (known?.causes.includes(finding.cause)) return;
       if (dueAt > now) nextAt = Math.min(nextAt, dueAt);
-      if (dueAt > now || (known === undefined && count >= MAX_OPEN)) return;
+      if (dueAt > now || (known === undefined && count >= maxOpen)) return;
       if (alerts.size >= room && !alerts.has(key)) return;
       if (known === undefined) count++;
       const at = known?.at ?? startedAt;
       // The oldest causes that have ended make room. One that lasts must stay, or it would fire again.
-      const lasting = this.#current.get(subjectOf(key))?.found.map((each) => each.finding.cause) ?? [];
+      const lasting = this.#current.get(subjectOfKey(key))?.found.map((each) => each.finding.cause) ?? [];
       const causes = [...(known?.causes ?? []), finding.cause].filter(
         (cause, index, all) => index >= all.length - MAX_CAUSES || lasting.includes(cause),
       );
-      open[key] = { at, causes, ...(identityOf(key).severity === 'critical' && { sentAt: now }) };
+      const { endedAt, ...kept }: Partial<OpenAlert> = known ?? {};
+      // A recurrence is not sent, so it does not postpone a reminder.
+      const sent = endedAt === undefined && identityOf(key).severity === 'critical';
+      open[key] = { ...kept, at, causes, ...(sent && { sentAt: now }) };
       // Members that fail together are noticed seconds apart, and the first alert already names them all.
       const last = this.#fired.get(key);
       if (last?.message === finding.message && before[key]?.causes.includes(last.cause)) return;
@@ -158,10 +228,20 @@ export class Tracker {
       alerts.set(key, firingAlert(key, finding, at));
     };
     for (const [id, { key, timed }] of this.#latched)
-      if (before[key]?.causes.includes(timed.finding.cause)) this.#latched.delete(id);
+      if (before[key]?.causes.includes(timed.finding.cause) || isSilenced(subjectOfKey(key)))
+        this.#latched.delete(id);
       else fire(key, timed);
-    for (const [subject, { found }] of this.#current)
-      for (const timed of found) fire(`${timed.finding.type}/${subject}`, timed);
+    for (const [subject, { found }] of this.#current) {
+      if (found.length === 0 || isSilenced(subject)) continue;
+      // The warnings that belong to an outage are noticed at other times than it, and go into its notification.
+      const outage = found.find(({ finding }) => finding.type === 'NotWritable' && finding.cumulative);
+      const outageAt = before[`NotWritable/${subject}`] ? undefined : outage?.dueAt;
+      for (const timed of found) {
+        const { type, after } = timed.finding;
+        const joins = outageAt !== undefined && (type === 'Degraded' || type === 'Blocked') && after === FIRE_AFTER;
+        fire(`${type}/${subject}`, joins ? { ...timed, dueAt: outageAt } : timed);
+      }
+    }
 
     // Only a problem that is still seen is repeated, and not one that a maintenance lock now explains.
     const remind = (key: string, known: OpenAlert, { finding, dueAt }: Timed, every: Millis): void => {
@@ -174,11 +254,17 @@ export class Tracker {
     };
 
     for (const [key, known] of Object.entries(open)) {
-      const { at } = known;
+      const { at, endedAt } = known;
+      if (endedAt !== undefined) continue;
       const identity = identityOf(key);
-      const current = this.#current.get(subjectOf(key));
+      const current = this.#current.get(subjectOfKey(key));
       const lasting = current?.found.find(({ finding }) => finding.type === identity.type);
-      if (lasting && remindEvery !== null && identity.severity === 'critical')
+      if (
+        lasting &&
+        remindEvery !== null &&
+        identity.severity === 'critical' &&
+        !isSilenced(subjectOfKey(key))
+      )
         remind(key, known, lasting, remindEvery);
       if (lasting || current?.undecided.includes(identity.type)) continue;
       const since = this.#clearSince.get(key) ?? now;
@@ -186,22 +272,15 @@ export class Tracker {
       if (now < since + RESOLVE_AFTER) nextAt = Math.min(nextAt, since + RESOLVE_AFTER);
       else if (alerts.size < room && !alerts.has(key)) {
         delete open[key];
-        alerts.set(key, {
-          ...identity,
-          state: 'resolved',
-          message: exists(subjectOf(key))
-            ? RESOLUTIONS[identity.type]
-            : 'it was suspended or deleted, or this destination no longer covers it',
-          remedies: [],
-          startedAt: formatMoment(at),
-          resolvedAt: formatMoment(since),
-        });
+        alerts.set(key, resolvedAlert(key, at, since, options));
       }
     }
     for (const key of this.#clearSince.keys()) if (!before[key] && !open[key]) this.#clearSince.delete(key);
     for (const key of this.#fired.keys()) if (!open[key]) this.#fired.delete(key);
     for (const [key, { at }] of this.#interrupted)
       if (now >= at + RESOLVE_AFTER) this.#interrupted.delete(key);
+    for (const key of this.#paused.keys())
+      if (now >= this.lastSeen(key) + this.quietPeriod) this.#paused.delete(key);
     return { open, alerts: [...alerts.values()], nextAt };
   }
 }

@@ -6,14 +6,19 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import { proxiedFetch } from '../../../net/proxy.ts';
 import type { Alert, Notification } from '../../../protocol/notifications.ts';
 import { REQUEST_TIMEOUT } from './limits.ts';
-import { remedyText, summaryOf, titleOf } from './text.ts';
+import { causeLines, installationLines, remedyText, summaryOf, titleOf } from './text.ts';
 
 export interface SendFailure {
   readonly message: string;
   readonly retryAfter?: Millis;
   /** Some recipients have the notification, so it is not repeated. */
   readonly partial?: true;
+  /** The receiver refused this content, and may accept another. */
+  readonly rejected?: true;
 }
+
+/** Statuses that can depend on the body. Firewalls answer 403 or 406 to text that looks like a command. */
+const REJECTIONS = [400, 403, 406, 409, 413, 415, 422];
 
 /** Slack splits longer messages, also inside a code block. */
 const SLACK_DETAIL_CHARS = 3_500;
@@ -25,7 +30,8 @@ const asCode = (text: string): string =>
 function slackSection(alert: Alert): string {
   const icon = alert.state === 'resolved' ? '✅' : alert.severity === 'critical' ? '🚨' : '⚠️';
   const remedies = alert.remedies.map((remedy) => `- ${remedyText(remedy, '\n  ')}`);
-  return `${icon} *${titleOf(alert)}*\n${asCode([alert.message, ...remedies].join('\n'))}`;
+  const link = alert.url === undefined ? '' : ` ${alert.url}`;
+  return `${icon} *${titleOf(alert)}*${link}\n${asCode([alert.message, ...causeLines(alert), ...remedies].join('\n'))}`;
 }
 
 /** The alerts that do not fit get one line, with the command that shows their remedies. */
@@ -49,7 +55,11 @@ export function sendWebhook(
 ): Promise<SendFailure | null> {
   const body =
     format === 'slack'
-      ? { text: slackText(notification.alerts), unfurl_links: false, unfurl_media: false }
+      ? {
+          text: [slackText(notification.alerts), ...installationLines(notification)].join('\n'),
+          unfurl_links: false,
+          unfurl_media: false,
+        }
       : { ...notification, summary: summaryOf(notification.alerts) };
   return request(url, body, { 'idempotency-key': notification.id });
 }
@@ -82,6 +92,7 @@ export async function request(
     return {
       message: `the receiver answered with status ${response.status}${hint}`,
       retryAfter: Number(response.headers.get('retry-after')) * SECOND || 0,
+      ...(REJECTIONS.includes(response.status) && { rejected: true }),
     };
   } catch (error) {
     if (signal.aborted)

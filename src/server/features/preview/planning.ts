@@ -3,7 +3,6 @@
 import type { PlanAnswer, PlannedSteps } from '../../../api/preview.ts';
 import { isKind, type StoredObject } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
-import { isMap } from '../../../model/schema/paths.ts';
 import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
 import { clientWarnings, finishWarnings } from '../../../mongodb/plan/external/adoption/status.ts';
 import {
@@ -18,6 +17,7 @@ import type { ApiDeps } from '../../deps.ts';
 import { asAdoptionWarning } from '../../objects/adoption.ts';
 import type { Applied } from '../../objects/objects.ts';
 import { type AdmittedOperation, sceneOf } from '../../objects/operationDocuments.ts';
+import { differences } from '../../objects/specChanges.ts';
 import { adoptionPlanWarnings, certificateRefusals } from './adoption.ts';
 import { expectationsOf, withExpected } from './durations.ts';
 import { waitsForLocks } from './planLocks.ts';
@@ -172,15 +172,3 @@ async function annotatePlan(
 
 /** The journal's retention per cluster. */
 const JOURNAL_ROWS = 500;
-
-/** Leaves that differ, with their paths. */
-export function differences(
-  before: unknown,
-  after: unknown,
-  path: string,
-): readonly { readonly path: string; readonly from: unknown; readonly to: unknown }[] {
-  if (JSON.stringify(before) === JSON.stringify(after)) return [];
-  if (!isMap(before) || !isMap(after)) return [{ path, from: before ?? null, to: after ?? null }];
-  const keys = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
-  return keys.flatMap((key) => differences(before[key], after[key], `${path}.${key}`));
-}

@@ -29,8 +29,9 @@ import {
   presentObject,
   presentTopology,
 } from '../../objects/present.ts';
+import { differences } from '../../objects/specChanges.ts';
 import { withPendingSecrets } from '../preview/pendingSecrets.ts';
-import { differences, planDocument } from '../preview/planning.ts';
+import { planDocument } from '../preview/planning.ts';
 import { streamEvents, streamWatch } from './stream.ts';
 
 type KindRoutes = ReturnType<typeof collectionRoutes> & ReturnType<typeof objectRoutes>;
@@ -118,7 +119,7 @@ function lockUpdates({ maintenance }: ApiDeps, look: (name: string) => void): ()
   });
 }
 
-const sinceOf = (call: EventCall): string | undefined =>
+const sinceOf = (call: Call & { query(name: 'resourceVersion'): string | undefined }): string | undefined =>
   call.header('last-event-id') ?? call.query('resourceVersion');
 
 function nameSelector(text: string | undefined): string | undefined {
@@ -254,19 +255,20 @@ export async function listEvents(
   call: EventCall,
   about: { readonly namespace: string | undefined; readonly uid?: string },
 ): Promise<ApiList<ApiObject<'Event'>>> {
-  const namespaces = namespacesWith(call.identity, 'viewer');
+  const filter = {
+    ...about,
+    namespaces: namespacesWith(call.identity, 'viewer'),
+    type: call.query('type'),
+    reason: call.query('reason'),
+    since: call.query('since'),
+    until: call.query('until'),
+  };
   const limit = call.query('limit');
   if (call.query('watch') && call.request.method === 'GET') {
-    await streamEvents(deps, call.request, call.reply, { ...about, namespaces, since: sinceOf(call) });
+    await streamEvents(deps, call.request, call.reply, { filter, since: sinceOf(call) });
     return call.reply;
   }
-  const { namespace, uid } = about;
-  const items = await deps.store.events({
-    namespaces,
-    ...(namespace === undefined ? {} : { namespace }),
-    ...(uid === undefined ? {} : { uid }),
-    limit,
-  });
+  const items = await deps.store.events({ ...filter, limit });
   const newest = Math.max(0, ...items.map((event) => event.at));
   return presentList('Event', items.map(presentEvent), String(newest), null);
 }

@@ -9,7 +9,13 @@ import type { ApiObject } from '../../../api/objects.ts';
 import type { Json } from '../../../api/schema.ts';
 import { BelayError, permanent } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import type { ObjectEvent, ObjectList, StoredEvent, StoredObject } from '../../../engine/store.ts';
+import type {
+  EventFilter,
+  ObjectEvent,
+  ObjectList,
+  StoredEvent,
+  StoredObject,
+} from '../../../engine/store.ts';
 import { parseSelector } from '../../../store/selector.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { problemDocument } from '../../http/problem.ts';
@@ -200,9 +206,7 @@ export async function streamEvents(
   request: FastifyRequest,
   reply: FastifyReply,
   query: {
-    readonly namespace: string | undefined;
-    readonly namespaces: readonly string[] | undefined;
-    readonly uid?: string;
+    readonly filter: EventFilter;
     readonly since: string | undefined;
   },
 ): Promise<void> {
@@ -211,12 +215,7 @@ export async function streamEvents(
   if (!Number.isFinite(since))
     throw permanent('InvalidResourceVersion', `'${query.since}' is not a resourceVersion of an event`);
   const read = (): Promise<readonly StoredEvent[]> =>
-    deps.store.events({
-      namespaces: query.namespaces,
-      ...(query.namespace === undefined ? {} : { namespace: query.namespace }),
-      ...(query.uid === undefined ? {} : { uid: query.uid }),
-      limit: EVENTS_LIMIT,
-    });
+    deps.store.events({ ...query.filter, limit: EVENTS_LIMIT });
   const stream = openStream(deps, request, reply, stop);
   const counts = new Map<string, number>();
   let last = since;

@@ -1,0 +1,117 @@
+/** `belay incidents`, `belay incident` and `belay silence`. */
+import type { Incident } from '../../../api/incidents.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { usage } from '../../../base/error.ts';
+import { formatLimit } from '../../../base/units.ts';
+import { type Context, databaseName, printData, printResult, structured } from '../../core/context.ts';
+import { flag, type Options, text } from '../../core/options.ts';
+import { table } from '../../core/output.ts';
+import { periodOf } from '../../core/pastTime.ts';
+
+const durationOf = ({ startedAt, endedAt }: Incident, now: number): string =>
+  formatLimit(Math.max(0, (endedAt === undefined ? now : Date.parse(endedAt)) - Date.parse(startedAt)));
+
+export async function listIncidents(
+  context: Context,
+  name: string | undefined,
+  options: Options,
+): Promise<void> {
+  const { client, terminal, namespace: ns } = context;
+  const all = flag(options, 'allNamespaces');
+  const database = name && databaseName(name);
+  const query = {
+    ...periodOf(text(options, 'since'), text(options, 'until'), context.now()),
+    database,
+    open: flag(options, 'open'),
+    limit: options['limit'] as number,
+  };
+  const { items, continue: more } = await (all
+    ? client.call('GET incidents', { query })
+    : client.call('GET namespaces/{ns}/incidents', { params: { ns }, query }));
+  const [newest] = items;
+  // A misspelt name must not look like a quiet night.
+  if (newest === undefined && database && !all)
+    await client.call('GET namespaces/{ns}/mongodb/{name}', { params: { ns, name: database } });
+  if (more !== null && !context.quiet) terminal.err('there are older incidents; use --limit or --until');
+  if (structured(context)) return printData(context, items);
+  if (newest === undefined) return terminal.err(`no incidents${all ? '' : ` in namespace ${ns}`}`);
+  if (context.output === 'name') return terminal.out(items.map(({ id }) => id).join('\n'));
+  const rows = items.map((incident) => [
+    incident.id,
+    all ? `${incident.namespace}/${incident.database}` : incident.database,
+    incident.startedAt,
+    durationOf(incident, context.now()),
+    incident.state === 'Open' && incident.acknowledged ? 'Acknowledged' : incident.state,
+    incident.impact,
+    incident.cause,
+  ]);
+  terminal.out(table(['ID', 'DATABASE', 'STARTED', 'DURATION', 'STATE', 'IMPACT', 'CAUSE'], rows));
+  if (!context.quiet)
+    terminal.err(`see a timeline: ${belay(newest.namespace, 'incident', 'show', newest.id)}`);
+}
+
+export async function showIncident(context: Context, name: string): Promise<void> {
+  const params = { ns: context.namespace, name };
+  const incident = await context.client.call('GET namespaces/{ns}/incidents/{name}', { params });
+  const { acknowledged: seen, endedAt = 'not yet', timeline } = incident;
+  const facts = table(null, [
+    ['Database:', `${incident.namespace}/${incident.database}`],
+    ['State:', incident.state],
+    ['Started:', incident.startedAt],
+    ['Ended:', `${endedAt}, after ${durationOf(incident, context.now())}`],
+    ['Impact:', `${incident.impact} (${incident.severity})`],
+    ['Cause:', incident.cause],
+    ['Alerts:', incident.alerts.join(', ')],
+    ...(seen ? [['Acknowledged:', `${seen.at} by ${seen.by}${seen.note ? `: ${seen.note}` : ''}`]] : []),
+  ]);
+  const rows = timeline.map(({ at, source, reason, message }) => [at, source, reason, message]);
+  await printResult(
+    context,
+    incident,
+    `${facts}\n\n${table(['TIME', 'SOURCE', 'REASON', 'MESSAGE'], rows)}`,
+    name,
+  );
+}
+
+export async function acknowledge(context: Context, name: string, note: string | undefined): Promise<void> {
+  const incident = await context.client.call('POST namespaces/{ns}/incidents/{name}/acknowledge', {
+    params: { ns: context.namespace, name },
+    body: { note },
+  });
+  await printResult(context, incident, `incident ${name} of ${incident.database} acknowledged`, name);
+}
+
+export async function silence(context: Context, word: string | undefined, options: Options): Promise<void> {
+  const [duration, reason, end] = [text(options, 'for'), text(options, 'reason'), flag(options, 'end')];
+  if ((word ?? duration ?? reason) === undefined && !end) return listSilences(context);
+  if (word === undefined || (duration === undefined && !end))
+    throw usage(
+      'a silence needs a database, and --for or --end',
+      'for example: belay silence orders --for 2h',
+    );
+  const name = databaseName(word);
+  const params = { ns: context.namespace, name };
+  if (duration === undefined) {
+    await context.client.call('DELETE namespaces/{ns}/mongodb/{name}/silence', { params });
+    return printResult(context, { name }, `${name} is no longer silenced`, name);
+  }
+  const set = await context.client.call('PUT namespaces/{ns}/mongodb/{name}/silence', {
+    params,
+    body: { duration, reason },
+  });
+  await printResult(context, set, `${name} is silenced until ${set.until}`, name);
+}
+
+async function listSilences(context: Context): Promise<void> {
+  const { items } = await context.client.call('GET silences');
+  if (items.length === 0 && !structured(context)) return context.terminal.err('no database is silenced');
+  const rows = items.map(({ namespace, database, until, by, reason = '' }) => [
+    namespace,
+    database,
+    until,
+    by,
+    reason,
+  ]);
+  const names = items.map(({ database }) => database).join('\n');
+  await printResult(context, items, table(['NAMESPACE', 'DATABASE', 'UNTIL', 'BY', 'REASON'], rows), names);
+}

@@ -1,0 +1,264 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { NotifiedFleet } from '../../../../test/support/notifications.ts';
+import {
+  EXITED as DOWN,
+  LOCKED,
+  RESTARTING,
+  HOST_DOWN as SILENT,
+  type MemberConditions,
+  statusWith,
+} from '../../../../test/support/plan/statuses.ts';
+import { formatMoment, MINUTE, SECOND } from '../../../base/units.ts';
+import { acknowledgementOf, type StoredIncident } from '../../../engine/incidents.ts';
+import type { MongoDBStatus } from '../../../model/index.ts';
+import { eventsFor } from '../../../mongodb/plan/status/events.ts';
+import { recordKey } from '../../core/records.ts';
+import { SILENCE_KIND } from '../notifications/silences.ts';
+import { summaryOf } from '../notifications/text.ts';
+
+const OUTAGE = { 0: SILENT, 1: SILENT };
+const QUIET = 6 * MINUTE;
+let fleet: NotifiedFleet;
+let last: MongoDBStatus | null;
+let uid: string;
+
+/** Stores the status with its events, and returns the time at which it began. */
+async function lasting(millis: number, members: MemberConditions = {}, fields = {}): Promise<number> {
+  const at = fleet.clock.now();
+  const fresh = statusWith(members, fields);
+  const status = { ...fresh, conditions: fresh.conditions.map((one) => ({ ...one, lastTransitionTime: formatMoment(at) })) };
+  await fleet.report('shop/orders', status);
+  uid = (await fleet.store.get({ kind: 'MongoDB', namespace: 'shop', name: 'orders' }))!.metadata.uid;
+  const about = { namespace: 'shop', regarding: { kind: 'MongoDB', name: 'orders', uid }, at };
+  await fleet.store.recordEvents(eventsFor(last, status, at).map((event) => ({ ...event, ...about })));
+  last = status;
+  await fleet.clock.advance(millis);
+  return at;
+}
+
+beforeEach(async () => {
+  [fleet, last] = [new NotifiedFleet(), null];
+  await fleet.start('one');
+  await lasting(MINUTE);
+});
+afterEach(async () => {
+  await fleet.stop();
+  expect(fleet.errors).toEqual([]);
+});
+
+const chat = (settings = {}): Promise<void> =>
+  fleet.addDestination(undefined, { format: 'slack', ...settings });
+const messages = (): readonly string[] =>
+  fleet.attempts.map(({ notification }) => summaryOf(notification.alerts).replaceAll(': shop/orders', ''));
+const near = (at: number): unknown =>
+  expect.toSatisfy((actual) => Math.abs(actual - at) <= 2 * SECOND, `near ${at}`);
+
+async function only(): Promise<StoredIncident> {
+  const all = await fleet.store.incidents({ limit: 9 });
+  expect(all).toHaveLength(1);
+  return (await fleet.store.incidents({ id: all[0]!.id, limit: 1 }))[0]!;
+}
+
+test('without a destination, a crash is stored with its cause, its election and the steps', async () => {
+  await lasting(0, { 0: DOWN }, { members: [] });
+  const startedAt = await lasting(15 * SECOND, { 0: DOWN });
+  const step = { id: 's', at: fleet.clock.now() };
+  await fleet.store.commit({
+    intents: [
+      {
+        ...step,
+        clusterUid: uid,
+        step: 'reload',
+        target: 'orders-0',
+        reason: 'Repair',
+        epoch: 1,
+        detail: null,
+      },
+    ],
+    outcomes: [{ ...step, kind: 'done', message: '' }],
+  });
+  const endedAt = await lasting(QUIET);
+  const { timeline, ...incident } = await only();
+  expect(incident).toMatchObject({
+    startedAt,
+    endedAt: near(endedAt),
+    tracked: null,
+    worst: { cause: 'orders-0 stopped unexpectedly (killed)' },
+  });
+  expect(timeline.map(({ message }) => message)).toEqual(
+    expect.arrayContaining(['orders-1 is primary (was orders-0)', 'restart orders-0']),
+  );
+});
+
+test('an outage is one message and one resolution, with its cause and link', async () => {
+  await chat();
+  await lasting(5 * MINUTE, OUTAGE);
+  await lasting(MINUTE, { 1: SILENT });
+  await lasting(QUIET);
+  const { id, types } = await only();
+  expect(types.toSorted()).toEqual(['Blocked', 'Degraded', 'NotWritable']);
+  expect(messages()).toEqual(['NotWritable', 'Resolved NotWritable']);
+  for (const { notification } of fleet.attempts)
+    expect(notification).toMatchObject({
+      installation: { id: 'test' },
+      alerts: [
+        {
+          incident: id,
+          url: `http://127.0.0.1/incidents/shop/${id}`,
+          cause: expect.stringMatching(/no majority.*host db1, host db2/),
+        },
+      ],
+    });
+});
+
+test('a generic webhook gets every type of an outage in one request', async () => {
+  await fleet.addDestination();
+  await lasting(30 * SECOND, OUTAGE, { conditions: [] });
+  await lasting(5 * MINUTE, OUTAGE);
+  expect(messages()).toEqual(['Degraded, NotWritable, Blocked']);
+  expect(new Set(fleet.alerts.map(({ incident }) => incident))).toEqual(new Set([(await only()).id]));
+});
+
+test.each([
+  [55, 5],
+  [25, 35],
+  [9, 51],
+  [70, 200],
+])('an outage of %i s with breaks of %i s is one incident', async (down, up) => {
+  await chat();
+  const startedAt = fleet.clock.now();
+  let endedAt = 0;
+  for (let i = 0; i < 20; i++) {
+    await lasting(down * SECOND, OUTAGE);
+    endedAt = await lasting(up * SECOND);
+  }
+  await fleet.clock.advance(QUIET);
+  const { timeline, ...incident } = await only();
+  expect(incident).toMatchObject({ startedAt, endedAt: near(endedAt), tracked: null });
+  expect(messages()).toEqual(['NotWritable', 'Resolved NotWritable']);
+  expect(timeline).toHaveLength(81);
+  expect([timeline[0]?.at, timeline[40]?.reason, timeline[80]?.at]).toEqual([startedAt, 'Omitted', endedAt]);
+});
+
+test('members that crash in turn are one incident, and a later crash is another', async () => {
+  await chat();
+  for (const member of [0, 1, 2, 0]) {
+    await lasting(10 * SECOND, { [member]: DOWN });
+    await lasting(member * MINUTE);
+  }
+  await fleet.clock.advance(QUIET);
+  await lasting(MINUTE, { 0: DOWN });
+  expect(messages()).toEqual(['Degraded', 'Resolved Degraded', 'Degraded']);
+  expect(await fleet.store.incidents({ limit: 9 })).toMatchObject([{ endedAt: null }, { tracked: null }]);
+});
+
+test('a fault that outlasts an outage is reported, and so is the next outage', async () => {
+  await chat();
+  await lasting(2 * MINUTE, OUTAGE);
+  await lasting(QUIET, { 1: SILENT });
+  await lasting(2 * MINUTE, OUTAGE);
+  expect(messages()).toEqual(['NotWritable', 'Resolved NotWritable, Degraded', 'NotWritable']);
+  await only();
+});
+
+test('planned interruptions do not add up, and do not move the end of an incident', async () => {
+  await lasting(10 * SECOND, { 0: DOWN });
+  const endedAt = await lasting(MINUTE);
+  for (let i = 0; i < 8; i++) {
+    await lasting(40 * SECOND, { 0: RESTARTING, 1: RESTARTING }, { conditions: [] });
+    await lasting(10 * SECOND, { 2: LOCKED });
+  }
+  expect(await only()).toMatchObject({ types: ['Degraded'], endedAt: near(endedAt), tracked: null });
+});
+
+test.each(
+  [40, 62, 100, 190, 300].flatMap((seconds) => ['one', 'two'].map((name) => [name, seconds] as const)),
+)(
+  'an incident keeps its times and is sent once if control plane %s stops after %i s',
+  async (name, seconds) => {
+    await fleet.start('two');
+    await chat();
+    await fleet.clock.advance(MINUTE);
+    fleet.clock.at(fleet.clock.now() + seconds * SECOND, () => void fleet.stop(name));
+    const startedAt = await lasting(3 * MINUTE, OUTAGE);
+    const endedAt = await lasting(2 * QUIET);
+    expect(await only()).toMatchObject({ startedAt, endedAt: near(endedAt), tracked: null });
+    expect(messages()).toEqual(['NotWritable', 'Resolved NotWritable']);
+  },
+);
+
+test('a write with a lost response makes no second incident', async () => {
+  const commit = fleet.store.commit.bind(fleet.store);
+  let failures = 1;
+  fleet.store.commit = async (batch) => {
+    const result = await commit(batch);
+    if (batch.incidents && failures-- > 0) throw new Error('connection lost');
+    return result;
+  };
+  await lasting(MINUTE, { 0: DOWN });
+  expect(fleet.errors.splice(0)).toHaveLength(1);
+  await only();
+});
+
+test('an open incident causes no write while nothing changes, and closes with its database', async () => {
+  const writes = async (): Promise<number> => {
+    const before = fleet.store.writes;
+    await fleet.clock.advance(QUIET);
+    return fleet.store.writes - before;
+  };
+  const heartbeats = await writes();
+  await chat();
+  await lasting(2 * MINUTE, OUTAGE);
+  expect(await writes()).toBe(heartbeats);
+  await fleet.store.update({ kind: 'MongoDB', namespace: 'shop', name: 'orders' }, { delete: true });
+  await fleet.clock.advance(QUIET);
+  expect((await only()).tracked).toBeNull();
+});
+
+test('an acknowledgement stops reminders, and lapses when the incident becomes worse', async () => {
+  const acknowledge = async (): Promise<unknown> =>
+    fleet.store.commit({
+      acknowledge: { id: (await only()).id, value: { at: fleet.clock.now(), by: 'eve' } },
+    });
+  await chat({ remindEvery: '2m' });
+  await lasting(MINUTE, { 0: DOWN });
+  await acknowledge();
+  await lasting(4 * MINUTE, OUTAGE);
+  expect(acknowledgementOf(await only())).toBeNull();
+  await acknowledge();
+  await fleet.clock.advance(QUIET);
+  await lasting(QUIET);
+  expect(messages()).toEqual([
+    'Degraded',
+    'NotWritable',
+    'Still NotWritable',
+    'Resolved Degraded, Resolved NotWritable',
+  ]);
+});
+
+test.each(['slack', 'generic'])('a silence holds back %s messages, but not the record', async (format) => {
+  await chat({ format });
+  await fleet.store.create({
+    ...recordKey(SILENCE_KIND, uid),
+    spec: { until: formatMoment(fleet.clock.now() + 10 * MINUTE) },
+  });
+  await lasting(10 * SECOND, { 0: DOWN });
+  await lasting(QUIET);
+  await only();
+  const startedAt = formatMoment(await lasting(3 * MINUTE, { 1: SILENT }));
+  expect(messages()).toEqual([]);
+  await fleet.clock.advance(2 * MINUTE);
+  expect(fleet.alerts).toMatchObject([{ type: 'Degraded', state: 'firing', startedAt }]);
+});
+
+test('every database of a failing fleet gets its incident and its messages', async () => {
+  await chat();
+  for (const status of [statusWith(OUTAGE), statusWith()]) {
+    for (let i = 0; i < 120; i++) await fleet.report(`shop/db${i}`, status);
+    await fleet.clock.advance(QUIET);
+  }
+  expect((await fleet.store.incidents({ limit: 999 })).map(({ tracked }) => tracked)).toEqual(
+    Array(120).fill(null),
+  );
+  expect(fleet.alerts.filter(({ type }) => type === 'NotWritable')).toHaveLength(240);
+});

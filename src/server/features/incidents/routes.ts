@@ -1,0 +1,140 @@
+import { INCIDENTS, type Incident, type Silence, silenceMillis } from '../../../api/incidents.ts';
+import type { ResponseOf } from '../../../api/route.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { notFound } from '../../../base/error.ts';
+import { formatMoment } from '../../../base/units.ts';
+import { acknowledgementOf, type StoredIncident } from '../../../engine/incidents.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import { listAll } from '../../../engine/listAll.ts';
+import type { ObjectKey } from '../../../engine/store.ts';
+import { namespacesWith } from '../../../security/grants.ts';
+import { ignoring, recordKey } from '../../core/records.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { type Call, type CallOf, type Endpoint, implement } from '../../http/route.ts';
+import { isActive, SILENCE_KIND } from '../notifications/silences.ts';
+import { severityOf } from '../notifications/tracker.ts';
+import { readActivity, timelineWith } from './timeline.ts';
+
+export const incidentRoutes = (deps: ApiDeps): readonly Endpoint[] =>
+  implement(INCIDENTS, {
+    listAllIncidents: (call) => list(deps, call, namespacesWith(call.identity, 'viewer')),
+    listIncidents: (call) => list(deps, call, [call.param('ns')]),
+    readIncident: async (call) => {
+      const incident = await find(deps, call);
+      const { endedAt, uid } = incident;
+      const activity = endedAt === null ? await readActivity(deps.store, uid) : [];
+      const timeline = timelineWith(incident, activity).map((entry) => ({
+        ...entry,
+        at: formatMoment(entry.at),
+      }));
+      return { ...present(incident), timeline };
+    },
+    acknowledgeIncident: async (call) => {
+      const incident = await find(deps, call);
+      // Another control plane's clock may be ahead.
+      const at = Math.max(deps.clock.now(), incident.worsenedAt);
+      const value = { at, by: call.identity?.name ?? '', ...call.body };
+      await deps.store.commit({ acknowledge: { id: incident.id, value } });
+      return present({ ...incident, acknowledgement: value });
+    },
+    listSilences: async (call) => {
+      const namespaces = namespacesWith(call.identity, 'viewer');
+      const uidOf = ({ namespace, database: name }: Silence): string | undefined =>
+        deps.informer.get({ kind: 'MongoDB', namespace, name })?.metadata.uid;
+      const items = (await listAll(deps.store, SILENCE_KIND))
+        .filter(
+          (silence) => isActive(silence, deps.clock.now()) && uidOf(silence.spec) === silence.metadata.name,
+        )
+        .map(({ spec }) => spec);
+      return { items: items.filter(({ namespace }) => namespaces?.includes(namespace) ?? true) };
+    },
+    setSilence: (call) => setSilence(deps, call),
+    deleteSilence: async (call) => {
+      await deps.store.update(await silenceKey(deps, call), { delete: true }).catch(ignoring('NotFound'));
+    },
+  });
+
+function present(incident: StoredIncident): Incident {
+  const { id, namespace, database, category, startedAt, endedAt, tracked, worst, types } = incident;
+  const acknowledged = acknowledgementOf(incident);
+  return {
+    id,
+    namespace,
+    database,
+    category,
+    state: tracked === null ? 'Closed' : endedAt === null ? 'Open' : 'Recovered',
+    severity: severityOf(worst.type),
+    startedAt: formatMoment(startedAt),
+    ...(endedAt !== null && { endedAt: formatMoment(endedAt) }),
+    impact: worst.impact,
+    cause: worst.cause,
+    alerts: types,
+    ...(acknowledged && { acknowledged: { ...acknowledged, at: formatMoment(acknowledged.at) } }),
+  };
+}
+
+async function list(
+  { store }: ApiDeps,
+  call: CallOf<typeof INCIDENTS.listIncidents>,
+  namespaces: readonly string[] | undefined,
+): Promise<ResponseOf<typeof INCIDENTS.listIncidents>> {
+  const limit = call.query('limit');
+  const [startedAt, id] = call.query('continue')?.split('-') ?? [];
+  const found = await store.incidents({
+    namespaces,
+    database: call.query('database'),
+    open: call.query('open'),
+    since: call.query('since'),
+    until: call.query('until'),
+    after: id === undefined ? undefined : { startedAt: Number(startedAt), id },
+    limit: limit + 1,
+  });
+  const last = found.length > limit ? found[limit - 1] : undefined;
+  return {
+    items: found.slice(0, limit).map(present),
+    continue: last ? `${last.startedAt}-${last.id}` : null,
+  };
+}
+
+async function find({ store }: ApiDeps, call: Call): Promise<StoredIncident> {
+  const [namespace, id] = [call.param('ns'), call.param('name')];
+  const [incident] = await store.incidents({ id, namespaces: [namespace], limit: 1 });
+  if (incident !== undefined) return incident;
+  throw notFound(
+    `incident ${id} does not exist in namespace ${namespace}`,
+    `see the ids: ${belay(namespace, 'incidents')}`,
+  );
+}
+
+async function silenceKey({ store }: ApiDeps, call: Call): Promise<ObjectKey> {
+  const key = call.key('MongoDB');
+  const database = await store.get(key);
+  if (database !== null) return recordKey(SILENCE_KIND, database.metadata.uid);
+  throw notFound(
+    `MongoDB ${key.namespace}/${key.name} does not exist`,
+    `see: ${belay(key.namespace, 'get', 'mongodb')}`,
+  );
+}
+
+/** Also removes the silences that have expired, which no timer does. */
+async function setSilence(deps: ApiDeps, call: CallOf<typeof INCIDENTS.setSilence>): Promise<Silence> {
+  const { store, clock } = deps;
+  const { duration, reason } = call.body;
+  const key = await silenceKey(deps, call);
+  const spec: Silence = {
+    namespace: call.param('ns'),
+    database: call.param('name'),
+    until: formatMoment(clock.now() + silenceMillis(duration)),
+    by: call.identity?.name ?? '',
+    ...(reason && { reason }),
+  };
+  const created = await store.create({ ...key, spec }).catch(ignoring('AlreadyExists'));
+  if (created === undefined) await store.update(key, { spec });
+  for (const old of await listAll(store, SILENCE_KIND))
+    if (!isActive(old, clock.now()))
+      await store
+        .update(keyOf(old), { delete: true }, old.metadata.resourceVersion)
+        .catch(ignoring('Conflict'))
+        .catch(ignoring('NotFound'));
+  return spec;
+}
