@@ -62,6 +62,8 @@ async function killPrimary(db: Database, times: number): Promise<void> {
   end?.();
   await untilOpen(db, 1);
   await untilOpen(db, 0);
+  // The destination's own timer may be a moment later.
+  await sleep(3 * SECOND);
 }
 
 beforeAll(async () => {
@@ -148,7 +150,6 @@ test('the CLI shows each fault once, with its cause, times and elections', async
       1,
     );
     const shown = await stack.run('incident', 'show', found!.id);
-    console.log(shown, Date.parse(found!.startedAt) - start, Date.parse(found!.endedAt!) - end);
     expect.soft(table.split('\n').find((line) => line.startsWith(found!.id))).toMatch(cause);
     expect.soft(Math.abs(Date.parse(found!.startedAt) - start), shown).toBeLessThan(TOLERANCE);
     expect.soft(Math.abs(Date.parse(found!.endedAt!) - end), shown).toBeLessThan(TOLERANCE);
@@ -185,7 +186,6 @@ test('each incident has one opening and one closing mail, apart from an escalati
     'every mail is sent',
   );
   const mails = (await mailpit.mails()).map(({ Text }) => Text.trim().split(/\r?\n\r?\n/));
-  console.log(mails.map((m) => m.join('\n')).join('\n=====\n'));
   for (const sections of mails) {
     expect(sections.pop()).toMatch(new RegExp(`^Belay installation \\S+ at ${stack.server.url}$`));
     for (const section of sections) expect.soft(section).toContain(`${stack.server.url}/incidents/default/`);

@@ -152,6 +152,16 @@ test('members that crash in turn are one incident, and a later crash is another'
   expect(await fleet.store.incidents({ limit: 9 })).toMatchObject([{ endedAt: null }, { tracked: null }]);
 });
 
+test('an incident that opens just after another has closed does not displace its resolution', async () => {
+  await chat();
+  await lasting(10 * SECOND, { 0: DOWN });
+  await lasting(5 * MINUTE + 3 * SECOND);
+  await lasting(MINUTE, { 0: DOWN });
+  const [second, first] = await fleet.store.incidents({ limit: 9 });
+  expect(messages()).toEqual(['Degraded', 'Resolved Degraded, Degraded']);
+  expect(fleet.alerts.map(({ incident }) => incident)).toEqual([first?.id, first?.id, second?.id]);
+});
+
 test('a fault that outlasts an outage is reported, and so is the next outage', async () => {
   await chat();
   await lasting(2 * MINUTE, OUTAGE);
@@ -184,6 +194,7 @@ test.each(
     const endedAt = await lasting(2 * QUIET);
     expect(await only()).toMatchObject({ startedAt, endedAt: near(endedAt), tracked: null });
     expect(messages()).toEqual(['NotWritable', 'Resolved NotWritable']);
+    expect(fleet.alerts[1]?.startedAt).toBe(formatMoment(startedAt));
   },
 );
 

@@ -1,17 +1,18 @@
 /** What a notification takes from the stored incidents. An alert whose incident is not stored is sent all the same. */
-import { MINUTE } from '../../../base/units.ts';
+import { formatMoment, MINUTE, SECOND } from '../../../base/units.ts';
 import { acknowledgementOf, type StoredIncident } from '../../../engine/incidents.ts';
 import type { Store } from '../../../engine/store.ts';
 import type { Alert } from '../../../protocol/notifications.ts';
 import { categoryOf } from './grouping.ts';
 
 async function incidentOf(store: Store, alert: Alert): Promise<StoredIncident | undefined> {
-  const { kind, namespace, name: database, type, startedAt } = alert;
+  const { kind, namespace, name: database, type, startedAt, resolvedAt } = alert;
   if (kind !== 'MongoDB') return undefined;
   const since = Date.parse(startedAt);
   const query = { namespaces: [namespace], database, category: categoryOf(type), limit: 1 };
   // Each tracker finds the faults that depend on the time in a sweep of its own.
-  const [overlapping] = await store.incidents({ ...query, since, until: since + MINUTE });
+  const until = Math.min(since + MINUTE, resolvedAt ? Date.parse(resolvedAt) + SECOND : Infinity);
+  const [overlapping] = await store.incidents({ ...query, since, until });
   return overlapping ?? (await store.incidents({ ...query, open: true }))[0];
 }
 
@@ -31,6 +32,7 @@ export async function withLinks(
   store: Store,
   alerts: readonly Alert[],
   consoleUrl: string | undefined,
+  grouped: boolean,
 ): Promise<readonly Alert[]> {
   const linked: Alert[] = [];
   for (const alert of alerts) {
@@ -39,8 +41,12 @@ export async function withLinks(
     const page = incident
       ? `incidents/${namespace}/${incident.id}`
       : { MongoDB: `databases/${namespace}/${name}`, Host: 'hosts', ControlPlane: '' }[kind];
+    // Only the incident knows a start from shortly before a change of control plane.
+    const lead = incident ? Date.parse(alert.startedAt) - incident.startedAt : 0;
+    const backdated = grouped && lead > 0 && lead < 2 * MINUTE && incident;
     linked.push({
       ...alert,
+      ...(backdated && { startedAt: formatMoment(backdated.startedAt) }),
       ...(incident && { incident: incident.id, cause: alert.cause ?? incident.worst.cause }),
       ...(consoleUrl && { url: `${consoleUrl}/${page}` }),
     });

@@ -46,7 +46,7 @@ import {
   withTransitions,
 } from './outbox.ts';
 import type { Send } from './send.ts';
-import { intervalOf, type Limits, limitsOf, reminderOf } from './settings.ts';
+import { intervalOf, isGrouped, type Limits, limitsOf, reminderOf } from './settings.ts';
 import { isActive, SILENCE_KIND } from './silences.ts';
 import { type Subject, Tracker } from './tracker.ts';
 
@@ -150,13 +150,10 @@ export class Notifier implements Reconciler {
       isSilenced: (subject: Subject) => this.#isSilenced(subject, now),
       remindEvery: reminderOf(destination.spec),
     };
-    // A program may depend on any type of alert, so it gets them all.
-    const transitions =
-      destination.spec.format === 'generic'
-        ? owned.tracker.transitions(ungrouped(outbox.open), now, options)
-        : groupedTransitions(owned.tracker, outbox.open, now, options);
+    const grouped = isGrouped(destination.spec);
+    const transitions = grouped ? groupedTransitions(owned.tracker, outbox.open, now, options) : owned.tracker.transitions(ungrouped(outbox.open), now, options);
     const alerts = await withoutAcknowledgedReminders(store, transitions.alerts);
-    outbox = withTransitions(outbox, { ...transitions, alerts }, now);
+    outbox = withTransitions(outbox, { ...transitions, alerts }, now, grouped);
     if (sendTime(outbox, generation) <= now) outbox = await this.#withNext(outbox, destination);
     await this.#save(owned, fence, outbox);
     if (sendTime(outbox, generation) > now)
@@ -170,7 +167,7 @@ export class Notifier implements Reconciler {
     const next = withNotification(outbox, randomUUID(), spec.format, metadata.generation);
     if (next === outbox || next.sending === null) return next;
     const url = consoleUrl?.();
-    const alerts = await withLinks(store, next.sending.alerts, url);
+    const alerts = await withLinks(store, next.sending.alerts, url, isGrouped(spec));
     return { ...next, sending: { ...next.sending, alerts, installation: { id, ...(url && { url }) } } };
   }
 

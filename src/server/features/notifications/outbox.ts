@@ -58,8 +58,11 @@ export const EMPTY_OUTBOX: Outbox = {
 
 export const queuedIn = ({ queue, sending }: Outbox): number => queue.length + (sending?.alerts.length ?? 0);
 
-/** A firing alert replaces the queued ones with its key, so a flapping problem cannot fill the queue. */
-export function withTransitions(outbox: Outbox, transitions: Transitions, now: Millis): Outbox {
+/**
+ * A firing alert replaces the queued ones with its key, so a flapping problem cannot fill the queue. While deliveries
+ * work, the end of the previous incident is still sent.
+ */
+export function withTransitions(outbox: Outbox, transitions: Transitions, now: Millis, grouped: boolean): Outbox {
   // A reminder adds nothing to an alert that the receiver has yet to get.
   const waits = (key: string): boolean =>
     [...(outbox.sending?.alerts ?? []), ...outbox.queue].some((alert) => alert.key === key);
@@ -67,6 +70,8 @@ export function withTransitions(outbox: Outbox, transitions: Transitions, now: M
   const { open } = transitions;
   if (alerts.length === 0) return equalValues(open, outbox.open) ? outbox : { ...outbox, open };
   const firing = new Set(alerts.filter(({ state }) => state === 'firing').map(({ key }) => key));
+  if (grouped && outbox.failure === null)
+    for (const { key, state } of outbox.queue) if (state === 'resolved') firing.delete(key);
   return {
     ...outbox,
     open,

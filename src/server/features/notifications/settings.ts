@@ -111,6 +111,9 @@ function millis(text: string): Millis | null {
 export const intervalOf = ({ interval = DEFAULT_INTERVAL }: Settings): Millis =>
   millis(interval) ?? MIN_DURATION;
 
+/** A program may depend on any type of alert, so the generic format has them all. */
+export const isGrouped = ({ format }: Settings): boolean => format !== 'generic';
+
 export const reminderOf = ({ format, remindEvery = defaultReminder(format) }: Settings): Millis | null =>
   millis(remindEvery);
 
