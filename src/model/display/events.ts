@@ -1,12 +1,7 @@
+import type { BelayEvent } from '../kinds/event.ts';
+
 /** One event for each stored time of a repeated one, oldest first. */
-export const occurrencesOf = <
-  Event extends {
-    readonly spec: {
-      readonly timestamps?: readonly string[] | undefined;
-      readonly lastTimestamp?: string | undefined;
-    };
-  },
->(
+export const occurrencesOf = <Event extends Pick<BelayEvent, 'spec'>>(
   events: readonly Event[],
 ): readonly Event[] =>
   events

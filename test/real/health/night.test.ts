@@ -1,10 +1,11 @@
 // @module-tag console
 /** A night of faults on five hosts, and what the CLI, the console and the mailbox show in the morning. */
-import { windowPolicy } from '../../support/archive.ts';
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Incident } from '../../../src/api/incidents.ts';
 import { MINUTE, SECOND } from '../../../src/base/units.ts';
+import { windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
@@ -94,7 +95,10 @@ beforeAll(async () => {
   [orders, carts, ledger] = await Promise.all([
     create('orders', ['db1', 'db2', 'db3']),
     create('carts', ['db1', 'db4', 'db5']),
-    create('ledger', ['db2'], { ...windowPolicy('disk', { archiveInterval: '10s' }), maintenance: { interruption: 'Allowed' } }),
+    create('ledger', ['db2'], {
+      ...windowPolicy('disk', { archiveInterval: '10s' }),
+      maintenance: { interruption: 'Allowed' },
+    }),
   ]);
 }, 5 * MINUTE);
 

@@ -3,9 +3,9 @@ import { NotifiedFleet } from '../../../../test/support/notifications.ts';
 import {
   EXITED as DOWN,
   LOCKED,
+  type MemberConditions,
   RESTARTING,
   HOST_DOWN as SILENT,
-  type MemberConditions,
   statusWith,
 } from '../../../../test/support/plan/statuses.ts';
 import { formatMoment, MINUTE, SECOND } from '../../../base/units.ts';
@@ -26,7 +26,10 @@ let uid: string;
 async function lasting(millis: number, members: MemberConditions = {}, fields = {}): Promise<number> {
   const at = fleet.clock.now();
   const fresh = statusWith(members, fields);
-  const status = { ...fresh, conditions: fresh.conditions.map((one) => ({ ...one, lastTransitionTime: formatMoment(at) })) };
+  const status = {
+    ...fresh,
+    conditions: fresh.conditions.map((one) => ({ ...one, lastTransitionTime: formatMoment(at) })),
+  };
   await fleet.report('shop/orders', status);
   uid = (await fleet.store.get({ kind: 'MongoDB', namespace: 'shop', name: 'orders' }))!.metadata.uid;
   const about = { namespace: 'shop', regarding: { kind: 'MongoDB', name: 'orders', uid }, at };

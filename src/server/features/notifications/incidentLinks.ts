@@ -43,10 +43,10 @@ export async function withLinks(
       : { MongoDB: `databases/${namespace}/${name}`, Host: 'hosts', ControlPlane: '' }[kind];
     // Only the incident knows a start from shortly before a change of control plane.
     const lead = incident ? Date.parse(alert.startedAt) - incident.startedAt : 0;
-    const backdated = grouped && lead > 0 && lead < 2 * MINUTE && incident;
+    const backdated = incident && grouped && lead > 0 && lead < 2 * MINUTE;
     linked.push({
       ...alert,
-      ...(backdated && { startedAt: formatMoment(backdated.startedAt) }),
+      ...(backdated && { startedAt: formatMoment(incident.startedAt) }),
       ...(incident && { incident: incident.id, cause: alert.cause ?? incident.worst.cause }),
       ...(consoleUrl && { url: `${consoleUrl}/${page}` }),
     });

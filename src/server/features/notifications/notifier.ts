@@ -151,7 +151,9 @@ export class Notifier implements Reconciler {
       remindEvery: reminderOf(destination.spec),
     };
     const grouped = isGrouped(destination.spec);
-    const transitions = grouped ? groupedTransitions(owned.tracker, outbox.open, now, options) : owned.tracker.transitions(ungrouped(outbox.open), now, options);
+    const transitions = grouped
+      ? groupedTransitions(owned.tracker, outbox.open, now, options)
+      : owned.tracker.transitions(ungrouped(outbox.open), now, options);
     const alerts = await withoutAcknowledgedReminders(store, transitions.alerts);
     outbox = withTransitions(outbox, { ...transitions, alerts }, now, grouped);
     if (sendTime(outbox, generation) <= now) outbox = await this.#withNext(outbox, destination);

@@ -62,7 +62,12 @@ export const queuedIn = ({ queue, sending }: Outbox): number => queue.length + (
  * A firing alert replaces the queued ones with its key, so a flapping problem cannot fill the queue. While deliveries
  * work, the end of the previous incident is still sent.
  */
-export function withTransitions(outbox: Outbox, transitions: Transitions, now: Millis, grouped: boolean): Outbox {
+export function withTransitions(
+  outbox: Outbox,
+  transitions: Transitions,
+  now: Millis,
+  grouped: boolean,
+): Outbox {
   // A reminder adds nothing to an alert that the receiver has yet to get.
   const waits = (key: string): boolean =>
     [...(outbox.sending?.alerts ?? []), ...outbox.queue].some((alert) => alert.key === key);

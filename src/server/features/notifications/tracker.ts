@@ -38,6 +38,11 @@ interface Timed {
   readonly dueAt: Millis;
 }
 
+interface Ended {
+  readonly timed: Timed;
+  readonly at: Millis;
+}
+
 export interface Transitions {
   readonly open: OpenAlerts;
   readonly alerts: readonly Alert[];
@@ -109,12 +114,12 @@ export class Tracker {
   readonly #latched = new Map<string, { readonly key: string; readonly timed: Timed }>();
   readonly #clearSince = new Map<string, Millis>();
   /** Conditions that have just ended, by alert key. Each start of a member that keeps crashing ends one for a moment. */
-  readonly #interrupted = new Map<string, { readonly timed: Timed; readonly at: Millis }>();
+  readonly #interrupted = new Map<string, Ended>();
   /** The last finding that fired, by alert key. */
   readonly #fired = new Map<string, Finding>();
 
   /** Cumulative findings that ended before they were due, by alert key and then by cause. */
-  readonly #paused = new Map<string, Map<string, { readonly timed: Timed; readonly at: Millis }>>();
+  readonly #paused = new Map<string, Map<string, Ended>>();
   /** Until then, agents are still connecting to a control plane that has just started, which is no recurring fault. */
   #settledAt: Millis | undefined;
   readonly quietPeriod: Millis;
@@ -132,7 +137,12 @@ export class Tracker {
       const [key, ended] = [`${type}/${subject}`, { timed, at: now }];
       const lasting = found.filter((finding) => finding.type === type);
       if (since !== undefined && lasting.length === 0) this.#interrupted.set(key, ended);
-      if (cumulative && timed.startedAt >= this.#settledAt && now < timed.dueAt && !lasting.some((finding) => finding.cause === cause))
+      if (
+        cumulative &&
+        timed.startedAt >= this.#settledAt &&
+        now < timed.dueAt &&
+        !lasting.some((finding) => finding.cause === cause)
+      )
         this.#paused.set(key, (this.#paused.get(key) ?? new Map()).set(cause, ended));
     }
     if (found.length + undecided.length === 0) return this.#current.delete(subject);
@@ -238,7 +248,8 @@ export class Tracker {
       const outageAt = before[`NotWritable/${subject}`] ? undefined : outage?.dueAt;
       for (const timed of found) {
         const { type, after } = timed.finding;
-        const joins = outageAt !== undefined && (type === 'Degraded' || type === 'Blocked') && after === FIRE_AFTER;
+        const joins =
+          outageAt !== undefined && (type === 'Degraded' || type === 'Blocked') && after === FIRE_AFTER;
         fire(`${type}/${subject}`, joins ? { ...timed, dueAt: outageAt } : timed);
       }
     }
@@ -258,7 +269,7 @@ export class Tracker {
       if (endedAt !== undefined) continue;
       const identity = identityOf(key);
       const current = this.#current.get(subjectOfKey(key));
-      const lasting = current?.found.find(({ finding }) => finding.type === identity.type);
+      const [lasting] = this.#found(key);
       if (
         lasting &&
         remindEvery !== null &&
