@@ -23,11 +23,13 @@ import {
 } from './fleetProcesses.part.ts';
 import {
   type BenchResult,
+  compared,
   cpuMillis,
   load,
   measured,
   metricsOf,
   none,
+  otherWrites,
   quantile,
   round,
   rssBytes,
@@ -90,6 +92,7 @@ export async function runFleet({
     await settled(stack, size, changed.clusters);
     agents.report(0);
     const again = second === null ? await restart(stack, size) : await takeOver(stack, size, second);
+    const history = second === null ? await historyCost(stack, agents, size, seconds) : [];
     const context = { ...size, members: size.clusters * MEMBERS, users: size.clusters, scale, load: load() };
     return [
       measured('fleet: CPU of the control plane, all quiet', still.cpu, '% of a core', {
@@ -121,7 +124,7 @@ export async function runFleet({
         },
       ),
       none(
-        'fleet: writes to the store besides the renewals of leases',
+        'fleet: writes to the store besides leases and metric history',
         still.writes + reporting.writes + scraped.writes,
         {
           ...context,
@@ -151,11 +154,41 @@ export async function runFleet({
           detail: { ...again, firstStartSeconds: round(begun.millis / 1_000), ...context },
         },
       ),
+      ...history,
     ];
   } finally {
     agents?.stop();
     await stack.stop();
   }
+}
+
+/** Each side is measured in a new process, with reports and scrapes, after a minute in which every host is read once. */
+async function historyCost(
+  stack: Stack,
+  agents: FakeAgents,
+  size: FleetSize,
+  seconds: number,
+): Promise<readonly BenchResult[]> {
+  const steady = async (...args: readonly string[]): Promise<Watched> => {
+    await restart(stack, size, args);
+    agents.report((size.clusters * MEMBERS) / REPORT_EVERY_SECONDS);
+    await Promise.all([sleep(60_000), scrapeFor(stack.server, 60)]);
+    const watched = await watch(stack, seconds, () => scrapeFor(stack.server, seconds));
+    agents.report(0);
+    return watched;
+  };
+  const [on, off] = [await steady(), await steady('--no-metric-history')];
+  if (on.historyWrites === 0) throw new Error('no metric history was stored; observe for longer');
+  const target = { ratioAtMost: 1.25, detail: { ...size, on, off, load: load() } };
+  return [
+    compared('fleet: CPU with metric history, against without', on.cpu, '% of a core', off.cpu, target),
+    compared('fleet: memory with metric history, against without', on.rssMib, 'MiB', off.rssMib, target),
+    none(
+      'fleet: writes to the store besides leases, without metric history',
+      off.writes + off.historyWrites,
+      { seconds },
+    ),
+  ];
 }
 
 async function balanced(stack: Stack, size: FleetSize): Promise<void> {
@@ -169,7 +202,8 @@ interface Watched {
   readonly cpu: number;
   readonly rssMib: number;
   readonly storeWrites: number;
-  /** Besides the renewals of leases. */
+  readonly historyWrites: number;
+  /** Besides leases and metric history. */
   readonly writes: number;
   readonly passesPerSecond: number;
 }
@@ -185,7 +219,8 @@ async function watch(stack: Stack, seconds: number, during?: () => Promise<void>
     cpu: round((used / millis) * 100),
     rssMib: Math.round(rssBytes(pid) / MIB),
     storeWrites: after.storeWrites - before.storeWrites,
-    writes: after.storeWrites - after.renewals - (before.storeWrites - before.renewals),
+    writes: otherWrites(after) - otherWrites(before),
+    historyWrites: after.historyWrites - before.historyWrites,
     passesPerSecond: round(((after.passes - before.passes) / millis) * 1_000),
   };
   say(JSON.stringify(result));

@@ -36,16 +36,20 @@ async function stopServer(stack: Stack): Promise<void> {
 }
 
 /** Returns the time at which the process was started. */
-export async function startServer(stack: Stack): Promise<number> {
+export async function startServer(stack: Stack, args: readonly string[] = []): Promise<number> {
   const started = performance.now();
-  stack.server = await stack.startServer('server');
+  stack.server = await stack.startServer('server', { args });
   say(`control plane ready after ${Math.round(performance.now() - started)} ms`);
   return started;
 }
 
-export async function restart(stack: Stack, size: FleetSize): Promise<Convergence> {
+export async function restart(
+  stack: Stack,
+  size: FleetSize,
+  args: readonly string[] = [],
+): Promise<Convergence> {
   await stopServer(stack);
-  return converged(stack, size, await startServer(stack));
+  return converged(stack, size, await startServer(stack, args));
 }
 
 /** A stack's second control plane. */

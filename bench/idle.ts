@@ -13,6 +13,7 @@ import {
   measured,
   metricsOf,
   none,
+  otherWrites,
   round,
   say,
   sleep,
@@ -51,7 +52,13 @@ export async function run(): Promise<readonly BenchResult[]> {
         },
       ),
       measured('idle: CPU of the agent that carries them', watched.agentShare, '% of a core', { detail }),
-      none('idle: writes to the store besides the renewals of leases', watched.writes, detail),
+      none('idle: writes to the store besides leases and metric history', watched.writes, detail),
+      measured(
+        'idle: writes of metric history',
+        watched.historyWrites / Math.ceil(SECONDS / 60),
+        'per minute',
+        { below: 3, detail },
+      ),
     ];
   } finally {
     await stack.stop();
@@ -79,6 +86,7 @@ async function watch(stack: Stack) {
     agentShare,
     passes: after.passes - before.passes,
     passWrites: after.passWrites - before.passWrites,
-    writes: after.storeWrites - after.renewals - (before.storeWrites - before.renewals),
+    writes: otherWrites(after) - otherWrites(before),
+    historyWrites: after.historyWrites - before.historyWrites,
   };
 }

@@ -192,6 +192,8 @@ export interface ControlPlaneMetrics {
   readonly passWrites: number;
   /** The store writes that renewed leases. */
   readonly renewals: number;
+  /** The store writes of metric history. */
+  readonly historyWrites: number;
   readonly passes: number;
 }
 
@@ -211,6 +213,11 @@ export async function metricsOf(server: {
     storeWrites: one('belay_store_writes'),
     passWrites: one('belay_engine_pass_writes'),
     renewals: one('belay_lease_renewals'),
+    historyWrites: one('belay_store_history_writes_total'),
     passes: one('belay_engine_passes'),
   };
 }
+
+/** The store writes besides the renewals of leases and metric history. An idle control plane has none. */
+export const otherWrites = ({ storeWrites, renewals, historyWrites }: ControlPlaneMetrics): number =>
+  storeWrites - renewals - historyWrites;

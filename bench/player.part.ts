@@ -2,6 +2,7 @@
  * All fake agents of the fleet, in one process. They use the real channel client and report healthy members. The
  * process notifies its parent of each command, and repeats unchanged reports on request.
  */
+
 import { readFileSync } from 'node:fs';
 import type { Log } from '../src/base/log.ts';
 import {
@@ -11,7 +12,10 @@ import {
   FenceGate,
   type MemberItem,
 } from '../src/channel/index.ts';
+import { SAMPLE_INTERVAL, SAMPLES_KEPT } from '../src/protocol/monitor.ts';
+import { type Grid, peaksOf } from '../src/protocol/peaks.ts';
 import { systemClock } from '../src/server/core/clock.ts';
+import { noisySample } from '../test/support/history.ts';
 import { clusterSpec, desiredOf, type FleetFile, hostName, hostOf, itemsOf, recordOf } from './fleet.part.ts';
 
 export type ToPlayer = { readonly t: 'report'; readonly perSecond: number };
@@ -26,6 +30,14 @@ const quiet: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () 
 /** Comparable between processes of one machine. */
 const now = (): number => performance.timeOrigin + performance.now();
 const tell = (message: FromPlayer): void => void process.send?.(message);
+
+const SAMPLES = Array.from({ length: SAMPLES_KEPT }, (_, i) => noisySample((i + 1) * SAMPLE_INTERVAL));
+
+/** Of one member that has run for an hour. The length needs no padding, so the text can be repeated. */
+const noisyPeaks = (grid: Grid): string =>
+  Buffer.from(peaksOf(SAMPLES, grid, Date.now() - SAMPLES_KEPT * SAMPLE_INTERVAL).codes.buffer).toString(
+    'base64',
+  );
 
 function main(file: string): void {
   const fleet = JSON.parse(readFileSync(file, 'utf8')) as FleetFile;
@@ -79,14 +91,16 @@ function connect(
       operation: () => ({ kind: 'unknown' }),
       observe: () => Promise.reject(new Error('no database runs here')),
       services: () => [],
-      monitor: () =>
-        [...members.keys()].map((serviceId) => ({
-          serviceId,
-          operations: 1,
-          connections: 1,
-          oplogSeconds: 1,
-          oplogUsedRatio: 0.5,
-        })),
+      monitor: (query) =>
+        query.kind === 'peaks'
+          ? noisyPeaks(query).repeat(query.serviceIds.length)
+          : [...members.keys()].map((serviceId) => ({
+              serviceId,
+              operations: 1,
+              connections: 1,
+              oplogSeconds: 1,
+              oplogUsedRatio: 0.5,
+            })),
       renewIdentity: async () => {},
     },
     state: stateOf(fleet, host, members),
@@ -111,6 +125,7 @@ function stateOf(fleet: FleetFile, host: number, members: ReadonlyMap<string, Me
       fingerprint: hostName(host),
       executables: { mongod: [fleet.version] },
       labels: {},
+      features: ['history'],
     }),
     members: () => [...members.values()],
     member: (serviceId) => members.get(serviceId) ?? null,

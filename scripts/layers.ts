@@ -232,6 +232,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/maintenance/', 'maintenance tasks and the health of topologies'],
     ['features/mcp/', 'data access over MCP'],
     ['features/queries/', 'logs, samples, slow queries and index advice'],
+    ['features/history/', 'metric history, and the growth of volumes'],
     ['features/rollback/', 'detecting a store that was rolled back'],
     ['features/preview/', '`belay plan`'],
     ['features/projects/', "Ops Manager's projects, keys and stored configs"],

@@ -177,6 +177,13 @@ test('an out-of-memory kill, a full disk and damaged files are reported as data'
     message: 'the data files are damaged (WiredTiger.wt)',
   });
   expect(failure('WiredTiger.turtle.set: No space left on device').cause).toBe('diskFull');
+  const panic = ['pwrite: failed to write: No space left on device', 'WT_PANIC: WiredTiger library panic'];
+  expect(
+    judge(
+      null,
+      panic.map((error) => line(22435, 'E', 'WiredTiger error', { error })),
+    ).cause,
+  ).toBe('diskFull');
 });
 
 test('only bad options, and errors before the first answer, are the configuration’s fault', () => {

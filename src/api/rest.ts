@@ -6,6 +6,7 @@ import type { CONNECTIONS } from './connections.ts';
 import type { EXTERNAL } from './external.ts';
 import type { FLEET } from './fleet.ts';
 import type { HEALTH } from './health.ts';
+import type { HISTORY } from './history.ts';
 import type { INCIDENTS } from './incidents.ts';
 import type { MAINTENANCE } from './maintenance.ts';
 import type { mcpTransport } from './mcp.ts';
@@ -32,6 +33,7 @@ export type RestRoute = Values<
   | typeof FLEET
   | typeof HEALTH
   | typeof INCIDENTS
+  | typeof HISTORY
   | typeof MAINTENANCE
   | typeof NOTIFICATIONS
   | typeof OPERATIONS

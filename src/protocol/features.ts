@@ -9,6 +9,8 @@ export const FEATURES = [
   'queries',
   /** Estimates the benefit of an index, and remembers the use of indexes across restarts. */
   'indexAdvice',
+  /** Serves the peaks of many members in one reply, and measures what takes a volume's space. */
+  'history',
   /** Relays connections for data access. */
   'tunnel',
   'resizeOplog',

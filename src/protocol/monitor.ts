@@ -1,6 +1,8 @@
 /** Requests for samples, logs, query statistics and database names. Agents answer them on demand, so monitoring causes no report and no reconcile. */
+
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
+import { diskUsage } from './diskUsage.ts';
 import { login } from './login.ts';
 import { currentOp } from './queries.ts';
 import {
@@ -31,6 +33,18 @@ export const monitorQuery = union('kind', {
   latest: {},
   databases: { serviceId: text },
   samples: { serviceId: text, since: number },
+  /** The times are the control plane's. */
+  peaks: {
+    serviceIds: list(text),
+    start: number,
+    step: z.int().min(1),
+    count: z
+      .int()
+      .min(0)
+      .max(SAMPLES_KEPT + 1),
+    now: number,
+  },
+  diskUsage: { serviceId: text },
   log: { serviceId: text, tail: z.int().min(0).max(MAX_LOG_LINES), cursor },
   logRange: { serviceId: text, ...rangeFields },
   slowQueries: { serviceId: text, since: number },
@@ -89,6 +103,10 @@ const resultSchemas = {
   latest: list<MemberStatistics>(statistics),
   databases: list(text, MAX_DATABASES),
   samples: list<Sample>(sample, SAMPLES_KEPT),
+  /** The codes of the members one after the other, in base64. */
+  peaks: text,
+  /** Null while the agent is still measuring. */
+  diskUsage: z.object({ usage: diskUsage.nullable() }),
   log: logPage,
   logRange: logPage,
   slowQueries: slowShapes,

@@ -29,6 +29,7 @@ export const ALERT_TYPES = [
   'DrillFailed',
   'DrillOverdue',
   'DiskSpaceLow',
+  'DiskFilling',
   'CertificateExpiring',
   'DataAtRisk',
   'DataMissing',

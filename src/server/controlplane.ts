@@ -23,6 +23,7 @@ import { openTokens, type Tokens } from '../security/tokens.ts';
 import type { Secrets } from '../security/types.ts';
 import { StoreClock } from '../store/clock.ts';
 import { openStore } from '../store/open.ts';
+import type { MetricStore } from '../store/sql-metrics.ts';
 import { type ListenOptions, listenForAgents } from './auth/agentListener.ts';
 import { type AuditLog, openAuditLog } from './auth/auditLog.ts';
 import { CaRotation } from './auth/caRotation.ts';
@@ -36,6 +37,7 @@ import { LOCAL_ACCESS } from './features/backups/storageAccess.ts';
 import { drillReconciler } from './features/drills/reconciler.ts';
 import { scheduleDrills } from './features/drills/schedule.ts';
 import { Watcher } from './features/external/watcher.ts';
+import { startHistory } from './features/history/start.ts';
 import { IncidentRecorder } from './features/incidents/recorder.ts';
 import { DatabaseMetrics } from './features/metrics/databases.ts';
 import { DESTINATION_KIND } from './features/notifications/destinations.ts';
@@ -66,12 +68,14 @@ export interface ControlPlaneOptions extends ListenOptions {
   readonly maintenancePriority?: number;
   /** The limit on unavailable members and routers of all databases together. */
   readonly maintenanceLimit?: NodeLimit | undefined;
+  /** On by default. */
+  readonly metricHistory?: boolean | undefined;
   /** The O attribute of certificate subjects. */
   readonly organization?: string;
 }
 
 export interface ControlPlane {
-  readonly store: Store;
+  readonly store: Store & MetricStore;
   readonly secrets: Secrets;
   /** Signs the certificates of listeners and agents. */
   readonly ca: ReplaceableAuthority;
@@ -264,6 +268,8 @@ async function compose(
   undo.push(stopDrills);
   const stopIndexUse = collectIndexUse(common);
   undo.push(stopIndexUse);
+  const stopHistory = startHistory(common, options.metricHistory !== false);
+  undo.push(stopHistory);
   await maintenance.open();
   undo.push(() => maintenance.close());
   const pods = new Pods({ ...common, maintenance, informer: engine.informer, agentUrls: listener.urls });
@@ -295,6 +301,7 @@ async function compose(
       pods.close();
       caRotation.close();
       await engine.close();
+      await stopHistory();
       rollbacks.close();
       zerops?.close();
       provider.close();

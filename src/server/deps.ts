@@ -11,6 +11,7 @@ import type { Identity } from '../security/grants.ts';
 import type { MasterKey } from '../security/seal.ts';
 import type { Tokens } from '../security/tokens.ts';
 import type { Secrets } from '../security/types.ts';
+import type { MetricStore } from '../store/sql-metrics.ts';
 import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
 import type { OidcOptions } from './auth/oidc.ts';
@@ -27,6 +28,8 @@ export interface SignInOptions {
 /** Dependencies of the REST API. */
 export interface ApiDeps {
   readonly store: Store;
+  /** Absent if metric history is turned off. */
+  readonly history?: MetricStore;
   /** In a dry run, the unvalidated BackupStorages that will be applied before its document. */
   readonly pendingStorages?: readonly unknown[];
   readonly secrets: Secrets;

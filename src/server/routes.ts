@@ -11,6 +11,7 @@ import { connectionRoutes } from './features/connections/routes.ts';
 import { externalRoutes } from './features/external/routes.ts';
 import { fleetRoutes } from './features/fleet/routes.ts';
 import { healthRoutes } from './features/health/routes.ts';
+import { historyRoutes } from './features/history/routes.ts';
 import { incidentRoutes } from './features/incidents/routes.ts';
 import { maintenanceRoutes } from './features/maintenance/routes.ts';
 import { mcpRoutes } from './features/mcp/routes.ts';
@@ -46,6 +47,7 @@ export function apiRoutes(
     ...apiKeyRoutes(deps),
     ...maintenanceRoutes(deps),
     ...queryRoutes(deps),
+    ...historyRoutes(deps),
     ...fleetRoutes(deps),
     ...externalRoutes(deps),
     ...notificationRoutes(deps),

@@ -39,7 +39,7 @@ import { buildApi } from './routes.ts';
 export interface ServerOptions
   extends Pick<
     ControlPlaneOptions,
-    'dataDir' | 'log' | 'zerops' | 'maintenancePriority' | 'maintenanceLimit'
+    'dataDir' | 'log' | 'zerops' | 'maintenancePriority' | 'maintenanceLimit' | 'metricHistory'
   > {
   readonly storeUrl?: string;
   readonly listen: Address;
@@ -105,6 +105,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     consoleUrl: () => consoleUrl,
     incidentQuietPeriod: options.incidentQuietPeriod,
     ...(maintenancePriority === undefined ? {} : { maintenancePriority }),
+    metricHistory: options.metricHistory,
     maintenanceLimit: options.maintenanceLimit,
     storeUrl,
     dataDir,
@@ -305,6 +306,7 @@ function apiDeps(
     metrics: () => metrics.text(),
     databaseMetrics: (namespaces) => databaseMetrics.scrape(namespaces),
     ...(options.metricsTokenFile && { isMetricsToken: metricsTokenIn(options.metricsTokenFile) }),
+    ...(options.metricHistory !== false && { history: store }),
     counted: metrics.counted,
     readiness: () => controlPlane.readiness(),
     version: options.version,

@@ -18,13 +18,14 @@ const KEYS: Readonly<Record<Exclude<keyof Tables, 'changes' | 'heartbeats'>, str
   events: 'seq',
   incidents: 'id',
   leases: 'name',
+  metric_blocks: 'id',
   sealed: 'name',
   tokens: 'id',
   settings: 'name',
   audit: 'seq',
 };
 /** The schema version that added a table. */
-const ADDED_IN: Readonly<Record<string, number>> = { audit: 3, incidents: 5 };
+const ADDED_IN: Readonly<Record<string, number>> = { audit: 3, incidents: 5, metric_blocks: 6 };
 const PAGE = 500;
 
 /** Reads one snapshot of the source, without blocking or migrating it, and writes the empty target in one transaction. */

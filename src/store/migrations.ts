@@ -40,6 +40,7 @@ export const MIGRATIONS: readonly Migration[] = [
   { version: 3, what: 'sessions and the audit log', up: addAccess },
   { version: 4, what: 'heartbeats of control planes', up: addHeartbeats },
   { version: 5, what: 'incidents and the times of repeated events', up: addIncidents },
+  { version: 6, what: 'metric history', up: addMetricBlocks },
 ];
 
 async function createEverything(tx: Tx, types: ColumnTypes): Promise<void> {
@@ -109,6 +110,14 @@ async function addAccess(tx: Tx, { text, bigint, serial }: ColumnTypes): Promise
     target ${text} not null, detail ${text} not null)`.execute(tx);
   await sql`create index audit_type on audit (type, seq)`.execute(tx);
   await sql`create index audit_namespace on audit (namespace, seq)`.execute(tx);
+}
+
+/** As with the heartbeats, the table can exist already. */
+async function addMetricBlocks(tx: Tx, { text, bigint, blob }: ColumnTypes): Promise<void> {
+  await sql`drop table if exists metric_blocks`.execute(tx);
+  await sql`create table metric_blocks (
+    id ${text} primary key, expires_at ${bigint} not null, codes ${blob} not null)`.execute(tx);
+  await sql`create index metric_blocks_expiry on metric_blocks (expires_at)`.execute(tx);
 }
 
 /** The table can exist already: `pg_restore --clean` of an older dump does not drop it. */

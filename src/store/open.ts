@@ -3,6 +3,7 @@ import type { Store } from '../engine/store.ts';
 import type { Dialect } from './dialect.ts';
 import { invalidStoreUrl } from './errors.ts';
 import { STORE_LIMITS, type StoreLimits } from './limits.ts';
+import type { MetricStore } from './sql-metrics.ts';
 
 export interface StoreOptions {
   readonly clock: Clock;
@@ -15,7 +16,7 @@ export interface StoreOptions {
  * or `postgres://user:password@host:port/database[?schema=belay]`.
  * `InvalidStoreUrl`, `StoreNewer`, `StoreDamaged` (never), `StoreLocked`, `StoreFull`, `StoreUnavailable` (later).
  */
-export async function openStore(url: string, options: StoreOptions): Promise<Store> {
+export async function openStore(url: string, options: StoreOptions): Promise<Store & MetricStore> {
   const { SqlStore } = await import('./sql-store.ts');
   const limits = { ...STORE_LIMITS, ...options.limits };
   return await SqlStore.open(await dialectOf(url, options.clock), options.clock, limits);

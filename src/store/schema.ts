@@ -18,6 +18,7 @@ export interface Tables {
   leases: { name: string; holder: string; epoch: number; expires_at: number };
   /** One row per start of a control plane. */
   heartbeats: { holder: string; beat: number; expires_at: number; agents: number; unreachable: string };
+  metric_blocks: { id: string; expires_at: number; codes: Buffer };
   sealed: { name: string; sealed: Buffer; version: number };
   tokens: TokensTable;
   audit: AuditRecord & { seq: Generated<number> };

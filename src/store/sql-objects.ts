@@ -1,4 +1,5 @@
 /** Objects and their changes in SQL. */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type {
   ListQuery,
@@ -17,6 +18,7 @@ import { decodePosition, encodePosition } from './paging.ts';
 import { applyChange, type Draft, draftOf, numbered, type Outcome } from './rules.ts';
 import type { ObjectsTable } from './schema.ts';
 import { type Matcher, parseSelector } from './selector.ts';
+import { deleteBlocksOf } from './sql-metrics.ts';
 import type { ChangeFilter, ChangeSlice } from './watch.ts';
 import type { Write } from './write.ts';
 
@@ -116,6 +118,7 @@ export async function settle(
       return await save(write, 'MODIFIED', outcome.draft);
     case 'removed':
       await save(write, 'DELETED', current);
+      if (current.kind === 'MongoDB') await deleteBlocksOf(write.tx, current.metadata.uid);
       return null;
   }
 }

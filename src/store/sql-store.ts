@@ -33,6 +33,7 @@ import { PendingAudit } from './pendingAudit.ts';
 import * as engine from './sql-engine.ts';
 import { readIncidents } from './sql-incidents.ts';
 import * as leases from './sql-leases.ts';
+import * as metrics from './sql-metrics.ts';
 import * as objects from './sql-objects.ts';
 import * as security from './sql-security.ts';
 import { watchChanges } from './watch.ts';
@@ -42,7 +43,7 @@ import { housekeep, Write } from './write.ts';
 const ATTEMPTS = 10;
 
 /** The Store of both databases: reads go straight to the rooms' functions, writes through the one write lock. */
-export class SqlStore implements Store {
+export class SqlStore implements Store, metrics.MetricStore {
   readonly #dialect: Dialect;
   readonly #clock: Clock;
   readonly #limits: StoreLimits;
@@ -53,6 +54,7 @@ export class SqlStore implements Store {
   #closing: Promise<void> | undefined;
   readonly #inFlight = new Set<Promise<unknown>>();
   #writes = 0;
+  #metricWrites = 0;
   #rowsSinceHousekeeping = 0;
 
   private constructor(dialect: Dialect, clock: Clock, limits: StoreLimits) {
@@ -271,6 +273,34 @@ export class SqlStore implements Store {
 
   audit(query: AuditQuery): Promise<readonly StoredAuditRecord[]> {
     return this.#read((db) => readAudit(db, query));
+  }
+
+  // metric history
+
+  get metricWrites(): number {
+    return this.#metricWrites;
+  }
+
+  async mergeBlocks(blocks: readonly metrics.MetricBlock[]): Promise<void> {
+    if (blocks.length > 0) await this.#writeMetrics((write) => metrics.mergeBlocks(write, blocks));
+  }
+
+  readBlocks(from: string, to: string): Promise<readonly metrics.MetricBlock[]> {
+    return this.#read((db) => metrics.readBlocks(db, from, to));
+  }
+
+  async expireBlocks(): Promise<void> {
+    const ids = await this.#read((db) => metrics.expiredBlocks(db, this.#clock.now()));
+    if (ids.length > 0) await this.#writeMetrics((write) => metrics.deleteBlocks(write, ids));
+  }
+
+  /** Counts as one row, because blocks add nothing to the tables that housekeeping trims. */
+  async #writeMetrics(work: (write: Write) => Promise<void>): Promise<void> {
+    await this.#write((write) => {
+      write.count(1);
+      return work(write);
+    });
+    this.#metricWrites += 1;
   }
 
   // both kinds of access

@@ -132,6 +132,11 @@ test('the control plane reads the destinations that the chart declares', async (
   ]);
 });
 
+test('metric history is on unless a value turns it off', async () => {
+  expect(await render('--set=server.metricHistory=null')).not.toContain('--no-metric-history');
+  expect(await render('--set=server.metricHistory=false')).toContain('--no-metric-history');
+});
+
 test('no user is forced, and no group on OpenShift', async () => {
   expect(await render()).not.toContain('runAsUser');
   for (const flag of ['--api-versions=security.openshift.io/v1', '--set=fsGroup=none'])

@@ -65,6 +65,7 @@ export class DiagnosedServer {
       nextMonitor: null,
     } as MemberGoalConfig;
     const diagnostics = new Diagnostics({
+      volume: () => null,
       logPath: path.join(this.member.directory, 'mongod.log'),
       config: () => config,
       pid: () => (this.set.isRunning(this.member) ? (this.member.process?.pid ?? null) : null),

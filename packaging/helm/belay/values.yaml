@@ -52,6 +52,8 @@ server:
   replicas: 1
   # Keeps the pod and its volume, but does not run the control plane, so that `belay state restore` can.
   restoreMode: false
+  # Stores 35 days of metrics, in about 100 KiB for each member. The warning that a volume will fill needs it.
+  metricHistory: true
   # It can be raised if the StorageClass allows expansion.
   storage: 5Gi
   storageClass: ""

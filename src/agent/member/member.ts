@@ -198,6 +198,7 @@ export class Member {
     });
     this.diagnostics = new Diagnostics({
       logPath: paths.log,
+      volume: () => this.#record && options.inventory.volumePaths(this.#record.volumeId),
       config: () => this.#config,
       pid: () => this.pid,
       clock,

@@ -1,4 +1,5 @@
 import type { MonitorQuery, MonitorResult } from '../../protocol/monitor.ts';
+import { emptyPeaks } from '../../protocol/peaks.ts';
 import type { Layout } from '../core/layout.ts';
 import { safeLogLine } from '../features/monitor/logLine.ts';
 import { readLog, readLogRange } from '../features/monitor/logReader.ts';
@@ -13,6 +14,11 @@ export async function answerMonitor(
   find: (serviceId: string) => Member,
 ): Promise<MonitorResult> {
   if (query.kind === 'latest') return [...members].flatMap(({ sampler }) => sampler.latest ?? []);
+  if (query.kind === 'peaks') {
+    const samplers = new Map([...members].map(({ sampler }) => [sampler.serviceId, sampler]));
+    const all = query.serviceIds.map((id) => samplers.get(id)?.peaks(query, query.now) ?? emptyPeaks(query));
+    return Buffer.concat(all.map(({ codes }) => new Uint8Array(codes.buffer))).toString('base64');
+  }
   const member = find(query.serviceId);
   const { sampler, diagnostics } = member;
   switch (query.kind) {
@@ -20,6 +26,8 @@ export async function answerMonitor(
       return sampler.databaseNames();
     case 'samples':
       return sampler.since(query.since);
+    case 'diskUsage':
+      return { usage: await diagnostics.diskUsage() };
     case 'slowQueries':
       return diagnostics.slowLog.since(query.since);
     case 'indexEstimates':

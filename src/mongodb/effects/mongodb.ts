@@ -40,6 +40,7 @@ import { failureEvents } from '../plan/lifecycle/provisioning/failureEvents.ts';
 import { withoutBackupSteps } from '../plan/protection/backup/plan.ts';
 import { backupEvents, backupStatuses, backupWarnings } from '../plan/protection/backup/status.ts';
 import { drillSummary } from '../plan/protection/drill/summary.ts';
+import { diskReportOf, diskWarnings } from '../plan/status/diskReport.ts';
 import type { UserObject } from './changes/users/userObjects.ts';
 import { userStatus, userWarnings } from './changes/users/userStatus.ts';
 import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './core/names.ts';
@@ -147,6 +148,7 @@ function report(
   const warnings = [
     ...risksOf(object.metadata.annotations).map(riskWarning),
     ...risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION).map(placementWarning),
+    ...diskWarnings(plannerInput, diskReportOf(object.metadata.annotations)),
     ...warningsOf(object),
     ...userWarnings(observation.userObjects, state),
     ...backupWarnings(plannerInput),

@@ -12,6 +12,8 @@ const MAX_QUERIES_PER_HOST = 16;
 const NEEDS: Readonly<Record<MonitorQuery['kind'], readonly [Feature, string]>> = {
   latest: ['monitor', 'logs and samples'],
   samples: ['monitor', 'logs and samples'],
+  peaks: ['history', 'metric history'],
+  diskUsage: ['history', 'disk usage'],
   log: ['monitor', 'logs and samples'],
   logRange: ['queries', 'logs by time'],
   databases: ['queries', 'database names'],

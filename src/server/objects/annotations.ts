@@ -10,6 +10,7 @@ import {
 import { REVISION_ANNOTATION } from '../../model/kinds/specRevision.ts';
 import { KEPT_ANNOTATION, WARNINGS_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import { DRILLS_ANNOTATION } from '../../mongodb/plan/protection/drill/summary.ts';
+import { DISKS_ANNOTATION } from '../../mongodb/plan/status/diskReport.ts';
 
 const OWN_PREFIX = 'belay.dev/';
 
@@ -31,7 +32,10 @@ export function annotationsOf(
   const before = Object.fromEntries(stored);
   const left = given.filter(
     ([name, value]) =>
-      isOurs(name) && !COMPUTED.has(name) && name !== DRILLS_ANNOTATION && before[name] !== value,
+      isOurs(name) &&
+      !COMPUTED.has(name) &&
+      ![DRILLS_ANNOTATION, DISKS_ANNOTATION].includes(name) &&
+      before[name] !== value,
   );
   const kept = [
     ...found.filter((warning) => warning.once !== true),

@@ -105,6 +105,6 @@ test('latency, CPU, memory and cache are measured and charted', async () => {
   expect(cpuPercent).toBeGreaterThan(0);
   await link('Overview').click();
   for (const title of ['Read latency', 'Write latency', 'CPU', 'Memory', 'WiredTiger cache'])
-    await sees(title, region('Recent metrics'));
+    await sees(title, region('Metrics'));
   await check('charts');
 });

@@ -98,6 +98,9 @@ spec:
             {{- if (.Values.serviceMonitor).enabled }}
             - --metrics-token-file=/etc/belay/metrics-token
             {{- end }}
+            {{- if eq (toString $server.metricHistory) "false" }}
+            - --no-metric-history
+            {{- end }}
             {{- range until (int $server.replicas) }}
             - --public-url=https://{{ $name }}-server-{{ . }}.{{ $name }}-server.{{ include "belay.domain" $ }}:7718
             {{- end }}

@@ -30,11 +30,14 @@ export function steadySpace(told: Space | null, now: Space | null): Space | null
 /** Bytes that a folder takes on its disk; files that go away meanwhile count for nothing. */
 export async function usedBytes(path: string): Promise<Bytes> {
   let sum = 0;
-  for (const name of await readdir(path, { recursive: true }).catch(() => [])) {
-    const found = await lstat(join(path, name)).catch(() => null);
-    sum += found?.isFile() ? found.blocks * BLOCK : 0;
-  }
+  for (const name of await readdir(path, { recursive: true }).catch(() => []))
+    sum += await fileBytes(join(path, name));
   return sum;
+}
+
+export async function fileBytes(path: string): Promise<Bytes> {
+  const found = await lstat(path).catch(() => null);
+  return found?.isFile() ? found.blocks * BLOCK : 0;
 }
 /** What `st_blocks` counts in, whatever the disk's own blocks are. */
 const BLOCK: Bytes = 512;

@@ -105,7 +105,10 @@ function reasonOf({ code }: Exit, tail: { readonly log: string; readonly output:
   const errors = [...logLines(tail.log), ...logLines(tail.output)].filter(
     (line) => line.s === 'E' || line.s === 'F',
   );
-  const line = errors.findLast(namesCause) ?? errors[0];
+  const last = errors.findLast(namesCause) ?? errors[0];
+  // WiredTiger logs a failed write first, and then its panic without the cause.
+  const isPanic = last !== undefined && /WT_PANIC/.test(sentence(last));
+  const line = (isPanic && errors.findLast((error) => namesFullDisk(sentence(error)))) || last;
   return (line ? sentence(line) : (plain ?? '')).replace(/\s+/g, ' ').trim();
 }
 

@@ -1,17 +1,21 @@
 /** Answers questions about a member's queries, on connections of its own so that the observer never waits for them. */
+
 import { dirname, join } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { codeOf } from '../../../driver/command.ts';
+import type { DiskUsage } from '../../../protocol/diskUsage.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { CurrentOp } from '../../../protocol/queries.ts';
 import type { IndexPage, ShardKeys } from '../../../protocol/queryStatistics.ts';
 import { bounded, pause } from '../../../system/clock.ts';
 import { identify } from '../../../system/procfs.ts';
 import { ClientPool, endpointOf, internalLogin, refusal } from '../../core/database/mongo.ts';
+import type { Layout } from '../../core/layout.ts';
 import { killCurrentOp, readCurrentOps, type Server } from './currentOps.ts';
+import { CATALOG_TIME, readDirectorySizes, readLargestCollections } from './diskUsage.ts';
 import { estimateBenefit, SAMPLE_TIME } from './indexBenefit.ts';
 import { IndexEstimates } from './indexEstimates.ts';
 import { IndexHistory } from './indexHistory.ts';
@@ -24,12 +28,15 @@ const ANSWER_WITHIN: Millis = 3.5 * SECOND;
 const END_WITHIN: Millis = 2 * SECOND;
 /** How long a shutdown waits for the index counters. */
 const FINAL_READ: Millis = 2 * SECOND;
+/** How long one request waits for the measurement of the volume. */
+const MEASURE_WAIT: Millis = 3 * SECOND;
 const AUTHENTICATION_FAILED = 18;
 
 interface Options {
   readonly logPath: string;
   readonly config: () => MemberGoalConfig | null;
   readonly pid: () => number | null;
+  readonly volume: () => ReturnType<Layout['volume']> | null;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -43,6 +50,7 @@ export class Diagnostics {
   readonly history: IndexHistory;
   readonly #options: Options;
   readonly #clients: ClientPool;
+  #measuring: Promise<DiskUsage> | null = null;
   #process = '';
   #closed = false;
 
@@ -104,6 +112,14 @@ export class Diagnostics {
     });
   }
 
+  /** Null while the measurement continues. The next call then waits for the same one. */
+  diskUsage(): Promise<DiskUsage | null> {
+    this.#measuring ??= this.#measure().finally(() => {
+      this.#measuring = null;
+    });
+    return Promise.race([this.#measuring, pause(this.#options.clock, MEASURE_WAIT).then(() => null)]);
+  }
+
   shardKeys(): Promise<ShardKeys> {
     return this.#run(monitorLogins, ({ client }) => readShardKeys(client));
   }
@@ -127,6 +143,18 @@ export class Diagnostics {
     this.#closed = true;
     this.slowLog.close();
     this.#clients.clear();
+  }
+
+  /** The monitoring user may not list the catalog. */
+  async #measure(): Promise<DiskUsage> {
+    const volume = this.#options.volume();
+    if (volume === null) throw new BelayError('NotReady', 'the member has no volume');
+    const collections = await this.#run(
+      (config) => [internalLogin(config)],
+      ({ client }) => readLargestCollections(client, volume.data),
+      { within: CATALOG_TIME },
+    ).catch(() => []);
+    return { ...(await readDirectorySizes(volume, dirname(this.#options.logPath))), collections };
   }
 
   async #run<T>(

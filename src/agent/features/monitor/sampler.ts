@@ -1,4 +1,5 @@
 /** Keeps the last hour of a member's samples in memory. */
+
 import type { MongoClient } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
@@ -18,10 +19,13 @@ import {
   SAMPLES_KEPT,
   type Sample,
 } from '../../../protocol/monitor.ts';
+import { type Grid, type Peaks, peaksOf } from '../../../protocol/peaks.ts';
 import { bounded } from '../../../system/clock.ts';
 import type { Space } from '../../core/host/space.ts';
 
 const OPLOG_INTERVAL: Millis = MINUTE;
+/** A smaller difference from the control plane's clock may be the request's delay. */
+const MIN_CLOCK_OFFSET: Millis = 5 * SECOND;
 
 interface SamplerOptions {
   readonly serviceId: string;
@@ -49,6 +53,10 @@ export class Sampler {
     this.#schedule(hash(options.serviceId) % SAMPLE_INTERVAL);
   }
 
+  get serviceId(): string {
+    return this.#options.serviceId;
+  }
+
   /** Null if the last measurement failed. */
   get latest(): MemberStatistics | null {
     if (this.#activity === null) return null;
@@ -67,6 +75,12 @@ export class Sampler {
 
   since(time: Millis): readonly Sample[] {
     return this.#samples.filter(({ at }) => at > time);
+  }
+
+  /** On the clock of the control plane, which shows `now`. */
+  peaks(grid: Grid, now: Millis): Peaks {
+    const offset = now - this.#options.clock.now();
+    return peaksOf(this.#samples, grid, Math.abs(offset) < MIN_CLOCK_OFFSET ? 0 : offset);
   }
 
   /** Concurrent callers share one read. */

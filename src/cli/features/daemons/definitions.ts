@@ -89,6 +89,7 @@ const listen = (command: CliCommand): CliCommand =>
       "priority of the control plane's own lock requests, from -100 (highest) to 100 (default: 100)",
       parsePriority,
     )
+    .option('--no-metric-history', 'store no history of metrics, for example if Prometheus keeps it')
     .addOption(storeOption());
 
 export function upCommand(program: CliCommand): void {

@@ -30,6 +30,7 @@ export interface ServerFlags extends InstallFlags, MaintenanceListen, TlsFlags, 
   readonly listen: string;
   readonly agentListen: string;
   readonly store?: string;
+  readonly metricHistory?: boolean;
   readonly masterKeyFile?: string;
   readonly opsManagerBootstrap?: string;
   readonly incidentQuietPeriod?: number;
@@ -56,6 +57,7 @@ export async function server(options: ServerFlags): Promise<void> {
       notificationsFile: options.notificationsFile,
       metricsTokenFile: options.metricsTokenFile,
       zerops: zeropsOf(options),
+      metricHistory: options.metricHistory,
       ...maintenanceOf(options),
       ...tlsOf(options),
       signIn: signInOf(options, process.env),

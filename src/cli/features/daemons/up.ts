@@ -37,6 +37,7 @@ export interface UpOptions extends NetworkFlags, MaintenanceListen, InstallFlags
   readonly listen: string;
   readonly agentListen: string;
   readonly store?: string;
+  readonly metricHistory?: boolean;
   readonly binDir?: string;
   readonly simulate?: boolean;
   readonly address: string;
@@ -54,7 +55,7 @@ export interface Local {
   close(): Promise<void>;
 }
 
-export interface LocalOptions {
+export interface LocalOptions extends Pick<ServerOptions, 'metricHistory'> {
   readonly dataDir: string;
   readonly listen: string;
   readonly agentListen: string;
@@ -88,6 +89,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     tls: !isLoopback(listen.host),
     ...(options.maintenance === undefined ? {} : { maintenance: options.maintenance }),
     signIn: options.signIn,
+    metricHistory: options.metricHistory,
     mcpInstaller: options.mcpInstaller ?? null,
     version: ownVersion(),
     log,
@@ -226,6 +228,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
         address,
         logFile,
         signIn,
+        metricHistory: options.metricHistory,
         ...maintenanceOf(options),
       }),
   );

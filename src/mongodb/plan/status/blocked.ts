@@ -18,6 +18,7 @@ import { isBackupAction } from '../protection/backup/state.ts';
 import { remediesFor } from './advice/explain.ts';
 import { grouped, type Problem } from './advice/grouping.ts';
 import { hostRecovery } from './advice/recovery.ts';
+import { deleteKeptData } from './space.ts';
 import { type StallInput, stalledWaits } from './stalls.ts';
 
 /** Users and backups report their own failures, unless they hold up a deletion. */
@@ -109,7 +110,10 @@ function fullDisks(input: StallInput): readonly RemedySource[] {
     );
   return input.all
     .filter(({ member, facts }) => facts !== null && (isDiskFull(facts) || hasFailed(member.name)))
-    .map(({ member }) => ({ by: 'DiskFull', remedies: [freeDisk(input, member.name)] }));
+    .map(({ member }) => ({
+      by: 'DiskFull',
+      remedies: [freeDisk(input, member.name), ...deleteKeptData(input, member.name)],
+    }));
 }
 
 /** The remedies that lose nothing come first. In each half, those for blocks and faults precede those for conditions and warnings. */

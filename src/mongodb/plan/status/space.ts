@@ -1,6 +1,7 @@
 /** Warns about low disk space early, because the members of a replica set fill their disks at about the same time. */
 
 import { formatBytes, formatList } from '../../../base/units.ts';
+import type { Remedy } from '../../../model/remedies/remedy.ts';
 import type { MemberView } from '../core/interpret.ts';
 import { SPACE_WARNING } from '../core/limits.ts';
 import type { ConditionDraft } from '../core/notices.ts';
@@ -46,9 +47,22 @@ export function diskSpaceCondition(input: PlannerInput): ConditionDraft {
     status: 'False',
     reason: 'Low',
     message,
-    remedies: low.map(({ member }) => freeDisk(input, member)),
+    remedies: low.flatMap(({ member }) => [freeDisk(input, member), ...deleteKeptData(input, member)]),
   };
 }
+
+/** A remedy for each restore whose previous data is still on the member's volume. */
+export const deleteKeptData = ({ state }: PlannerInput, member: string): readonly Remedy[] =>
+  (state.restore?.kept ?? [])
+    .filter(
+      ({ expired, directories }) =>
+        !expired && directories?.members.some(({ name, hasData }) => name === member && hasData),
+    )
+    .map(({ name }) => ({
+      action: 'DeleteRestore',
+      restore: name,
+      description: `if restore ${name} will not be undone, delete its Restore to release the previous data`,
+    }));
 
 /** Warns about volumes whose requested size exceeds their disk's capacity. */
 export function overcommitWarnings(all: readonly MemberView[], observed: Observed): string[] {

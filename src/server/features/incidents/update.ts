@@ -19,6 +19,7 @@ const IMPACTS: Readonly<Record<AlertType, string>> = {
   RestorableRangeEnded: 'gap in the restorable range',
   DrillFailed: 'restore not proven',
   DrillOverdue: 'restore not proven',
+  DiskFilling: 'disk full within a week',
   DiskSpaceLow: 'disk space low',
   CertificateExpiring: 'certificate expiring',
   DataAtRisk: 'data at risk',

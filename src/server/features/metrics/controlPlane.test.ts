@@ -8,7 +8,7 @@ test('counters and histograms in seconds are exported beside the released gauges
     engine: { metrics, informer: { all: () => [] }, leases: { renewals: 0, partitions: [true, false] } },
     clock: { skew: -1500 },
     agents: { hosts: () => [] },
-    store: { writes: 7 },
+    store: { writes: 7, metricWrites: 2 },
   } as never);
   countStep(metrics, 'reconfig', 1500);
   counted('GET', '/readyz', 200, 20);
@@ -19,6 +19,7 @@ test('counters and histograms in seconds are exported beside the released gauges
     '# TYPE belay_store_writes_total counter',
     'belay_store_writes_total 7',
     'belay_store_writes 7',
+    'belay_store_history_writes_total 2',
     'belay_hosts 0',
     'belay_lease_held{partition="0"} 1',
     'belay_lease_held{partition="1"} 0',

@@ -1,10 +1,12 @@
 /** Prometheus metrics of the engine, the agents, the API and the process. */
+
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import type { Engine } from '../../../engine/engine.ts';
 import type { Store } from '../../../engine/store.ts';
 import { PHASES } from '../../../model/index.ts';
+import type { MetricStore } from '../../../store/sql-metrics.ts';
 import { openStreams } from '../resources/stream.ts';
 
 export interface Metrics {
@@ -23,7 +25,7 @@ export function makeMetrics(parts: {
   readonly engine: Pick<Engine, 'metrics' | 'informer' | 'leases'>;
   readonly clock: { readonly skew: Millis };
   readonly agents: Agents;
-  readonly store: Store;
+  readonly store: Store & MetricStore;
 }): Metrics {
   const { engine, agents, store } = parts;
   const registry = new Registry();
@@ -64,6 +66,13 @@ export function makeMetrics(parts: {
   counter('belay_engine_waits', 'Waits and blocks by reason', () => metrics.waits, 'reason');
   counter('belay_engine_steps', 'Steps by kind', steps('count'), 'step');
   counter('belay_store_writes', 'Write transactions', () => store.writes);
+  new Counter(
+    collected(
+      'belay_store_history_writes_total',
+      'Write transactions of metric history',
+      () => store.metricWrites,
+    ),
+  );
   counter('belay_lease_renewals', 'Lease renewals', () => engine.leases.renewals);
   gauge('belay_engine_pass_millis', 'Deprecated: total reconcile time', () => metrics.passMillis);
   gauge('belay_engine_step_millis', 'Deprecated: total step time', steps('millis'), 'step');

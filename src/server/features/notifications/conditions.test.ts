@@ -70,6 +70,11 @@ test.each([
   expect(found(statusWith({}, condition(type, status, reason)))).toEqual(expected);
 });
 
+test('a volume that will fill is a finding', () => {
+  const warnings = ['at its growth of 1 GiB a day, the volume of orders-0 will be full within a day'];
+  expect(found({ ...statusWith(), warnings })).toEqual(['DiskFilling 1']);
+});
+
 test('a risk that the operator reports is a finding, also for a suspended database', () => {
   const remedies = [{ action: 'KeepVolume', description: 'keep it', command: 'kubectl', losesData: false }];
   const risks = JSON.stringify([

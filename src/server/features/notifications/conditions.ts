@@ -21,6 +21,7 @@ import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
 import { desiredFrom, knownStatus } from '../../../mongodb/plan/index.ts';
 import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
+import { isFillingWarning } from '../../../mongodb/plan/status/diskReport.ts';
 import {
   ALERT_TYPES,
   type Alert,
@@ -116,6 +117,7 @@ export function databaseFindings(
             rangeEnded,
             drills,
             diskSpace,
+            diskFilling,
             certificate,
             dataAtRisk,
             dataMissing,
@@ -492,6 +494,13 @@ const diskSpace: Rule = (database) => {
   return remedies.some(({ reason }) => reason === 'DiskFull')
     ? [{ ...finding, cause: 'DiskFull', remedies: statusRemedies(database) }]
     : [{ ...finding, remedies: [describe(database, FREE_SPACE)] }];
+};
+
+const diskFilling: Rule = (database) => {
+  const message = database.status.warnings?.find(isFillingWarning);
+  if (message === undefined) return [];
+  const remedies = [describe(database, 'see what releases the space')];
+  return [{ type: 'DiskFilling', cause: 'Growth', after: FIRE_AFTER, message, remedies }];
 };
 
 const dataAtRisk: Rule = ({ object }) => {

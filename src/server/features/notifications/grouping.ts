@@ -24,6 +24,8 @@ const RELATED: ReadonlyMap<string, readonly [category: string, rank: number]> = 
   ['BackupOverdue', ['Backup', 0]],
   ['ArchiveOplogRunningOut', ['Archive', 1]],
   ['ArchiveBehind', ['Archive', 0]],
+  ['DiskSpaceLow', ['DiskSpaceLow', 1]],
+  ['DiskFilling', ['DiskSpaceLow', 0]],
   ['DrillFailed', ['Drill', 1]],
   ['DrillOverdue', ['Drill', 0]],
 ]);

@@ -58,6 +58,7 @@ const RESOLUTIONS: Readonly<Record<AlertType, string>> = {
   BackupOverdue: 'no backup is overdue',
   DrillFailed: 'restore drills are no longer failing',
   DrillOverdue: 'no restore drill is overdue',
+  DiskFilling: 'the free disk space lasts more than a week',
   DiskSpaceLow: 'disk space is no longer low',
   CertificateExpiring: 'no certificate is near its expiry',
   DataAtRisk: 'no deletion in Kubernetes is pending',

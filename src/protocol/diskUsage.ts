@@ -1,0 +1,19 @@
+import { z } from 'zod';
+import { list, number, text } from './schema.ts';
+
+export const LARGEST_COLLECTIONS = 5;
+
+/** What takes the space on the file system of a member's volume. */
+export const diskUsage = z.object({
+  /** The data directory, including the collections below. */
+  dataBytes: number,
+  /** Data that a restore or resync has set aside. */
+  keptBytes: number,
+  /** The member's logs, and the temporary copies of its jobs. */
+  workBytes: number,
+  /** Everything else, including other members and reserved blocks. */
+  otherBytes: number,
+  /** The largest first, each with its indexes. Empty if the member does not answer. */
+  collections: list(z.object({ namespace: text, bytes: number, reusableBytes: number }), LARGEST_COLLECTIONS),
+});
+export type DiskUsage = Readonly<z.output<typeof diskUsage>>;
