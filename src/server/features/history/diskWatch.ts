@@ -71,11 +71,10 @@ export class DiskWatch {
     for (const { name, hostName: host, serviceId, role } of database.status?.members ?? []) {
       if (host === undefined || serviceId === undefined || role === 'router') continue;
       const space = agents.member({ host, serviceId })?.facts?.volume;
-      const known = before?.growth[name];
-      const rate = this.#recording ? (rates.get(name) ?? known ?? 0) : 0;
+      const known = (this.#recording && before?.growth[name]) || 0;
+      const rate = rates.get(name) ?? known;
       // A missing report or a gap in the history does not end a warning.
-      if (isFilling(space?.freeBytes ?? (known ? 0 : Number.NaN), rate, known !== undefined))
-        growth.set(name, Math.ceil(rate));
+      if (space ? isFilling(space.freeBytes, rate, known > 0) : known > 0) growth.set(name, Math.ceil(rate));
       if (space && (growth.has(name) || space.freeBytes < space.totalBytes * SPACE_WARNING))
         volumes.push({ ...space, name, host, serviceId });
     }
