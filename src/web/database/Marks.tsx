@@ -1,5 +1,5 @@
 /** The incidents and changes that the charts mark. */
-import { type ReactNode, useMemo } from 'react';
+import { type ReactNode, useMemo, useState } from 'react';
 import { Link } from 'wouter';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import { floorTo } from '../../protocol/peaks.ts';
@@ -66,12 +66,14 @@ export function useMarks(database: ObjectName, start: Millis, until?: Millis): r
   }, [events, incidents, since, until]);
 }
 
-export const MarkList = ({ marks }: { marks: readonly Mark[] }): ReactNode =>
-  marks.length > 0 && (
-    <details>
+export function MarkList({ marks }: { marks: readonly Mark[] }): ReactNode {
+  const [open, setOpen] = useState(false);
+  if (marks.length === 0) return null;
+  return (
+    <details open={open} onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary className="small">Marks: incidents are red, and changes are dashed lines</summary>
       <Table
-        rows={marks}
+        rows={open ? marks : []}
         rowKey={({ since, text }) => `${since} ${text}`}
         pageSize={10}
         empty={null}
@@ -83,3 +85,4 @@ export const MarkList = ({ marks }: { marks: readonly Mark[] }): ReactNode =>
       />
     </details>
   );
+}
