@@ -55,7 +55,7 @@ export interface Local {
   close(): Promise<void>;
 }
 
-export interface LocalOptions extends Pick<ServerOptions, 'metricHistory'> {
+export interface LocalOptions {
   readonly dataDir: string;
   readonly listen: string;
   readonly agentListen: string;
@@ -71,8 +71,7 @@ export interface LocalOptions extends Pick<ServerOptions, 'metricHistory'> {
   readonly address: string;
   readonly logFile: string;
   readonly network?: ReturnType<typeof networkOptions>;
-  readonly signIn?: ServerOptions['signIn'];
-  readonly maintenance?: ServerOptions['maintenance'];
+  readonly server?: Partial<ServerOptions>;
 }
 
 /** Starts both. The agent joins with a single-use token, like any other. */
@@ -87,9 +86,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     agentListen: parseAddress(options.agentListen),
     // The API carries passwords and tokens, so only loopback may be unencrypted.
     tls: !isLoopback(listen.host),
-    ...(options.maintenance === undefined ? {} : { maintenance: options.maintenance }),
-    signIn: options.signIn,
-    metricHistory: options.metricHistory,
+    ...options.server,
     mcpInstaller: options.mcpInstaller ?? null,
     version: ownVersion(),
     log,
@@ -227,9 +224,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
         ...(await binaries()),
         address,
         logFile,
-        signIn,
-        metricHistory: options.metricHistory,
-        ...maintenanceOf(options),
+        server: { signIn, metricHistory: options.metricHistory, ...maintenanceOf(options) },
       }),
   );
   const { url, tokenFile, caFile, agentUrls, maintenancePort } = local.server;
