@@ -3,6 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import type { MetricHistory } from '../../../src/api/history.ts';
 import type { Incident } from '../../../src/api/incidents.ts';
 import { MINUTE, SECOND } from '../../../src/base/units.ts';
 import { windowPolicy } from '../../support/archive.ts';
@@ -138,6 +139,14 @@ test('every fault opens an incident that closes, across a crash of the control p
   stack.server = await stack.startServer('server', SERVER);
   await backups.take('again', SNAPSHOT).then(backupWorks);
   await Promise.all([untilOpen(orders, 1), untilOpen(carts, 1)]);
+
+  const dead = await orders.member({ hostName: 'db3' });
+  const { members } = await stack.server.api.get<MetricHistory>(
+    '/api/v1/namespaces/default/mongodb/orders/metric-history',
+  );
+  const curve = members.find(({ name }) => name === dead.name)?.values.connections ?? [];
+  expect.soft(curve.filter(Boolean), "the dead host's curve remains").not.toEqual([]);
+  expect.soft(curve.at(-1), 'and ends in a gap').toBeNull();
 
   await Promise.all(['db3', 'db4', 'db5'].map((host) => startHost(stack, host)));
   await Promise.all([untilRecovered(orders).then(hostIsBack), untilRecovered(carts).then(majorityIsBack)]);
