@@ -84,6 +84,7 @@ const SAMPLES: Loose = {
   failureDomains: { rack: 'r1' },
   featureCompatibilityVersion: '7.0',
   healthMaxAge: '1h',
+  maxParallelShards: '100%',
   memory: '4Gi',
   oplogSpan: '1m',
   recoveryWindow: '7d',
@@ -286,10 +287,11 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
 
 const task = (scope: Loose): Loose => ({ groups: [{ actions: [{ scope }] }] });
 
-const REPLICA_SET = database({ type: 'ReplicaSet', members: 3 });
+const SHARDS_ONLY = ['maintenance.maxParallelShards'];
+const REPLICA_SET = database({ type: 'ReplicaSet', members: 3 }, SHARDS_ONLY);
 
 const SUBJECTS: readonly Subject[] = [
-  database({ type: 'Standalone' }),
+  database({ type: 'Standalone' }, SHARDS_ONLY),
   {
     ...REPLICA_SET,
     variants: [

@@ -46,11 +46,14 @@ async function scene(
       held.add(ask.id);
       return admission;
     },
+    acquireEach: (asks) => Promise.all(asks.map(gate.acquire)),
     mayTake: async (ask) => admitMember(manager, ask, clock.now(), { dry: true }),
-    release: async (id) => {
-      releaseMember(manager, id);
-      held.delete(id);
-      released.push(id);
+    release: async (...ids) => {
+      for (const id of ids) {
+        releaseMember(manager, id);
+        held.delete(id);
+        released.push(id);
+      }
     },
     holds: (prefix) => [...held].filter((id) => id.startsWith(prefix)),
     onChange: () => () => {},

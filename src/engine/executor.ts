@@ -371,7 +371,10 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
       else refusals.push(refusal);
     }
     if (refusals.length > 0) await this.#writer.commit(run, run.cache.state, { outcomes: refusals }, null);
-    return (await this.#perform(run, allowed, subject, fresh)) ? GONE : AGAIN;
+    // A disruption must not queue behind others while the observation that allowed it ages.
+    const disruptions = [...grants.values()].filter(({ length }) => length === 1).length;
+    const parallelism = Math.max(EFFECT_PARALLELISM, disruptions);
+    return (await this.#perform(run, allowed, subject, fresh, parallelism)) ? GONE : AGAIN;
   }
 
   #refusal(
@@ -410,6 +413,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     items: readonly Identified<Step>[],
     subject: Subject<Desired, State>,
     fresh: Observed,
+    parallelism: number,
   ): Promise<boolean> {
     const ended: { readonly item: Identified<Step>; readonly effect: Performed<Result> }[] = [];
     let gone = false;
@@ -418,7 +422,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
       const batch = ended.splice(0);
       if (batch.length > 0 && (await this.#commitOutcomes(run, batch))) gone = true;
     };
-    await runPool(items, EFFECT_PARALLELISM, async (item) => {
+    await runPool(items, parallelism, async (item) => {
       const effect = await this.#effect(run, item, subject, fresh);
       ended.push({ item, effect });
       writing = writing.then(write);

@@ -44,6 +44,7 @@ const ask = (member: string): LockRequest => ({
 
 const gateOf = (at: LockManager) => ({
   acquire: async (asked: LockRequest): Promise<Admission> => admitMember(at, asked, 1_000),
+  acquireEach: async (all: readonly LockRequest[]) => all.map((asked) => admitMember(at, asked, 1_000)),
   mayTake: async (asked: LockRequest): Promise<Admission> => admitMember(at, asked, 1_000, { dry: true }),
   release: async (id: string) => releaseMember(at, id),
   holds: () => [],

@@ -17,9 +17,11 @@ type Admission =
 /** The engine's view of the maintenance service. */
 export interface Gate {
   acquire(request: LockRequest): Promise<Admission>;
+  /** Decides each request as `acquire` does, with one observation and one write. */
+  acquireEach(requests: readonly LockRequest[]): Promise<readonly Admission[]>;
   /** A dry run of `acquire`. */
   mayTake(request: LockRequest): Promise<Admission>;
-  release(id: string): Promise<void>;
+  release(...ids: readonly string[]): Promise<void>;
   /** Cached ids of held or requested locks with this prefix. */
   holds(prefix: string): readonly string[];
   /** Subscribes to lock changes and returns an unsubscribe function. */
@@ -39,7 +41,7 @@ export const WAIT_FOR_GRANT = 'MaintenanceGrant';
 
 /** A step is admitted only with all of its locks. */
 export async function acquireLocks<Step extends AnyStep>(
-  gate: Pick<Gate, 'acquire' | 'mayTake'>,
+  gate: Pick<Gate, 'acquire' | 'acquireEach' | 'mayTake'>,
   steps: readonly Step[],
   requestsOf: (step: Step) => readonly LockRequest[],
   retryAfter: Millis,
@@ -48,10 +50,11 @@ export async function acquireLocks<Step extends AnyStep>(
   const free: Step[] = [];
   const waits: AnyPlan<Step>['waits'][number][] = [];
   const grants = new Map<string, readonly Grant[]>();
+  const batched = await acquireIndependent(gate, steps.map(requestsOf));
   // Steps can share a lock; request it once.
   const known = new Map<string, Admission>();
   const acquire = async (request: LockRequest): Promise<Admission> => {
-    const admission = known.get(request.id) ?? (await gate.acquire(request));
+    const admission = known.get(request.id) ?? batched.get(request.id) ?? (await gate.acquire(request));
     if (!known.has(request.id) && admission.kind === 'refused')
       waits.push(waitFor(request, admission, retryAfter, now));
     known.set(request.id, admission);
@@ -73,6 +76,17 @@ export async function acquireLocks<Step extends AnyStep>(
     grants.set(JSON.stringify(step), got);
   }
   return { steps: free, waits, grants };
+}
+
+/** Steps that need one lock each request them together. Separate requests would each observe the whole database. */
+async function acquireIndependent(
+  gate: Pick<Gate, 'acquireEach'>,
+  byStep: readonly (readonly LockRequest[])[],
+): Promise<ReadonlyMap<string, Admission | undefined>> {
+  const requests = byStep.flat();
+  if (requests.length < 2 || byStep.some(({ length }) => length > 1)) return new Map();
+  const admissions = await gate.acquireEach(requests);
+  return new Map(requests.map(({ id }, i) => [id, admissions[i]]));
 }
 
 async function unavailableFirst(

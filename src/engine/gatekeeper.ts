@@ -62,7 +62,8 @@ export class Gatekeeper<Desired, State, Observed, Step extends AnyStep> {
       ...(provider.locksInUse?.(subject) ?? []),
       ...requested.map((request) => request.id),
     ]);
-    for (const id of held) if (!kept.has(id)) await gate.release(id);
+    const unused = held.filter((id) => !kept.has(id));
+    if (unused.length > 0) await gate.release(...unused);
   }
 
   /** Refuses a step unless every member it disrupts has an unexpired lock. */

@@ -6,7 +6,7 @@ export const RECONCILE_PARALLELISM = 32;
 export const SLOW_AFTER: Millis = 1 * SECOND;
 /** Concurrent reconciles started from the slow lane. */
 export const SLOW_PARALLELISM = 8;
-/** Concurrent effects per object. */
+/** Concurrent effects per object, unless more steps have one lock each. */
 export const EFFECT_PARALLELISM = 16;
 /** Rounds before a reconcile yields to other objects. */
 export const MAX_ROUNDS = 24;

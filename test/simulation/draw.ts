@@ -1,5 +1,6 @@
 import { extend } from './extended/scenario.ts';
 import { withTasks } from './maintainedScenario.ts';
+import { drawParallelScenario } from './parallelScenario.ts';
 import { drawSets, type Scenario, type ScenarioKind } from './scenario.ts';
 import { drawSeededScenario } from './seeding/scenario.ts';
 import { drawShardedScenario } from './shardedScenario.ts';
@@ -15,6 +16,8 @@ function drawBasic(seed: number, kind: ScenarioKind): Scenario {
       return drawSets(seed);
     case 'sharded':
       return drawShardedScenario(seed);
+    case 'parallel':
+      return drawParallelScenario(seed);
     case 'maintained':
       return withTasks(drawSets(seed));
     case 'maintainedSharded':

@@ -14,6 +14,7 @@ interface Options {
   readonly workers: number;
   readonly minutes?: number;
   readonly sharded?: boolean;
+  readonly parallel?: boolean;
   readonly maintained?: boolean;
   readonly damaged?: boolean;
   readonly seeded?: boolean;
@@ -26,6 +27,7 @@ const options = new Command('npm run sim --')
   .option('--workers <count>', 'number of threads', positive, availableParallelism())
   .option('--minutes <count>', 'start no seed after this time', positive)
   .option('--sharded', 'simulate a sharded cluster')
+  .option('--parallel', 'simulate a sharded cluster with maxParallelShards')
   .option('--maintained', 'add maintenance tasks')
   .option('--damaged', 'damage a database that has backups, and follow the advice in its status')
   .option('--seeded', 'seed new and resynced members from a snapshot')
@@ -41,7 +43,8 @@ function positive(text: string): number {
   return Number(text);
 }
 
-function kindOf({ sharded, maintained, damaged }: Options): RunKind {
+function kindOf({ sharded, maintained, damaged, parallel }: Options): RunKind {
+  if (parallel) return 'parallel';
   if (damaged) return sharded ? 'damagedSharded' : 'damaged';
   if (sharded) return maintained ? 'maintainedSharded' : 'sharded';
   return maintained ? 'maintained' : 'replicaSets';

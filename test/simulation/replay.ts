@@ -6,6 +6,7 @@ const FLAGS: Readonly<Record<RunKind, string>> = {
   maintained: ' --maintained',
   maintainedSharded: ' --sharded --maintained',
   seeded: ' --seeded',
+  parallel: ' --parallel',
   damaged: ' --damaged',
   damagedSharded: ' --sharded --damaged',
 };

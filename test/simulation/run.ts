@@ -89,7 +89,7 @@ export async function runSeed(seed: number, kind: RunKind): Promise<RunResult> {
   };
 }
 
-class Run {
+export class Run {
   readonly ctx: RunContext;
   blocks: readonly string[] = [];
   readonly #maintenanceClients: MaintenanceClients;

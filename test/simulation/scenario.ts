@@ -36,10 +36,17 @@ export interface ShardedPlan {
   readonly perShard: number;
   readonly configServers: number;
   readonly routers: number;
+  readonly maxParallelShards?: number | string;
 }
 
 /** The same seed gives an unrelated scenario for replica sets and for a sharded cluster. */
-export type ScenarioKind = 'replicaSets' | 'seeded' | 'sharded' | 'maintained' | 'maintainedSharded';
+export type ScenarioKind =
+  | 'replicaSets'
+  | 'seeded'
+  | 'sharded'
+  | 'maintained'
+  | 'maintainedSharded'
+  | 'parallel';
 
 export type RunKind = ScenarioKind | 'damaged' | 'damagedSharded';
 

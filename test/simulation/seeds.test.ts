@@ -44,6 +44,9 @@ describe('the invariants hold', { timeout: 120_000 }, () => {
     'L6 S18 with snapshots, run-time settings, switchovers and long outages: %s, extended seed %i',
     (kind, offset) => expectToPass(EXTENDED_FROM + offset, kind),
   );
+  test.each([1, 2, 3])('S2 S13 A8.2 for shards that restart in parallel, seed %i', (seed) =>
+    expectToPass(seed, 'parallel'),
+  );
   test.each(REGRESSION_SEEDS)('for regression seed $seed: $found', ({ seed, kind = 'replicaSets' }) =>
     expectToPass(seed, kind),
   );

@@ -239,7 +239,10 @@ function clusterSpec(plan: ClusterPlan): Loose {
     security: { tls: { mode: plan.tlsMode } },
     ...(plan.hosts === null ? {} : { placement: { hosts: plan.hosts } }),
     ...(plan.snapshots && { backup: { storage: 'disk' } }),
-    ...(plan.interruption ? { maintenance: { interruption: 'Allowed' } } : {}),
+    maintenance: {
+      ...(plan.interruption && { interruption: 'Allowed' }),
+      ...(sharded?.maxParallelShards && { maxParallelShards: sharded.maxParallelShards }),
+    },
   };
 }
 

@@ -86,3 +86,12 @@ test('an expired observation is repeated a bounded number of times; then the mem
       ?.nodes.map((node) => node.state),
   ).toEqual(['unknown', 'unknown', 'unknown']);
 });
+
+test('S13 requests that are made together share one observation, and count each other', async () => {
+  const { maintenance, source } = await open();
+  const requests = [member('a-1'), member('a-2')];
+  expect((await maintenance.acquireEach(requests)).map(({ kind }) => kind)).toEqual(['granted', 'refused']);
+  expect(source.observations).toBe(1);
+  await maintenance.release(...requests.map(({ id }) => id));
+  expect(maintenance.holds('')).toEqual([]);
+});

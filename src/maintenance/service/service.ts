@@ -33,7 +33,6 @@ import {
   type NodeLimit,
   type RequestedStepDown,
   refreshTask,
-  releaseMember,
   STEP_DOWN_TIME,
   specDocument,
   type TaskOptions,
@@ -48,7 +47,7 @@ import { Confirmation, Unconfirmed } from './confirmation.ts';
 import { eventsOf, switchEvent } from './events.ts';
 import { TaskFeed } from './feed.ts';
 import { LiveFleet } from './fleet.ts';
-import { acquireHold, holdIds, nextSweep, sweep } from './holds.ts';
+import { acquireHold, holdIds, nextSweep, releaseHolds, sweep } from './holds.ts';
 import { ATTEMPTS, SWEEP_RETRY } from './limits.ts';
 import type { FleetSource, Holder } from './ports.ts';
 import { isSteppingDown, recheckAfterStepDown, waitsForStepDown } from './stepDowns.ts';
@@ -323,6 +322,10 @@ export class MaintenanceService {
     return this.#transact((manager, now) => acquireHold(manager, request, now));
   }
 
+  acquireEach(requests: readonly LockRequest[]): Promise<readonly Admission[]> {
+    return this.#transact((manager, now) => requests.map((request) => acquireHold(manager, request, now)));
+  }
+
   /** A dry run of `acquire`. */
   mayTake(request: LockRequest): Promise<Admission> {
     return this.#transact((manager, now) => admitMember(manager, request, now, { dry: true }), {
@@ -330,9 +333,9 @@ export class MaintenanceService {
     });
   }
 
-  /** Releases the lock or drops the pending request. */
-  release(id: string): Promise<void> {
-    return this.#transact((manager) => releaseMember(manager, id));
+  /** Releases the locks or drops the pending requests. */
+  release(...ids: readonly string[]): Promise<void> {
+    return this.#transact((manager) => releaseHolds(manager, ids));
   }
 
   /** The ids of the engine's locks and pending requests with this prefix. Cached, so possibly stale. */
@@ -381,9 +384,8 @@ export class MaintenanceService {
 
   /** The user's task that has locked the whole host. Cached, so possibly stale. */
   hostHolderOf(host: string): Holder | null {
-    for (const [held, holder] of hostHolders(this.#manager, this.#options.clock.now()))
-      if (held === host) return holder;
-    return null;
+    const holders = [...hostHolders(this.#manager, this.#options.clock.now())];
+    return holders.find(([held]) => held === host)?.[1] ?? null;
   }
 
   /** The hosts locked by users' tasks. Cached, so possibly stale. */

@@ -296,6 +296,9 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
   maintenance: {
     ...withBelay('windows, limits and permission for downtime'),
     fields: {
+      maxParallelShards: withBelay(
+        '[restarts shards in parallel](../tasks/sharded.md#restart-shards-in-parallel)',
+      ),
       autoReplaceAfter: row(
         applied('replaces an unreachable member'),
         refused('Kubernetes reschedules members itself; remove this field'),

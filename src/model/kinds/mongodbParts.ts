@@ -16,6 +16,7 @@ import {
 } from '../schema/fields.ts';
 import { isTimeOfDay, WEEKDAYS } from '../schema/schedule.ts';
 import { drillPolicySchema } from './drill.ts';
+import { maxParallelShardsSchema } from './parallelShards.ts';
 
 /** Kinds of backup that can be scheduled. */
 export const BACKUP_TYPES = ['logical', 'physical', 'snapshot'] as const;
@@ -106,6 +107,7 @@ export const maintenanceSchema = z.strictObject({
     .describe(
       'Windows for planned restarts and changes. If empty, they can run at any time. Repairs ignore the windows.',
     ),
+  maxParallelShards: maxParallelShardsSchema.optional(),
   autoReplaceAfter: durationWithin({ least: 10 * SECOND, most: 30 * DAY, text: 'must be from 10s to 30d' })
     .optional()
     .describe(

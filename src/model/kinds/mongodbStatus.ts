@@ -284,6 +284,16 @@ export const mongodbStatusSchema = z.strictObject({
   primary: z.string().optional().describe('Name of the primary of a replica set.'),
   members: z.array(memberStatusSchema).default([]).describe('Status of each mongod and mongos process.'),
   replicaSets: z.array(replicaSetStatusSchema).default([]).describe('Status of each replica set.'),
+  parallelRollout: z
+    .strictObject({
+      maxShards: z.int().describe('spec.maintenance.maxParallelShards as a number of shards.'),
+      canary: z.string().describe('Shard that finishes before the others begin.'),
+      currentShards: z.array(z.string()).describe('Shards whose turn it is.'),
+      remainingShards: z.int().describe('Number of shards that have not finished.'),
+      waitingFor: z.array(z.string()).describe('Unhealthy members that hold up further restarts.'),
+    })
+    .optional()
+    .describe('Present while a change is rolled out to several shards at a time.'),
   expiryPaused: z
     .boolean()
     .optional()

@@ -79,7 +79,7 @@ function sentence(issue: Issue, value: unknown): string {
     case 'invalid_union': {
       const options = (issue as { options?: readonly unknown[] }).options;
       return options === undefined
-        ? 'does not match any accepted format'
+        ? (ownMessage(issue) ?? 'does not match any accepted format')
         : valueSentence(options.map(String), value);
     }
     case 'too_small':

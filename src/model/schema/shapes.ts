@@ -117,7 +117,8 @@ export function typeName(schema: AnySchema): string {
   const bare = unwrap(schema);
   if (bare instanceof z.ZodArray) return `list of ${typeName(bare.element as AnySchema)}`;
   if (bare instanceof z.ZodRecord) return `map of ${typeName(bare.valueType as AnySchema)}`;
-  if (bare instanceof z.ZodObject || bare instanceof z.ZodUnion) return 'fields';
+  if (bare instanceof z.ZodUnion) return [...new Set(bare.options.map(typeName))].join(' or ');
+  if (bare instanceof z.ZodObject) return 'fields';
   if (bare instanceof z.ZodBoolean) return 'true or false';
   if (bare instanceof z.ZodNumber) return bare.format === 'safeint' ? 'whole number' : 'number';
   if (bare instanceof z.ZodUnknown) return 'anything';

@@ -8,6 +8,7 @@ import { recordSuppliedNames, updateExposure } from './changes/exposure/policy.t
 import { updateKeyfile } from './changes/keyfile/keyfile.ts';
 import { updateGoal } from './changes/rollout/goal.ts';
 import { trackKills } from './changes/rollout/kills.ts';
+import { updateParallelRollout } from './changes/rollout/parallel.ts';
 import { pruneSettingsRetries } from './changes/rollout/settingsNeed.ts';
 import { updateScramSha1 } from './changes/users/mechanisms.ts';
 import { transferUsers } from './changes/users/users.ts';
@@ -79,6 +80,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updateOperations(next, desired, observed, now);
   next = updateExposure(next, desired, observed, now);
   next = pruneSettingsRetries(next);
+  next = updateParallelRollout(next, desired, observed, now);
   next = updateRefusals(next, desired, observed);
   next = updateBackups(next, desired, observed, now);
   next = updateSeeding(next, desired, observed, now);

@@ -1,6 +1,7 @@
 /** Decides what a reconcile of a MongoDB does next, from the desired and the observed state alone. */
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
+import { parallelShardsOf } from '../../model/kinds/parallelShards.ts';
 import { type Loose, withoutNulls } from '../../model/schema/paths.ts';
 import { isApplied } from './apply.ts';
 import {
@@ -112,7 +113,11 @@ export function planWorkloads(
   });
   const workloads = sets.flatMap(({ workload }) => workload ?? []);
   // Until every StatefulSet has the new template, it is unknown which pods are outdated.
-  const rollout = planRollout(workloads.length === sets.length ? workloads : [], observed.now);
+  const rollout = planRollout(
+    workloads.length === sets.length ? workloads : [],
+    observed.now,
+    parallelShardsOf(database.model),
+  );
   const obsolete = [
     ...observed.services.filter(({ metadata }) => named(services, metadata.name) === undefined),
     ...observed.statefulSets.filter(

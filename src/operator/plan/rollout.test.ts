@@ -16,7 +16,10 @@ function workload(name: string, states: string, spec: Loose = {}): Workload {
     if (revision === 'missing') return [];
     const ready = fault === undefined || fault === 'crashed';
     return object('Pod', `${name}-${ordinal}`, {
-      metadata: { labels: { 'controller-revision-hash': revision } },
+      metadata: {
+        labels: { 'controller-revision-hash': revision === 'unaffected' ? 'new' : revision },
+        creationTimestamp: new Date(revision === 'new' ? SECOND : 0).toISOString(),
+      },
       status: {
         conditions: [
           { type: 'Ready', status: ready ? 'True' : 'False', lastTransitionTime: '1970-01-01T00:00:00Z' },
@@ -72,6 +75,25 @@ test.each([
 ])('a sharded cluster with the pods %s and %s requests "%s"', (a, b, restarts) =>
   expect(requested(planRollout([workload('a', a), workload('b', b)], SECOND))).toBe(restarts),
 );
+
+test.each([
+  ['old new, old, old, old, old, old', 2, 'config-0'],
+  ['new, old new, old, old, old, old', 2, 'a-0'],
+  ['new, new, old, old, old, old', 2, 'b-0 c-0'],
+  ['new, new, old, old, old, old', 1, 'b-0'],
+  ['new, new, old, old, old, old', 9, 'b-0 c-0 d-0'],
+  ['new, unaffected, old, old, old, old', 2, 'b-0'],
+  ['new, new:stopped, old, old, old, old', 2, ''],
+  ['new, new, old new, old new:sidecar, old, old', 2, ''],
+  ['old, old, old:sidecar, old:sidecar, new, new', 2, 'config-0 b-0 c-0'],
+  ['new, new, new, new, new, old', 2, 'mongos-0'],
+])('with the pods %s and maxParallelShards %i, it requests "%s"', (states, limit, restarts) => {
+  const workloads = ['config', 'a', 'b', 'c', 'd', 'mongos'].map((name, i): Workload => {
+    const { group, ...rest } = workload(name, states.split(', ')[i]!);
+    return { ...rest, group: { ...group, role: name === 'config' || name === 'mongos' ? name : 'shard' } };
+  });
+  expect(requested(planRollout(workloads, SECOND, limit))).toBe(restarts);
+});
 
 test('a healthy rollout reports its progress, and a lasting refusal its cause', () => {
   const refusal = { granted: [], reason: 'WouldLoseMajority', message: 'db-1 is down' };

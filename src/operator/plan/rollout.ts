@@ -58,6 +58,7 @@ function progressOf({ group, set, pods, held = [] }: Workload, now: Millis) {
   // A stopped pod may recover, so it is not exchanged for a template that has started in no pod.
   const templateFails = updated.length > 0 && !updated.some(isRunning);
   return {
+    role: group.role,
     outdated,
     proven,
     stopped: templateFails ? [] : outdated.filter((pod) => !isRunning(pod)),
@@ -71,13 +72,39 @@ function progressOf({ group, set, pods, held = [] }: Workload, now: Millis) {
   };
 }
 
-export function planRollout(workloads: readonly Workload[], now: Millis): Rollout {
+type Progress = ReturnType<typeof progressOf>;
+
+const createdAt = ({ metadata }: Pod): Millis => Date.parse(metadata.creationTimestamp);
+
+/** Config servers, then one shard as a canary, then `maxShards` shards at a time, then routers. */
+function inOrder(
+  groups: readonly Progress[],
+  rolling: readonly Progress[],
+  maxShards: number,
+): readonly Progress[] {
+  const [first] = rolling;
+  if (first?.role !== 'shard') return rolling.slice(0, 1);
+  // An earlier shard whose pods are not newer than the outdated ones has not had this change.
+  const newest = Math.max(...first.outdated.map(createdAt));
+  const hadCanary = groups
+    .slice(0, groups.indexOf(first))
+    .some(
+      ({ role, proven }) =>
+        role === 'shard' && proven.length > 0 && proven.every((pod) => createdAt(pod) > newest),
+    );
+  return rolling.filter(({ role }) => role === 'shard').slice(0, hadCanary ? maxShards : 1);
+}
+
+/** Without `maxParallelShards`, all StatefulSets proceed together once the first new pod is ready. */
+const unordered = (rolling: readonly Progress[]): readonly Progress[] =>
+  rolling.some(({ proven }) => proven.length > 0) ? rolling : rolling.slice(0, 1);
+
+export function planRollout(workloads: readonly Workload[], now: Millis, maxShards?: number): Rollout {
   const groups = workloads.map((workload) => progressOf(workload, now));
   const rolling = groups.filter(({ outdated }) => outdated.length > 0);
   const awaited = rolling.length === 0 ? [] : groups.flatMap((group) => group.awaited);
-  // The replica sets of a sharded cluster proceed together only after the first new pod is ready.
-  const tried = rolling.some(({ proven }) => proven.length > 0);
-  const allowed = awaited.length > 0 ? [] : tried ? rolling : rolling.slice(0, 1);
+  const next = maxShards === undefined ? unordered(rolling) : inOrder(groups, rolling, maxShards);
+  const allowed = awaited.length > 0 ? [] : next;
   return {
     stopped: rolling.flatMap(({ stopped }) => stopped),
     // Replacing a pod that is not ready is a repair, which waits for no other pod.

@@ -97,7 +97,7 @@ function Impact({ steps }: { steps: readonly PlanStep[] }): ReactNode {
       ) : (
         <Stat label="Steps">{steps.length}</Stat>
       )}
-      <Stat label="Restarts">{steps.filter(isRestart).length}</Stat>
+      <Stat label="Restarts">{steps.filter(isRestart).flatMap(({ targets }) => targets).length}</Stat>
       <Stat label="Elections">{count('stepDown') + count('switchover')}</Stat>
       {count('deleteVolume') > 0 && (
         <Stat label="Volumes deleted" tone="bad">

@@ -24,6 +24,7 @@ import { upgradeOrder } from './upgradeOrder.ts';
 import { versions } from './versions.ts';
 import { volumes } from './volumes.ts';
 import { waits } from './waits.ts';
+import { waves } from './waves.ts';
 import { writes } from './writes.ts';
 
 export const CHECKERS: Readonly<Record<string, Checker>> = {
@@ -48,6 +49,7 @@ export const CHECKERS: Readonly<Record<string, Checker>> = {
   C2: locks,
   'A5.3': sharding,
   'A8.2': upgradeOrder,
+  WAVES: waves,
   A13: operations,
   SEED: seeds,
   SNAPSHOT: snapshots,

@@ -40,6 +40,7 @@ const SCALARS: readonly unknown[] = [
     '1',
     '1m',
     '500m',
+    '50%',
     '1Ki',
     '1.5Gi',
     '64Gi',

@@ -99,11 +99,16 @@ function effectOf(steps: PlanAnswer['steps']): string {
   if (steps.some(({ effect, impact }) => effect === undefined && impact !== NO_IMPACT))
     return 'see their effects above';
   const count = (wanted: StepEffect): number => steps.filter(({ effect }) => effect === wanted).length;
-  const [down, restarts, elections] = [count('Outage'), count('Restart'), count('Election')];
+  const members = (wanted: StepEffect): number =>
+    steps.flatMap(({ effect, targets }) => (effect === wanted ? targets : [])).length;
+  const [down, restarts, elections] = [count('Outage'), members('Restart'), members('Election')];
+  const scope = restarts > count('Restart') ? ' of each shard' : '';
   const deletions = steps.flatMap(({ verb, targets }) => (verb === 'deleteVolume' ? targets : [])).length;
   const effects = [
     ...(down === 0 ? [] : [`members go down in ${down} of them`]),
-    ...(restarts === 0 ? [] : [`${formatCount(restarts, 'restart')}, at most one member down at a time`]),
+    ...(restarts === 0
+      ? []
+      : [`${formatCount(restarts, 'restart')}, at most one member${scope} down at a time`]),
     ...(elections === 0 ? [] : [formatCount(elections, 'election')]),
     ...(deletions === 0 ? [] : [`${formatCount(deletions, 'volume')} permanently deleted`]),
   ];

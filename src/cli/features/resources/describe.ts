@@ -1,7 +1,7 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
-import { formatBytes, formatLimit, SECOND } from '../../../base/units.ts';
+import { formatBytes, formatCount, formatLimit, formatList, SECOND } from '../../../base/units.ts';
 import {
   activityOf,
   isSummarized,
@@ -271,7 +271,20 @@ function setLines(status: AnyStatus): readonly string[] {
     table(null, rows),
     pair('Routers', `${healthy} of ${routers.length} can reach the config servers`),
     pair('Balancer', balancerText(status)),
+    ...rolloutLines(status),
   ];
+}
+
+function rolloutLines({ parallelRollout }: AnyStatus): readonly string[] {
+  if (parallelRollout === undefined) return [];
+  const { maxShards, canary, currentShards, remainingShards, waitingFor } = parallelRollout;
+  const current = currentShards.includes(canary) ? `the canary ${canary}` : formatList(currentShards);
+  const parts = [
+    `${formatCount(remainingShards, 'shard')} left, up to ${maxShards} at a time`,
+    ...(currentShards.length === 0 ? [] : [`now ${current}`]),
+    ...(waitingFor.length === 0 ? [] : [`waiting for ${formatList(waitingFor)} to be healthy`]),
+  ];
+  return [pair('Rollout', parts.join('; '))];
 }
 
 /** Distinguishes a balancer that Belay stopped from one that a user stopped. */

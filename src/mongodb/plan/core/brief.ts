@@ -1,8 +1,11 @@
 /** About three lines of a terminal. */
 const MAX_LENGTH = 300;
 
-/** Drops the last clauses of a long progress message. `status.now` has the whole text. */
+/** Drops the last clauses or list items of a long progress message. `status.now` has the whole text. */
 export function brief(message: string): string {
-  const end = message.length <= MAX_LENGTH ? -1 : message.lastIndexOf('; ', MAX_LENGTH);
-  return end < 0 ? message : message.slice(0, end);
+  if (message.length <= MAX_LENGTH) return message;
+  const clause = message.lastIndexOf('; ', MAX_LENGTH);
+  if (clause >= 0) return message.slice(0, clause);
+  const item = message.lastIndexOf(', ', MAX_LENGTH - 2);
+  return item < 0 ? message : `${message.slice(0, item)} …`;
 }

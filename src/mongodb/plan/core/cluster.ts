@@ -1,4 +1,5 @@
 import { type MemberView, views } from './interpret.ts';
+import { membersIn, viewNamed } from './memberIndex.ts';
 import type { Desired, Observed, State } from './types.ts';
 
 /** A cluster's spec, persisted state and observation at one moment. */
@@ -10,7 +11,7 @@ export interface Cluster {
 
 /** `views` is memoized, so the result is the same object as in `viewsOfSet`. */
 export const findView = ({ state, observed }: Cluster, member: string): MemberView | undefined =>
-  views(state, observed).find((v) => v.member.name === member);
+  viewNamed(views(state, observed), member);
 
 export const viewsOfSet = ({ state, observed }: Cluster, set: string | undefined): readonly MemberView[] =>
-  views(state, observed).filter((v) => v.member.replicaSet === set);
+  set === undefined ? [] : membersIn(views(state, observed), set);

@@ -112,6 +112,8 @@ export type WaitReason =
   | 'RepairRetrying'
   | 'WouldLoseMajority'
   | 'DisruptionInProgress'
+  /** A parallel rollout waits for a member of another replica set. */
+  | 'ClusterNotHealthy'
   | 'NoElectableSecondary'
   /** Drivers have not rediscovered the restarted secondaries yet. */
   | 'ClientsLookAgain'

@@ -88,13 +88,16 @@ export function awaitsStoppedPeers({ member }: MemberView, all: readonly MemberV
   );
 }
 
-/** Belay disrupts one member at a time. */
+/** Belay disrupts one member at a time, or one in each shard of a wave. */
 export function guardNoOtherDisruption({ member }: OnMember, { state, observed }: Cluster): Refusal | null {
   const all = views(state, observed);
   if (all.some((v) => v.member.name === member && hasEnded(v) && awaitsStoppedPeers(v, all))) return null;
+  const own = memberOf(state, member);
+  const parallel = state.parallelRollout !== undefined && own?.role === 'shardServer';
   const other = all.find(
     (v) =>
       v.member.name !== member &&
+      !(parallel && v.member.role === 'shardServer' && v.member.replicaSet !== own.replicaSet) &&
       (v.member.stage === 'reloading' ||
         v.member.stage === 'upgrading' ||
         isRuntimeBeingDeleted(state, v.member) ||

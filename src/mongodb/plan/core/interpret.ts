@@ -16,6 +16,7 @@ import {
   observedReplicaSet,
   observedWriteConcern,
 } from './availability/observed.ts';
+import { membersIn } from './memberIndex.ts';
 import type { ReplicaSetState } from './replicaSetState.ts';
 import { isBeforeInitiate, memberHost } from './topology.ts';
 import type { MemberState, Observed, ObservedMember, State } from './types.ts';
@@ -146,7 +147,7 @@ function setOf({ member: { replicaSet } }: MemberView, all: readonly MemberView[
   const sets = setsOfList.get(all);
   const cached = sets?.get(replicaSet);
   if (cached !== undefined) return cached;
-  const set = sharedSetView(all.filter((v) => v.member.replicaSet === replicaSet));
+  const set = sharedSetView(membersIn(all, replicaSet));
   setsOfList.set(all, (sets ?? new Map<string, SetView>()).set(replicaSet, set));
   return set;
 }
@@ -361,7 +362,7 @@ export function isOutsideSet(
   const set = state.replicaSets.find((r) => r.name === member.replicaSet);
   // Routers belong to no replica set.
   if (set === undefined || isBeforeInitiate(set)) return true;
-  const members = all.filter((v) => v.member.replicaSet === member.replicaSet);
+  const members = membersIn(all, member.replicaSet);
   const config = configOf(members);
   const host = memberHost(member);
   return config !== null && !isConfigStale(set, members) && !config.members.some((row) => row.host === host);

@@ -3,6 +3,7 @@
 import { certificateNeed } from './certificates/need.ts';
 import { goalHash, restartToken } from './configInputs.ts';
 import { hasUnacknowledgedConfig, isJoining, isOutsideSet, isVoterApplyingConfig } from './interpret.ts';
+import { membersIn, viewNamed } from './memberIndex.ts';
 import type { PlannerInput } from './planner.ts';
 import { isRuntimeBeingDeleted, pendingOf } from './state.ts';
 import { isBeingReplaced } from './topology.ts';
@@ -11,7 +12,7 @@ import type { MemberState, State } from './types.ts';
 /** The member is due for another binary, config or certificate. */
 export function hasPendingChange(input: PlannerInput, member: MemberState): boolean {
   if (member.activated === null || member.stage === 'planned' || member.stage === 'imported') return false;
-  const view = input.all.find((v) => v.member.name === member.name);
+  const view = viewNamed(input.all, member.name);
   if (view !== undefined && isJoining(view, input.all)) return false;
   // A member that is about to leave is not restarted.
   if (isBeingReplaced(input.state, member)) return false;
@@ -43,4 +44,4 @@ export const isUnderWay = ({ all, state }: PlannerInput, member: MemberState): b
   member.stage === 'upgrading' ||
   pendingOf(state, member.name)?.action === 'upgrade' ||
   isRuntimeBeingDeleted(state, member) ||
-  all.some((v) => v.member === member && isVoterApplyingConfig(v, all));
+  membersIn(all, member.replicaSet).some((v) => v.member === member && isVoterApplyingConfig(v, all));

@@ -118,8 +118,18 @@ export const positionOf = (member: Pick<MemberState, 'index' | 'place'>): number
 export const isReplacement = (state: Pick<State, 'members'>, member: MemberState): boolean =>
   member.replacement !== undefined && state.members.some((m) => m.name === member.replacement?.of);
 
-export const isBeingReplaced = (state: Pick<State, 'members'>, member: Pick<MemberState, 'name'>): boolean =>
-  state.members.some((m) => m.replacement?.of === member.name && m.stage !== 'removing');
+export function isBeingReplaced(
+  { members }: Pick<State, 'members'>,
+  member: Pick<MemberState, 'name'>,
+): boolean {
+  if (!replaced.has(members))
+    replaced.set(
+      members,
+      members.flatMap((m) => (m.stage === 'removing' ? [] : (m.replacement?.of ?? []))),
+    );
+  return replaced.get(members)?.includes(member.name) === true;
+}
+const replaced = new WeakMap<readonly MemberState[], readonly string[]>();
 
 /** The members not being removed, in `spec.memberConfig` order. A replacement counts once the old member has left. */
 export const stayingMembers = (state: Pick<State, 'members'>): readonly MemberState[] =>

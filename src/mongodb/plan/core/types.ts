@@ -13,7 +13,7 @@ import type { MemberFacts, OperationFacts, ServiceFacts } from '../../../protoco
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../../protocol/trust.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from '../changes/exposure/types.ts';
-import type { KillHalt } from '../changes/rollout/types.ts';
+import type { KillHalt, ParallelRollout } from '../changes/rollout/types.ts';
 import type { AppliedUser, DesiredUser } from '../changes/users/types.ts';
 import type { AdoptionState, ObservedAdoption } from '../external/adoption/types.ts';
 import type { Placement, PlacementError } from '../lifecycle/provisioning/types.ts';
@@ -100,6 +100,8 @@ export interface Desired extends DesiredExposure {
   readonly interruption: boolean;
   /** `spec.maintenance.autoReplaceAfter`. */
   readonly autoReplaceMillis?: Millis;
+  /** As a number of shards. Default: 1. */
+  readonly maxParallelShards?: number | undefined;
   /** Read it with `timingOf`. */
   readonly timing?: Timing;
   /** When voluntary disruptions are allowed. Empty means always. */
@@ -333,6 +335,7 @@ export interface State extends ExposureState {
   /** A copy of `Desired.timing`, for state updates and health checks, which have no spec. */
   readonly timing?: Timing | undefined;
   readonly haltedByKill?: KillHalt | undefined;
+  readonly parallelRollout?: ParallelRollout | undefined;
   readonly goal: Goal | null;
   /** By replica set or router group. Indexes are never reused. */
   readonly nextMemberIndex: Readonly<Record<string, number>>;

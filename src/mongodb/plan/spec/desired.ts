@@ -14,6 +14,7 @@ import {
   type ShardedClusterSpec,
   WEEKDAYS,
 } from '../../../model/index.ts';
+import { parallelShardsOf } from '../../../model/kinds/parallelShards.ts';
 import { memberX509Obstacle } from '../../../model/kinds/security.ts';
 import { hasCurrentRevision } from '../../../model/kinds/specRevision.ts';
 import { timingFrom } from '../../../model/kinds/timing.ts';
@@ -86,6 +87,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     })),
     interruption: spec.maintenance.interruption === 'Allowed',
     ...autoReplaceOf(spec),
+    maxParallelShards: parallelShardsOf(spec),
     windows: spec.maintenance.windows.map(windowOf),
     ...(spec.timing && { timing: timingFrom(spec.timing) }),
     suspend: spec.suspend,

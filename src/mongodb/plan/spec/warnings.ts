@@ -110,7 +110,12 @@ export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
 }
 
 function componentWarnings(spec: MongoDBSpec): readonly Warning[] {
-  if (spec.type !== 'ShardedCluster') return [];
+  if (spec.type !== 'ShardedCluster')
+    return when(
+      spec.maintenance.maxParallelShards !== undefined,
+      'spec.maintenance.maxParallelShards',
+      'has no effect: only a ShardedCluster has shards',
+    );
   const { shard, configSrv, storage } = spec;
   const overridden = [shard, configSrv].every((part) => (part.storage.size ?? storage.size) !== storage.size);
   return [

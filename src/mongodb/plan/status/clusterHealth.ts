@@ -26,6 +26,7 @@ import {
 import { ELECTION_GRACE, HEARTBEAT_GRACE } from '../core/limits.ts';
 import { holderOf, lockStatus } from '../core/maintenanceLocks.ts';
 import { failureOf } from '../core/memberFailure.ts';
+import { membersIn } from '../core/memberIndex.ts';
 import type { ReplicaSetState } from '../core/replicaSetState.ts';
 import { isPlannedOutage } from '../core/resume.ts';
 import { plannedMember } from '../core/state.ts';
@@ -87,7 +88,7 @@ function servingSets(state: State): readonly ReplicaSetState[] {
 function servingSet(input: Input, all: readonly MemberView[], { name }: ReplicaSetState): ServingSet {
   const shared = isShared(input.state);
   const everyone = shared ? [...all, ...externalViews(input, all)] : all;
-  const set = everyone.filter(({ member }) => member.replicaSet === name);
+  const set = membersIn(everyone, name);
   const context = { ...input, all: everyone, set };
   const model =
     set[0] === undefined ? { members: [], writeConcern: 'majority' } : replicaSetOf(set[0], everyone);

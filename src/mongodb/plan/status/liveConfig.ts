@@ -10,6 +10,7 @@ import {
   type SetMember,
 } from '../core/availability/check.ts';
 import { latestConfigOf, type MemberView, replicaSetOf } from '../core/interpret.ts';
+import { membersIn, viewNamed } from '../core/memberIndex.ts';
 import { memberHost } from '../core/topology.ts';
 import type { State } from '../core/types.ts';
 
@@ -59,12 +60,12 @@ export function liveConfigStatus(
 }
 
 const unmanaged = (view: MemberView, all: readonly MemberView[]): readonly SetMember[] =>
-  replicaSetOf(view, all).members.filter(({ name }) => !all.some((v) => v.member.name === name));
+  replicaSetOf(view, all).members.filter(({ name }) => viewNamed(all, name) === undefined);
 
 /** Warnings about changes made directly in MongoDB, which Belay does not revert. */
 export function driftWarnings(state: State, all: readonly MemberView[]): readonly string[] {
   return state.replicaSets.flatMap(({ name }) => {
-    const view = all.find((v) => v.member.replicaSet === name);
+    const [view] = membersIn(all, name);
     if (view === undefined) return [];
     const locked = replicaSetOf(view, all).members.filter(
       (m) => m.fsyncLocked && !snapshotMembers(state).includes(m.name),
@@ -79,9 +80,10 @@ export function driftWarnings(state: State, all: readonly MemberView[]): readonl
 }
 
 function unmanagedWarnings(state: State, view: MemberView, all: readonly MemberView[]): readonly string[] {
+  const found = unmanaged(view, all);
   // A member that is being provisioned again cannot be matched to its entry until it has an address.
-  if (isAdopting(state) || all.some((v) => memberHost(v.member) === null)) return [];
-  return unmanaged(view, all)
+  if (found.length === 0 || isAdopting(state) || all.some((v) => memberHost(v.member) === null)) return [];
+  return found
     .filter(({ name }) => !state.retired?.some((member) => memberHost(member) === name))
     .map(({ name, arbiter, votes, healthy }) => {
       const kind = arbiter ? 'arbiter' : votes === 1 ? 'voting member' : 'non-voting member';

@@ -119,6 +119,7 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   ),
   WaitingForMembers: indirect(15 * MINUTE, CHECK_MEMBER),
   DisruptionInProgress: indirect(15 * MINUTE, CHECK_MEMBER),
+  ClusterNotHealthy: indirect(15 * MINUTE, CHECK_MEMBER),
   WouldLoseMajority: indirect(15 * MINUTE, CHECK_MEMBER),
   NoElectableSecondary: indirect(
     15 * MINUTE,

@@ -4,12 +4,14 @@ import type { Millis } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../../model/schema/meta.ts';
 import { exposedCondition, exposureStatus, publicEndpoints } from '../changes/exposure/status.ts';
+import { parallelRolloutStatus } from '../changes/rollout/parallel.ts';
 import { certificateCondition } from '../changes/tls/certificateStatus.ts';
 import { dataAccessStatus } from '../changes/users/dataAccess.ts';
 import { awaitsClone } from '../core/activity/restore.ts';
 import { brief } from '../core/brief.ts';
 import type { Plan } from '../core/decisions.ts';
 import { isHealthy, type MemberView, primaryOf, views } from '../core/interpret.ts';
+import { membersIn } from '../core/memberIndex.ts';
 import { type ConditionDraft, type StatusWarning, warningText } from '../core/notices.ts';
 import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
@@ -62,9 +64,7 @@ export function status(input: StatusInput): MongoDBStatus {
   );
   const versions = new Set(all.map((v) => v.database?.binaryVersion ?? null));
   const version = versions.size === 1 ? [...versions][0] : null;
-  const fcvs = new Set(
-    state.replicaSets.map((r) => fcvOf(all.filter((v) => v.member.replicaSet === r.name)) ?? r.fcv ?? null),
-  );
+  const fcvs = new Set(state.replicaSets.map((r) => fcvOf(membersIn(all, r.name)) ?? r.fcv ?? null));
   const fcv = fcvs.size === 1 ? ([...fcvs][0] ?? null) : null;
   const balancer = workingRouter(all)?.database?.router?.balancer ?? null;
   const nowDoing = activityOf(plan);
@@ -98,6 +98,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...(uri === null ? {} : { connectionString: uri }),
     ...operationSummaries(state, input.observed, input.before),
     ...overrideStatus(input),
+    ...parallelRolloutStatus({ ...input, all }),
     ...waitsStatus({ ...input, all }),
     ...blocksStatus({ ...input, all }),
     ...remediesStatus({ ...input, all }, phase, health, drafts, warnings),

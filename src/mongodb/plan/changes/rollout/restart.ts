@@ -1,4 +1,5 @@
 import { restartToken } from '../../core/configInputs.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
 import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
@@ -51,7 +52,7 @@ export const RESTART: OperationRule = {
 export function restartRefusal(input: PlannerInput, names: readonly string[]): string | null {
   for (const view of input.all) {
     const { name, replicaSet } = view.member;
-    const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
+    const members = membersIn(input.all, replicaSet);
     const asked = names.length === 0 || names.includes(name);
     if (!asked) continue;
     const never = restartBlock(input, view, members);

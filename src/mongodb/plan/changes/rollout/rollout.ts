@@ -1,6 +1,5 @@
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import { seriesOf, upgradeStep } from '../../../../model/index.ts';
-import { editSpec } from '../../../../model/remedies/remedy.ts';
+import { upgradeStep } from '../../../../model/index.ts';
 import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
 import { missingCertificate } from '../../core/certificates/missing.ts';
 import {
@@ -25,18 +24,17 @@ import {
   type MemberView,
   mayBePrimary,
   peerReportingDown,
-  primaryOf,
   runsAssignedConfig,
   stateOf,
 } from '../../core/interpret.ts';
 import { keysIn, keysOf } from '../../core/keyIds.ts';
+import { membersIn, viewNamed } from '../../core/memberIndex.ts';
 import { hasPendingChange, isStale, isUnderWay, needsBinary, needsConfig } from '../../core/pendingChange.ts';
 import {
   act,
   actOn,
   backingOff,
   behind,
-  blocked,
   blockForRetry,
   type Planner,
   type PlannerInput,
@@ -47,7 +45,6 @@ import {
 import { pendingOf, retryOf } from '../../core/state.ts';
 import { type Group, groupsOf, isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { clusterFcv, newestRunOf, reportsNewestRun } from '../../core/versions.ts';
 import { closedWindow } from '../../core/windows.ts';
 import {
   availabilityObstacle,
@@ -60,9 +57,11 @@ import { awaitDriverDiscovery } from './clients.ts';
 import { haltedByKill } from './kills.ts';
 import { needsConfigFirst, preflightHold } from './preflight.ts';
 import { needsSettings, restartCause } from './settingsNeed.ts';
+import { versionObstacle } from './versionObstacle.ts';
+import { nextWave, together } from './waves.ts';
 
 /**
- * Applies a new config, TLS mode or binary to one member at a time, in this order:
+ * Applies a new config, TLS mode or binary to one member of a replica set at a time, in this order:
  * 1. The member in progress, until it has recovered. It may get a newer goal, so a bad spec stops only one member.
  * 2. Members that are down and unresponsive routers: the change may repair them.
  * 3. Secondaries, highest index first, while all others are healthy and a majority remains.
@@ -78,18 +77,31 @@ type Need = 'upgrade' | 'reload' | 'settings' | 'certificate' | null;
 export const planRollout: Planner = (input) => {
   if (input.desired.deleting !== null || input.desired.suspend) return null;
   const groups = groupsOf(input.desired).filter((g) => isSetUp(input, g));
-  // One member at a time in the whole cluster: config servers, then shards, then routers.
-  const busy = groups.find((g) =>
-    input.state.members.some((m) => m.replicaSet === g.name && isUnderWay(input, m)),
+  const restarting = new Set(
+    input.state.members.filter((m) => isUnderWay(input, m)).map((m) => m.replicaSet),
   );
-  if (busy !== undefined) return verdict([...roll(input, busy), repairBeside(input)], false);
+  const busy = groups.filter(({ name }) => restarting.has(name));
+  // Nothing begins until these have recovered. The order is config servers, then shards, then routers.
+  if (busy.length > 0) {
+    const continued = input.state.parallelRollout
+      ? busy.filter(({ role }) => role === busy[0]?.role)
+      : busy.slice(0, 1);
+    return verdict(
+      [...together(continued.flatMap((group) => roll(input, group))), repairBeside(input)],
+      false,
+    );
+  }
   const dead = input.all.find((v) => needsRepair(input, v));
   for (const group of groups) {
     const decisions = roll(input, group);
     const later = decisions.length === 0 ? awaitReplacement(input, group) : null;
     if (decisions.length === 0 && later === null) continue;
-    const first = dead !== undefined && dead.member.replicaSet !== group.name ? dead : null;
-    return verdict(first === null ? [...decisions, later] : [restart(input, first, 'reload')], false);
+    if (dead !== undefined && dead.member.replicaSet !== group.name)
+      return verdict([restart(input, dead, 'reload')], false);
+    if (input.state.parallelRollout === undefined || group.role === 'configServer' || later !== null)
+      return verdict([...decisions, later], false);
+    const candidates = groups.filter(({ role }) => role === group.role);
+    return verdict(nextWave(input, new Map(candidates.map((g) => [g.name, roll(input, g)]))), false);
   }
   return null;
 };
@@ -131,7 +143,7 @@ function awaitReplacement(input: PlannerInput, group: Group): Decision | null {
   return wait('OperationInProgress', soon(input), detail, old.name);
 }
 
-const isSetUp = (input: PlannerInput, group: Group): boolean =>
+export const isSetUp = (input: PlannerInput, group: Group): boolean =>
   group.role === 'router' ||
   input.state.replicaSets.some((r) => r.name === group.name && r.stage === 'ready');
 
@@ -142,15 +154,15 @@ export function needOf(input: PlannerInput, member: MemberState): Need {
   if (needsBinary(input, member))
     return config && needsConfigFirst(input.observed, member.name) ? 'reload' : 'upgrade';
   if (!config) return 'certificate';
-  const view = input.all.find((v) => v.member.name === member.name);
+  const view = viewNamed(input.all, member.name);
   return view && needsSettings(input, view) ? 'settings' : 'reload';
 }
 
-const isOutdated = (input: PlannerInput, { member }: MemberView): boolean =>
+export const isOutdated = (input: PlannerInput, { member }: MemberView): boolean =>
   (needOf(input, member) ?? 'settings') !== 'settings';
 
-function roll(input: PlannerInput, set: Group): readonly (Decision | null)[] {
-  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+function roll(input: PlannerInput, set: Group): readonly Decision[] {
+  const members = membersIn(input.all, set.name);
   const outdated = members.filter((v) => isOutdated(input, v));
   const underWay = members.filter((v) => isUnderWay(input, v.member));
   if (underWay.length > 0) return continueWith(input, set, underWay[0] as MemberView, outdated, members);
@@ -159,7 +171,7 @@ function roll(input: PlannerInput, set: Group): readonly (Decision | null)[] {
   if (state !== undefined && isConfigStale(state, members)) return [behind(input, set.name)];
   const refused =
     versionObstacle(input, set, members) ?? (outdated.some(isDown) ? null : preflightHold(input));
-  if (refused !== null) return [renewal(input, members), refused];
+  if (refused !== null) return [renewal(input, members), refused].filter((d) => d !== null);
   // An unreported member is not assumed to be down.
   const known = outdated.filter((v) => v.facts !== null);
   const next =
@@ -203,7 +215,7 @@ function continueWith(
   view: MemberView,
   outdated: readonly MemberView[],
   members: readonly MemberView[],
-): readonly (Decision | null)[] {
+): readonly Decision[] {
   const { member } = view;
   if (pendingOf(input.state, member.name) !== null) return []; // planPending says what runs
   // The reply to a certificate rotation was lost: repeat it.
@@ -234,7 +246,11 @@ function continueWith(
   // A new certificate justifies another restart only if the member is down.
   const restartHelps = need !== 'certificate' || isDown(view);
   // Binaries change in group order, except to revert a failed upgrade.
-  const early = need === 'upgrade' && hasOlderBefore(input, member) && !isRevertedUpgrade(input, view);
+  const early =
+    need === 'upgrade' &&
+    hasOlderBefore(input, member) &&
+    !isRevertedUpgrade(input, view) &&
+    !isCorrectedPatch(input, view);
   if (early)
     return [
       needsConfig(input.state, member)
@@ -249,12 +265,13 @@ function continueWith(
   return [awaitRecovery(input, view, members)];
 }
 
-/** A member of an earlier group does not have the target binary yet. */
+/** A member of an earlier group does not have the target binary yet. Parallel shards have no order. */
 function hasOlderBefore({ desired, state }: PlannerInput, member: MemberState): boolean {
   const groups = groupsOf(desired).map((g) => g.name);
   const place = groups.indexOf(member.replicaSet);
   return state.members.some(
     (m) =>
+      (state.parallelRollout === undefined || m.role !== member.role) &&
       groups.indexOf(m.replicaSet) < place &&
       m.deployedVersion !== null &&
       m.deployedVersion !== desired.version,
@@ -267,6 +284,13 @@ const isRevertedUpgrade = ({ desired }: PlannerInput, view: MemberView): boolean
   (view.member.unproven === true || view.member.stage === 'upgrading') &&
   view.facts?.configError === null &&
   desired.version.localeCompare(view.member.deployedVersion ?? '', 'en', { numeric: true }) < 0;
+
+/** A wave has left the member down, and the spec now has another release of the same series, which needs no order. */
+const isCorrectedPatch = ({ desired, state }: PlannerInput, view: MemberView): boolean =>
+  state.parallelRollout !== undefined &&
+  hasEnded(view) &&
+  view.facts?.configError === null &&
+  upgradeStep(view.member.deployedVersion ?? '', desired.version) === 'same';
 
 function awaitRecovery(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Decision {
   const { name, deployedVersion } = view.member;
@@ -503,87 +527,4 @@ function certificateReason(input: PlannerInput, member: MemberState): Reason {
     default:
       return 'CertificateRotation';
   }
-}
-
-/**
- * An upgrade can be reverted if the FCV is unchanged and each member either runs the old series or has exited
- * without the new one ever serving its data. `unsure`: a member is still starting.
- */
-function canRevert(
-  wanted: string,
-  fcv: string | null,
-  members: readonly MemberView[],
-): 'yes' | 'no' | 'unsure' {
-  if (fcv !== seriesOf(wanted)) return 'no';
-  let verdict: 'yes' | 'unsure' = 'yes';
-  for (const view of members) {
-    const { database, facts } = view;
-    if (database !== null && upgradeStep(database.binaryVersion, wanted) === 'same') continue;
-    const newest = reportsNewestRun(view) ? newestRunOf(view) : null;
-    const never = database === null && newest !== null && upgradeStep(newest, wanted) === 'same';
-    if (!never) return 'no';
-    if (facts?.process.kind !== 'exited') verdict = 'unsure';
-  }
-  return verdict;
-}
-
-/** Upgrades go one release series at a time, from the old series' FCV. Downgrades across series are refused. */
-function versionObstacle(input: PlannerInput, set: Group, members: readonly MemberView[]): Decision | null {
-  const { desired, state } = input;
-  const from = members.map((v) => v.member.deployedVersion).find((v) => v !== null && v !== desired.version);
-  if (from === null || from === undefined) return null;
-  const step = upgradeStep(from, desired.version);
-  // A router has no FCV of its own.
-  if (step === 'same' || set.role === 'router') return null;
-  const primary = primaryOf(members);
-  // Without a primary, use the last recorded FCV.
-  const known = primary?.database?.featureCompatibilityVersion ?? null;
-  const fcv = known ?? state.replicaSets.find((r) => r.name === set.name)?.fcv ?? null;
-  const back = step === 'down' ? canRevert(desired.version, fcv, members) : 'no';
-  if (back === 'yes') return null;
-  if (back === 'unsure') {
-    const detail = `${set.name} will be reverted to ${desired.version} after confirming that ${from} never started; if it did, the upgrade cannot be reverted`;
-    return wait('ProcessStarting', soon(input), detail);
-  }
-  if (step !== 'next') {
-    const detail =
-      step === 'down'
-        ? `${from} → ${desired.version} is a downgrade to an older release series`
-        : `${from} → ${desired.version} skips a release series`;
-    return blocked(
-      'VersionStep',
-      'spec',
-      detail,
-      step === 'down'
-        ? editSpec(
-            `set spec.version back to ${from}: older binaries cannot use data files opened by ${seriesOf(from)}`,
-            'spec.version',
-          )
-        : editSpec('revert spec.version, then upgrade one release series at a time', 'spec.version'),
-    );
-  }
-  if (primary === null && fcv === null)
-    return wait(
-      'WaitingForPrimary',
-      soon(input),
-      `${set.name} has no primary to read its feature compatibility version from`,
-    );
-  const series = seriesOf(from) ?? '';
-  if (fcv === series) return null;
-  // A new shard reports the cluster's FCV a few seconds late.
-  if (set.role === 'shardServer' && clusterFcv(input.all, state) === series)
-    return {
-      ...wait(
-        'WaitingForMembers',
-        soon(input),
-        `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}`,
-      ),
-      remedy: { action: 'RaiseFCV', description: 'set the feature compatibility version again' },
-    };
-  return blocked(
-    'FcvTooOld',
-    'person',
-    `${desired.version} requires feature compatibility version ${series}, but the current value is ${fcv ?? 'unknown'}`,
-    { action: 'RaiseFCV', description: 'raise it first' },
-  );
 }

@@ -8,7 +8,7 @@ import {
   withConfigSent,
   withoutConfigSent,
 } from '../../core/configDelivery.ts';
-import type { StepOf } from '../../core/decisions.ts';
+import type { Step, StepOf } from '../../core/decisions.ts';
 import {
   guardMemberIdle,
   guardNoDowngrade,
@@ -258,12 +258,17 @@ function stepDownLock(member: string, { handOvers = [] }: Observed): Disruption 
   };
 }
 
-function describeRestart({ member }: Restart, cluster: Cluster): Description {
+function describeRestart({ member }: Restart, cluster: Cluster, batch: readonly Step[]): Description {
   const view = findView(cluster, member);
   const down = view !== undefined && view.facts !== null && view.database === null;
+  const canary = view !== undefined && view.member.replicaSet === cluster.state.parallelRollout?.canary;
+  const impact =
+    batch.length > 1
+      ? `${batch.length} members restart, one in each shard`
+      : `1 member restarts${canary ? ' in the canary shard' : ''}`;
   return {
     stops: member,
-    impact: down ? 'no additional downtime: the member is already down' : '1 member restarts',
+    impact: down ? 'no additional downtime: the member is already down' : impact,
     effect: down ? 'Other' : 'Restart',
   };
 }

@@ -28,3 +28,12 @@ export interface KillHalt {
   /** The uids of the Restart operations that were open then. */
   readonly requests: readonly string[];
 }
+
+/** Present while a change reaches several shards in waves. */
+export interface ParallelRollout {
+  /** The shard that must finish before the others begin. */
+  readonly canary: string;
+  /** Another spec or Restart operation needs another canary. */
+  readonly generation: number;
+  readonly restart: string | null;
+}

@@ -8,6 +8,7 @@ import { hasUnacknowledgedConfig } from '../../core/interpret.ts';
 import { actOn, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
+import { nextBatch, together } from '../rollout/waves.ts';
 
 /**
  * Adds CAs and replaces expired certificates. Unlike the rollout it does not wait for healthy peers, because a new
@@ -16,7 +17,7 @@ import type { MemberState } from '../../core/types.ts';
 export const planSuppliedCertificates: Planner = (input) => {
   const { observed, desired, state, now } = input;
   if (observed.certificates === undefined || desired.deleting !== null || desired.suspend) return null;
-  const next = input.all.find(
+  const due = input.all.filter(
     ({ member, facts, database }) =>
       (database !== null || (facts !== null && hasExpired(member, now))) &&
       certificateTarget(state, observed, member, now)?.harmless === true &&
@@ -24,15 +25,15 @@ export const planSuppliedCertificates: Planner = (input) => {
       pendingOf(state, member.name) === null &&
       guardNoRestart({ member: member.name }, input) === null &&
       backingOff(input, 'rotateCertificate', member.name) === null,
-  )?.member;
+  );
+  const updates = nextBatch(input, due, ({ member }) => member.shardIndex).map(({ member }) =>
+    update(input, member),
+  );
   // A member that already has a supplied certificate satisfies the spec with it, unless the spec names a file.
   const waiting = state.members.filter(
     (m) => usesTls(m) && (m.process !== undefined || m.activated?.certificate?.suppliedChain === undefined),
   );
-  return verdict(
-    [next === undefined ? null : update(input, next), ...waiting.map((m) => certificateRejection(input, m))],
-    false,
-  );
+  return verdict([...together(updates), ...waiting.map((m) => certificateRejection(input, m))], false);
 };
 
 function update({ state, now }: PlannerInput, member: MemberState): Decision {

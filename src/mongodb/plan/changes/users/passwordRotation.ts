@@ -2,7 +2,7 @@ import { manual } from '../../../../model/remedies/remedy.ts';
 import { agentCredentialPhase, rotationUnderWay } from '../../core/activity/passwordRotation.ts';
 import { nextVersion } from '../../core/configDelivery.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
-import { primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
+import { type MemberView, primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
 import {
   about,
   act,
@@ -20,6 +20,7 @@ import { pendingOf, retryOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
 import { noPrimary } from '../../lifecycle/bootstrap/bootstrap.ts';
 import { needOf } from '../rollout/rollout.ts';
+import { nextBatch, together } from '../rollout/waves.ts';
 
 /**
  * Rotates system passwords so that every agent always has a valid one: stage them, send agents both, change each
@@ -31,10 +32,11 @@ export const planPasswordRotation: Planner = (input) => {
   if (work === null || desired.deleting !== null || desired.suspend) return null;
   const { users } = work;
   if (!work.staged) return clusterStep(input, { kind: 'stageLogins', users }, 'generate new passwords');
-  const given = updateNextAgent(input);
-  if (given !== null) return verdict([given], false);
-  const set = state.replicaSets.find((r) => !work.sets.includes(r.name));
-  if (set !== undefined) return verdict([change(input, set, users)], false);
+  const given = updateNextAgents(input);
+  if (given.length > 0) return verdict(together(given), false);
+  const remaining = state.replicaSets.filter((r) => !work.sets.includes(r.name));
+  const sets = nextBatch(input, remaining, (set) => set.shardIndex);
+  if (sets.length > 0) return verdict(changeAll(input, sets, users), false);
   if (!work.kept)
     return clusterStep(input, { kind: 'keepLogins', users }, 'store the new passwords as current');
   return null;
@@ -43,10 +45,10 @@ export const planPasswordRotation: Planner = (input) => {
 const clusterStep = (input: PlannerInput, step: Step, detail: string): ReturnType<Planner> =>
   verdict([backingOff(input, step.kind, 'cluster') ?? act('PasswordRotation', [step], detail)], false);
 
-/** Updates one agent at a time, after the previous one has acknowledged. */
-function updateNextAgent(input: PlannerInput): Decision | null {
+/** Updates one agent of a replica set at a time, after the previous ones have acknowledged. */
+function updateNextAgents(input: PlannerInput): readonly Decision[] {
   const logins = agentCredentialPhase(input.state);
-  if (logins === null) return null;
+  if (logins === null) return [];
   const running = input.all.filter((v) => v.member.activated !== null && !v.member.excluded);
   const has = (v: (typeof running)[number]): boolean => v.member.activated?.loginToken === logins.token;
   // A stopped member loads them from disk when it starts.
@@ -54,24 +56,27 @@ function updateNextAgent(input: PlannerInput): Decision | null {
   const silent = running.find((v) => has(v) && !runsAssignedConfig(v) && !isDown(v));
   if (silent !== undefined) {
     const { name } = silent.member;
-    return wait(
-      'SnapshotNotAcknowledged',
-      soon(input),
-      `${name} has not acknowledged the updated credentials`,
-      name,
-    );
+    return [
+      wait(
+        'SnapshotNotAcknowledged',
+        soon(input),
+        `${name} has not acknowledged the updated credentials`,
+        name,
+      ),
+    ];
   }
   const lacking = running.filter((v) => !has(v));
   // A member with a pending change gets them with its restart, or after its new settings.
   const isFree = ({ member }: (typeof running)[number]): boolean =>
     pendingOf(input.state, member.name) === null && !CHANGES_CONFIG.has(needOf(input, member));
-  const next = lacking.find(isFree);
-  if (next === undefined) {
-    const who = lacking.map((v) => v.member.name).join(', ');
-    return lacking.length === 0
-      ? null
-      : wait('WaitingForMembers', soon(input), `${who} has another change pending`);
-  }
+  const batch = nextBatch(input, lacking.filter(isFree), ({ member }) => member.shardIndex);
+  if (batch.length > 0 || lacking.length === 0)
+    return batch.map((view) => updateAgent(input, view, logins.both));
+  const who = lacking.map((v) => v.member.name).join(', ');
+  return [wait('WaitingForMembers', soon(input), `${who} has another change pending`)];
+}
+
+function updateAgent(input: PlannerInput, next: MemberView, both: boolean): Decision {
   const { name } = next.member;
   if (next.facts === null)
     return wait(
@@ -85,7 +90,7 @@ function updateNextAgent(input: PlannerInput): Decision | null {
     member: name,
     configVersion: nextVersion(input.state, next.member),
   };
-  const what = logins.both ? 'both the old and the new password' : 'only the new password';
+  const what = both ? 'both the old and the new password' : 'only the new password';
   const held = awaitPropagation(input, next.member) ?? backingOff(input, 'giveLogins', name);
   return held ?? act('PasswordRotation', [step], `send ${what} to ${name}`);
 }
@@ -98,6 +103,18 @@ function awaitPropagation({ state, now }: PlannerInput, { name, role }: MemberSt
   return wait('Backoff', retry.nextTryAt, detail, name);
 }
 const CHANGES_CONFIG: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload', 'settings']);
+
+function changeAll(
+  input: PlannerInput,
+  sets: readonly ReplicaSetState[],
+  users: readonly string[],
+): readonly Decision[] {
+  const decisions = sets.map((set) => change(input, set, users));
+  const steps = decisions.flatMap((d) => (d.kind === 'act' ? d.steps : []));
+  if (steps.length < 2) return decisions;
+  const detail = `change the passwords of ${steps.length} shards`;
+  return [act('PasswordRotation', steps, detail), ...decisions.filter((d) => d.kind !== 'act')];
+}
 
 function change(input: PlannerInput, set: ReplicaSetState, users: readonly string[]): Decision {
   const members = input.all.filter((v) => v.member.replicaSet === set.name);

@@ -6,6 +6,7 @@ import { stable } from '../../core/configInputs.ts';
 import type { Decision, Plan, Step } from '../../core/decisions.ts';
 import { primaryOf } from '../../core/interpret.ts';
 import { UNCONFIRMED } from '../../core/limits.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import {
   about,
   act,
@@ -29,7 +30,7 @@ import type { DesiredUser } from './types.ts';
 
 /** The oldest deployed version, which users and roles must be compatible with. */
 export function oldestVersion(state: Pick<State, 'members'>, desired: Pick<Desired, 'version'>): string {
-  const deployed = state.members.flatMap((m) => (m.deployedVersion === null ? [] : [m.deployedVersion]));
+  const deployed = [...new Set(state.members.map((m) => m.deployedVersion))].filter((v) => v !== null);
   return deployed.sort(byNumbers.compare)[0] ?? desired.version;
 }
 
@@ -49,19 +50,22 @@ export const planSystemUsers: Planner = (input) => {
   if (input.desired.deleting !== null || input.desired.suspend) return null;
   // Reconciling during a rotation would restore the old passwords.
   if (rotationUnderWay(input.state)?.begun === true && !rotationUnderWay(input.state)?.kept) return null;
+  const hash = systemUsersHash(input);
   const decisions = mergeActions(
-    input.state.replicaSets.filter((r) => r.stage !== 'bootstrap').map((set) => systemUsers(input, set)),
+    input.state.replicaSets
+      .filter((r) => r.stage !== 'bootstrap')
+      .map((set) => systemUsers(input, set, hash)),
   );
   const first = input.state.replicaSets.some((r) => r.stage === 'users');
   return verdict(decisions, first && decisions.some((d) => d !== null));
 };
 
-function systemUsers(input: PlannerInput, set: ReplicaSetState): Decision | null {
-  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+function systemUsers(input: PlannerInput, set: ReplicaSetState, hash: string): Decision | null {
+  const members = membersIn(input.all, set.name);
   const primary = primaryOf(members);
   const retry = retryOf(input.state, 'reconcileSystemUsers', set.name);
   const drift = primary?.database?.authenticated === false || set.loginRefused === true;
-  const due = set.stage === 'users' || set.usersHash !== systemUsersHash(input) || drift || retry !== null;
+  const due = set.stage === 'users' || set.usersHash !== hash || drift || retry !== null;
   if (!due) return null;
   if (primary === null) return noPrimary(input, set, members);
   if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, input.now)) {

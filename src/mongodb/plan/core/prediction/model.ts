@@ -65,8 +65,9 @@ export const withoutService = (model: Model, kind: ServiceFacts['kind'], member:
   });
 
 export function withFacts(model: Model, member: string, facts: MemberFacts | null): Model {
+  const byName = new Map(model.observed.members.map((m) => [m.name, m]));
   const members = model.state.members.map(({ name }): ObservedMember => {
-    const known = model.observed.members.find((m) => m.name === name);
+    const known = byName.get(name);
     if (name === member) return { ...known, name, facts, observedAt: model.observed.at, connected: true };
     return known ?? { name, facts: null, observedAt: null, connected: true };
   });

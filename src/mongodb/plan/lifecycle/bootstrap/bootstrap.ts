@@ -8,6 +8,7 @@ import {
   replicaSetIds,
   runsAssignedConfig,
 } from '../../core/interpret.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import {
   about,
   act,
@@ -28,7 +29,7 @@ import { initialConfig, memberHost } from '../../core/topology.ts';
 /** Blocks if a member reports a different replicaSetId, or if all members have lost their data. */
 export const planIdentity: Planner = (input) => {
   for (const set of input.state.replicaSets) {
-    const members = input.all.filter((v) => v.member.replicaSet === set.name);
+    const members = membersIn(input.all, set.name);
     const ids = replicaSetIds(members, set.replicaSetId);
     if (ids.length > 1) {
       const who = members.filter(
@@ -141,7 +142,7 @@ export const planFirstUser: Planner = (input) => {
 };
 
 function firstUser(input: PlannerInput, set: ReplicaSetState): Decision | null {
-  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+  const members = membersIn(input.all, set.name);
   if (initiated(members) !== true) return null;
   const primary = primaryOf(members);
   if (primary === null) return noPrimary(input, set, members);

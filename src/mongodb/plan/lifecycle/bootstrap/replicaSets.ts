@@ -1,6 +1,7 @@
 /** Records each replica set's id, its feature compatibility version, and whether it is a shard. */
 
 import { initiated, primaryOf, replicaSetIds, views } from '../../core/interpret.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import type { Observed, State } from '../../core/types.ts';
 
@@ -8,7 +9,7 @@ export function updateReplicaSets(state: State, observed: Observed): State {
   let next = state;
   const all = views(state, observed);
   for (const set of state.replicaSets) {
-    const members = all.filter((v) => v.member.replicaSet === set.name);
+    const members = membersIn(all, set.name);
     const ids = replicaSetIds(members, null);
     if (
       set.replicaSetId === null &&

@@ -93,6 +93,7 @@ function scaleGroup(state: State, group: Group, observed: Observed): State {
   const runs = state.phase === 'running' && staying.every((m) => isThere(m) || isOut(m));
   if (!runs && set !== undefined && !isBeforeInitiate(set))
     return withoutUnprovisioned(state, staying, -missing);
+  if (missing === 0) return state;
   // Let a restart finish first, or a second member could be stopped during it.
   const all = views(state, observed);
   const busy = new Set(

@@ -35,7 +35,10 @@ function obstacleOf(input: PlannerInput, decision: Decision): string | null {
   if (decision.kind === 'blocked') return blockText(input, decision);
   if (decision.kind !== 'wait') return null;
   const { on, detail } = decision;
-  return on === 'MaintenanceWindow' || on === 'AgentNotConnected' || on === 'WouldLoseMajority'
+  return on === 'MaintenanceWindow' ||
+    on === 'AgentNotConnected' ||
+    on === 'WouldLoseMajority' ||
+    on === 'ClusterNotHealthy'
     ? detail
     : null;
 }

@@ -1,0 +1,94 @@
+import { seriesOf, upgradeStep } from '../../../../model/index.ts';
+import { editSpec } from '../../../../model/remedies/remedy.ts';
+import type { Decision } from '../../core/decisions.ts';
+import { type MemberView, primaryOf } from '../../core/interpret.ts';
+import { blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import type { Group } from '../../core/topology.ts';
+import { clusterFcv, newestRunOf, reportsNewestRun } from '../../core/versions.ts';
+
+/**
+ * An upgrade can be reverted if the FCV is unchanged and each member either runs the old series or has exited
+ * without the new one ever serving its data. `unsure`: a member is still starting.
+ */
+function canRevert(
+  wanted: string,
+  fcv: string | null,
+  members: readonly MemberView[],
+): 'yes' | 'no' | 'unsure' {
+  if (fcv !== seriesOf(wanted)) return 'no';
+  let verdict: 'yes' | 'unsure' = 'yes';
+  for (const view of members) {
+    const { database, facts } = view;
+    if (database !== null && upgradeStep(database.binaryVersion, wanted) === 'same') continue;
+    const newest = reportsNewestRun(view) ? newestRunOf(view) : null;
+    const never = database === null && newest !== null && upgradeStep(newest, wanted) === 'same';
+    if (!never) return 'no';
+    if (facts?.process.kind !== 'exited') verdict = 'unsure';
+  }
+  return verdict;
+}
+
+/** Upgrades go one release series at a time, from the old series' FCV. Downgrades across series are refused. */
+export function versionObstacle(
+  input: PlannerInput,
+  set: Group,
+  members: readonly MemberView[],
+): Decision | null {
+  const { desired, state } = input;
+  const from = members.map((v) => v.member.deployedVersion).find((v) => v !== null && v !== desired.version);
+  if (from === null || from === undefined) return null;
+  const step = upgradeStep(from, desired.version);
+  // A router has no FCV of its own.
+  if (step === 'same' || set.role === 'router') return null;
+  const primary = primaryOf(members);
+  // Without a primary, use the last recorded FCV.
+  const known = primary?.database?.featureCompatibilityVersion ?? null;
+  const fcv = known ?? state.replicaSets.find((r) => r.name === set.name)?.fcv ?? null;
+  const back = step === 'down' ? canRevert(desired.version, fcv, members) : 'no';
+  if (back === 'yes') return null;
+  if (back === 'unsure') {
+    const detail = `${set.name} will be reverted to ${desired.version} after confirming that ${from} never started; if it did, the upgrade cannot be reverted`;
+    return wait('ProcessStarting', soon(input), detail);
+  }
+  if (step !== 'next') {
+    const detail =
+      step === 'down'
+        ? `${from} → ${desired.version} is a downgrade to an older release series`
+        : `${from} → ${desired.version} skips a release series`;
+    return blocked(
+      'VersionStep',
+      'spec',
+      detail,
+      step === 'down'
+        ? editSpec(
+            `set spec.version back to ${from}: older binaries cannot use data files opened by ${seriesOf(from)}`,
+            'spec.version',
+          )
+        : editSpec('revert spec.version, then upgrade one release series at a time', 'spec.version'),
+    );
+  }
+  if (primary === null && fcv === null)
+    return wait(
+      'WaitingForPrimary',
+      soon(input),
+      `${set.name} has no primary to read its feature compatibility version from`,
+    );
+  const series = seriesOf(from) ?? '';
+  if (fcv === series) return null;
+  // A new shard reports the cluster's FCV a few seconds late.
+  if (set.role === 'shardServer' && clusterFcv(input.all, state) === series)
+    return {
+      ...wait(
+        'WaitingForMembers',
+        soon(input),
+        `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}`,
+      ),
+      remedy: { action: 'RaiseFCV', description: 'set the feature compatibility version again' },
+    };
+  return blocked(
+    'FcvTooOld',
+    'person',
+    `${desired.version} requires feature compatibility version ${series}, but the current value is ${fcv ?? 'unknown'}`,
+    { action: 'RaiseFCV', description: 'raise it first' },
+  );
+}
