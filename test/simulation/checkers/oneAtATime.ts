@@ -13,7 +13,7 @@ export const oneAtATime: Checker = (ctx) => {
   const down = new Map<string, Map<string, { readonly at: Millis; readonly old: Mongod }>>();
   const settle = (set: Part): void => {
     const open = down.get(set);
-    if (open === undefined) return;
+    if (open === undefined || open.size === 0) return;
     const primary = primaryOf(sim, set);
     const members = membersOf(sim, set);
     const quorum = quorumOf(sim, set);
@@ -46,8 +46,10 @@ export const oneAtATime: Checker = (ctx) => {
     member: (mongod, outputs) => {
       // A member may recover and fail again within one second.
       const shown = outputs.some(({ kind }) => kind === 'stateChanged' || kind === 'topology');
+      const peers = shown ? (mongod.machine.config?.members ?? []) : [];
+      const hosts = [mongod, ...peers].map(({ host }) => host);
       for (const [set, open] of down)
-        if (shown || [...open.values()].some(({ old }) => old.host === mongod.host)) settle(set);
+        if ([...open.values()].some(({ old }) => hosts.includes(old.host))) settle(set);
     },
     second: () => {
       for (const set of down.keys()) settle(set);

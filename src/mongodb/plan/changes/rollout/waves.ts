@@ -15,6 +15,9 @@ const isAction = (decision: Decision): decision is Action => decision.kind === '
 const kindOf = ({ steps }: Action): Step['kind'] | undefined => steps[0]?.kind;
 const memberIn = ({ steps: [step] }: Action): string => (step && 'member' in step && step.member) || '';
 
+const isRetry = ({ state }: PlannerInput, action: Action): boolean =>
+  action.steps.some((step) => retryOf(state, step.kind, step.kind === 'stepDown' ? step.replicaSet : memberIn(action)));
+
 /** The groups whose turn it is, among those with work left. */
 export function currentGroups(
   { state, desired }: PlannerInput,
@@ -35,7 +38,7 @@ export function nextWave(
   input: PlannerInput,
   proposals: ReadonlyMap<string, readonly Decision[]>,
 ): readonly Decision[] {
-  const { all, state } = input;
+  const { all } = input;
   const remaining = [...proposals].filter(([, decisions]) => decisions.length > 0).map(([name]) => name);
   const decisions = currentGroups(input, remaining).flatMap((name) => proposals.get(name) ?? []);
   const actions = decisions.filter(isAction);
@@ -51,23 +54,12 @@ export function nextWave(
   if (repair !== undefined) return [repair];
 
   const awaited = unhealthyMongods(input).map(({ member }) => member.name);
-  const retries = actions.filter(({ steps }) =>
-    steps.some(
-      (step) =>
-        'member' in step &&
-        retryOf(state, step.kind, step.kind === 'stepDown' ? step.replicaSet : (step.member ?? '')),
-    ),
-  );
+  // A failed step must succeed before the other shards go on.
+  const retries = actions.filter((action) => isRetry(input, action));
   if (awaited.length === 0 && retries.length > 0) return [...together(retries), ...obstacles];
   if (obstacles.length > 0) return obstacles;
-  if (awaited.length > 0)
-    return [
-      wait(
-        'ClusterNotHealthy',
-        soon(input),
-        `further restarts are waiting for ${formatList(awaited)} to be healthy`,
-      ),
-    ];
+  const detail = `further restarts are waiting for ${formatList(awaited)} to be healthy`;
+  if (awaited.length > 0) return [wait('ClusterNotHealthy', soon(input), detail)];
 
   // Step-downs wait for the shards that are behind, so that no former primary is elected again before its restart.
   const restarts = actions.filter((action) => kindOf(action) !== 'stepDown');
@@ -100,6 +92,6 @@ export function nextBatch<T>(
   const shards = candidates.map(shardOf);
   if (shards[0] === null || shards.includes(0)) return candidates.slice(0, 1);
   return candidates
-    .filter((candidate, i) => shards[i] !== null && shards.indexOf(shardOf(candidate)) === i)
+    .filter((_, i) => shards[i] !== null && shards.indexOf(shards[i] ?? null) === i)
     .slice(0, desired.maxParallelShards ?? 1);
 }
