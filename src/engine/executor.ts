@@ -188,7 +188,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     await this.#gatekeeper.releaseUnused(run.uid, subject, observed, ready);
     const changed = ready.length === 0 ? null : await this.#refresh(run);
     if (changed !== null) return changed;
-    const admitted = await this.#gatekeeper.acquire(run.cache, subject, observed, ready);
+    const admitted = await this.#gatekeeper.acquire(run.cache, subject, observed, ready, plan.act?.wave);
     if (ready.length > 0 && admitted.steps.length === 0)
       return this.#requeue(run, subject, observed, waiting(plan, admitted.waits));
     if (ready.length === 0) {

@@ -2,7 +2,7 @@ import type { Clock } from '../base/clock.ts';
 import type { CacheEntry } from './cache.ts';
 import type { Grant } from './gate.ts';
 import { type Admitted, acquireLocks, type Gate } from './gate.ts';
-import { REQUEUE_PENDING } from './limits.ts';
+import { REQUEUE_PENDING, SETTLE, WAVE_LOCK_WAIT } from './limits.ts';
 import type { AnyStep, Provider, Subject } from './provider.ts';
 
 export interface GatekeeperOptions<Desired, State, Observed, Step extends AnyStep> {
@@ -29,6 +29,7 @@ export class Gatekeeper<Desired, State, Observed, Step extends AnyStep> {
     subject: Subject<Desired, State>,
     observed: Observed,
     ready: readonly Step[],
+    wave = false,
   ): Promise<Admitted<Step>> {
     const { gate, clock } = this.#options;
     cache.waitingForLock = false;
@@ -43,6 +44,13 @@ export class Gatekeeper<Desired, State, Observed, Step extends AnyStep> {
       clock.now(),
     );
     cache.waitingForLock = admitted.waits.length > 0;
+    if (wave && cache.waitingForLock && admitted.steps.length > 0) {
+      const now = clock.now();
+      cache.partialSince ??= now;
+      const waits = admitted.waits.map((wait) => ({ ...wait, until: now + SETTLE }));
+      if (Math.abs(now - cache.partialSince) < WAVE_LOCK_WAIT) return { steps: [], waits, grants: new Map() };
+    }
+    cache.partialSince = undefined;
     return admitted;
   }
 

@@ -8,6 +8,8 @@ export const SLOW_AFTER: Millis = 1 * SECOND;
 export const SLOW_PARALLELISM = 8;
 /** Concurrent effects per object, unless more steps have one lock each. */
 export const EFFECT_PARALLELISM = 16;
+/** A member that has just recovered blocks the next lock until its peers' heartbeats and the status show it. */
+export const WAVE_LOCK_WAIT: Millis = 10 * SECOND;
 /** Rounds before a reconcile yields to other objects. */
 export const MAX_ROUNDS = 24;
 /** Delay before repeating a step, so that its effect can become visible. */

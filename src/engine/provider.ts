@@ -19,7 +19,13 @@ export interface IntentMatching {
 }
 /** At most one group of steps, plus all current waits and blocks. */
 export interface AnyPlan<Step extends AnyStep> {
-  readonly act: { readonly steps: readonly Step[]; readonly because: string; readonly detail: string } | null;
+  readonly act: {
+    readonly steps: readonly Step[];
+    readonly because: string;
+    readonly detail: string;
+    /** A step that misses the start must wait until the others have finished, so they wait briefly for its lock. */
+    readonly wave?: boolean;
+  } | null;
   readonly waits: readonly { readonly on: string; readonly until: Millis; readonly detail: string }[];
   readonly blocks: readonly { readonly by: string; readonly detail: string }[];
   readonly converged: boolean;

@@ -191,6 +191,8 @@ export type Decision =
       readonly detail: string;
       /** The detail without its member, for a plan, which shows the targets beside it. */
       readonly change?: string;
+      /** The steps should begin together. */
+      readonly wave?: true;
     }
   | {
       readonly kind: 'wait';

@@ -16,7 +16,9 @@ const kindOf = ({ steps }: Action): Step['kind'] | undefined => steps[0]?.kind;
 const memberIn = ({ steps: [step] }: Action): string => (step && 'member' in step && step.member) || '';
 
 const isRetry = ({ state }: PlannerInput, action: Action): boolean =>
-  action.steps.some((step) => retryOf(state, step.kind, step.kind === 'stepDown' ? step.replicaSet : memberIn(action)));
+  action.steps.some((step) =>
+    retryOf(state, step.kind, step.kind === 'stepDown' ? step.replicaSet : memberIn(action)),
+  );
 
 /** The groups whose turn it is, among those with work left. */
 export function currentGroups(
@@ -74,6 +76,7 @@ export function together(decisions: readonly Decision[]): readonly Decision[] {
   const same = actions.filter((action) => kindOf(action) === kindOf(first) && action.change === first.change);
   const merged: Action = {
     ...first,
+    ...(same.length > 1 && { wave: true }),
     steps: same.flatMap(({ steps }) => steps),
     detail: first.detail.replace(memberIn(first), formatList(same.map(memberIn))),
   };
