@@ -176,7 +176,7 @@ function databaseEffect(object: StoredObject<'MongoDB'>): unknown {
   const desired = desiredFrom({ metadata, spec: spec as MongoDBSpec });
   const perMember = {
     members: null,
-    sharded: null,
+    sharded: desired.sharded?.keptShards,
     mongodConfig: null,
     memoryBytes: null,
     cpus: null,
@@ -275,7 +275,13 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
     },
   ],
   effect: databaseEffect,
-  warns: ['persistent', 'storage.class', 'placement.spread', ...warns],
+  warns: [
+    'persistent',
+    'storage.class',
+    'placement.spread',
+    ...(spec['type'] === 'ShardedCluster' ? [] : ['maintenance.shardRemoval']),
+    ...warns,
+  ],
   refused: [
     'featureCompatibilityVersion',
     'kubernetes',

@@ -2,7 +2,7 @@
 import { Timestamp } from 'mongodb';
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { PbmBackup, PbmRange } from '../protocol/pbm.ts';
+import type { CheckedRanges, PbmBackup, PbmRange } from '../protocol/pbm.ts';
 import type { Redactor } from './redact.ts';
 
 /** PBM's own limit for a heartbeat, in seconds of cluster time. */
@@ -107,6 +107,17 @@ export function rangesOf(
       : [{ start: 0, end: Math.min(at + JOIN_MARGIN, from) }, ...saved];
   });
   return others.reduce(intersect, first);
+}
+
+export function removedShardRanges(
+  chunks: readonly Chunk[],
+  removed: readonly string[],
+): Pick<CheckedRanges, 'removedShards'> {
+  const entries = [...new Set(removed)].map((name) => [
+    name,
+    rangesOf(chunks.filter(({ rs }) => rs === name)),
+  ]);
+  return entries.length === 0 ? {} : { removedShards: Object.fromEntries(entries) };
 }
 
 const intersect = (left: PbmRange[], right: PbmRange[]): PbmRange[] =>

@@ -233,7 +233,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
 
   #subject(run: Reconcile<State, Step>): Subject<Desired, State> {
     const { object, cache } = run;
-    return { object, desired: this.#options.provider.desired(object), state: cache.state };
+    return { object, desired: this.#options.provider.desired(object, cache.state), state: cache.state };
   }
 
   /** The outcomes are committed with the next write. */

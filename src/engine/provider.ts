@@ -72,7 +72,8 @@ export interface Provider<
   readonly kind: Kind;
   /** Added to each object before its first effect. */
   readonly finalizer: string;
-  desired(object: StoredObject<Kind>): Desired;
+  /** With the state, it includes the parts that have left the spec and are still needed. */
+  desired(object: StoredObject<Kind>, state?: State): Desired;
   initialState(object: StoredObject<Kind>, desired: Desired): Promise<State>;
   /** Converts persisted state, possibly from an earlier release, to the current shape. */
   migrateState?(value: unknown): State;

@@ -62,6 +62,8 @@ export const FEATURES = [
   'replacedPasswords',
   /** Searches the saved oplog, and restores to a position in it. */
   'oplogPositions',
+  /** Inspects, drains and removes shards, and restores a snapshot that was taken during a drain. */
+  'shardRemoval',
   /** Reaches storages of the types Azure, GCS and SFTP. */
   'rcloneStorages',
   /** Writes, lists, reads and prunes the oplog archive, and takes snapshots without PBM. */

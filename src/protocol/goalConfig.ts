@@ -30,6 +30,7 @@ import {
   union,
 } from './schema.ts';
 import { settingsCommands } from './settings.ts';
+import { shardRemovalCommands } from './shardRemoval.ts';
 
 export type { Login };
 
@@ -144,6 +145,7 @@ const databaseCommands = {
   ...databaseSettingsCommands,
   ...dataCheckCommands,
   ...existingPbmCommands,
+  changeShard: shardRemovalCommands.changeShard,
   initiate: { config },
   createFirstUser: { user: managedUser },
   /** Logs in as `as` and makes users and roles equal to these; writes only what differs. */
@@ -225,6 +227,7 @@ export const memberCommand = union('kind', {
   ...pbmCommands,
   ...settingsCommands,
   ...expiryCommands,
+  startMove: shardRemovalCommands.startMove,
   ...dataDirectoryCommands,
   ...recoveryCommands,
 });

@@ -14,6 +14,7 @@ import {
   slowShapes,
 } from './queryStatistics.ts';
 import { flag, list, number, type ObjectOf, text, union } from './schema.ts';
+import { drainFacts } from './shardRemoval.ts';
 
 export const SAMPLE_INTERVAL: Millis = 15 * SECOND;
 /** One hour. */
@@ -51,6 +52,7 @@ export const monitorQuery = union('kind', {
   indexEstimates: { serviceId: text, ids: list(text, MAX_SHAPES) },
   indexes: { serviceId: text, only: list(text).nullable(), after: text.nullable() },
   shardKeys: { serviceId: text },
+  drain: { serviceId: text, shards: list(text) },
   currentOps: { serviceId: text, internal: flag },
   killOp: { serviceId: text, id: text, login: login.nullable() },
 });
@@ -115,6 +117,7 @@ const resultSchemas = {
   shardKeys,
   currentOps: list(currentOp, MAX_CURRENT_OPS),
   killOp: currentOp,
+  drain: drainFacts,
 };
 export type MonitorResults = ObjectOf<typeof resultSchemas>;
 export type MonitorResult = MonitorResults[keyof MonitorResults];

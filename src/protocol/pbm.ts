@@ -188,6 +188,8 @@ const checkedRanges = {
   snapshotRanges: list(oplogRange).exactOptional(),
   /** Present if it has operations that PBM cannot replay onto a physical backup. */
   physicalRanges: list(oplogRange).exactOptional(),
+  /** The saved oplog of each removed shard. The other ranges do not depend on it, but its backups do. */
+  removedShards: record(list(oplogRange)).exactOptional(),
   /** Only in the listing of a storage: the ranges of the oplog archive, by replica set. */
   archiveRanges: record(list(oplogRange)).exactOptional(),
 };

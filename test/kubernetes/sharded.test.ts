@@ -110,5 +110,37 @@ test('B2.3 B2.5 a shard is added and a router removed without losing a write', a
   expect(await shards()).toEqual(['events-0', 'events-1']);
   await until('the removal of the router', async () => !(await names('pods')).includes('events-mongos-1'));
   await writer?.proceeds();
+});
+
+test('a shard keeps its pod until it has drained, and returns on empty files', async () => {
+  const admin = client.db('admin');
+  const notes = client.db('annex').collection('notes');
+  await admin.command({ enableSharding: 'annex', primaryShard: 'events-1' });
+  await admin.command({ shardCollection: 'annex.notes', key: { _id: 1 } });
+  await notes.insertOne({ text: 'kept' });
+  await admin.command({ balancerStop: 1 });
+  await expect(belay.patch('mdb/events', { spec: { shardCount: 1 } })).rejects.toThrow(
+    'shardRemoval: Allowed',
+  );
+  await belay.patch('mdb/events', { spec: { shardCount: 1, maintenance: { shardRemoval: 'Allowed' } } });
+  await until('the cause', async () =>
+    (await belay.get('mdb/events')).status?.message?.includes('the balancer is stopped'),
+  );
+  expect((await belay.get('mdb/events')).status?.['shardRemoval']).toMatchObject({ shards: ['events-1'] });
+  const pod = await belay.get('pod/events-1-0');
+  await belay.kubectl('delete', 'pod/events-1-0');
+  await successorOf(pod);
+  await admin.command({ balancerStart: 1 });
+  await until('the removal of the pod', async () => !(await names('pods')).includes('events-1-0'));
+  await belay.phase('mdb/events', 'Running');
+  expect(await shards()).toEqual(['events-0']);
+  expect(await names('pvc')).toContain('data-events-1-0');
+
+  // MongoDB would refuse a shard that still has its old copy of the database.
+  await belay.patch('mdb/events', { spec: { shardCount: 2 } });
+  await belay.phase('mdb/events', 'Running');
+  expect(await shards()).toEqual(['events-0', 'events-1']);
+  expect(await notes.distinct('text')).toEqual(['kept']);
+  await writer?.proceeds();
   expect(await writer?.stop()).toMatchObject({ lost: 0 });
 });

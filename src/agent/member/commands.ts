@@ -20,6 +20,7 @@ import { refusedHere } from '../features/commands/localRefusals.ts';
 import { isRepairCommand, runRepair } from '../features/commands/repair.ts';
 import type { MemberExpiry } from '../features/settings/memberExpiry.ts';
 import type { MemberSettings } from '../features/settings/memberSettings.ts';
+import type { ShardDrain } from '../features/shardRemoval/drain.ts';
 import type { MemberBackups } from './backups.ts';
 import type { MemberCertificate } from './certificate.ts';
 import { CommandQueue } from './commandQueue.ts';
@@ -36,6 +37,7 @@ interface Parts {
   readonly data: MemberData;
   readonly settings: MemberSettings;
   readonly expiry: MemberExpiry;
+  readonly drain: ShardDrain;
   readonly certificate: MemberCertificate;
   readonly config: () => MemberGoalConfig | null;
   readonly facts: () => MemberFacts;
@@ -67,6 +69,7 @@ export class MemberCommands {
     if (isRepairCommand(command)) return this.#repair(command, options);
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);
     if (command.kind === 'setExpiry') return this.#setExpiry(command);
+    if (command.kind === 'startMove') return Promise.resolve(this.#parts.drain.startMove(command));
     return this.#queue.run(options.stepId, command.kind, () =>
       command.kind === 'applySettings'
         ? settings.apply(command, options.signal)
@@ -115,6 +118,7 @@ export class MemberCommands {
     const run = (): Promise<CommandOutcome> => runCommand(context, command, { ...options, clock });
     if (command.kind === 'rotateCertificates') return certificate.rotate(command, config, run);
     const outcome = await run();
+    if (command.kind === 'changeShard') this.#parts.drain.invalidate();
     // While the report still shows a refused login, the control plane would apply the users again.
     if (command.kind === 'reconcileUsers' && outcome.kind === 'done') await this.#parts.observer.retryLogin();
     return outcome;

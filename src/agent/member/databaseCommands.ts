@@ -28,6 +28,7 @@ import { checkRestore } from '../features/databaseSettings/check.ts';
 import { restoreClusterSettings, restoreConfigSettings } from '../features/databaseSettings/commands.ts';
 import { claimPbm, returnPbm } from '../features/pbm/existing.ts';
 import { awaitMark, markOplog } from '../features/seeding/mark.ts';
+import { changeShard } from '../features/shardRemoval/changeShard.ts';
 
 /**
  * The outcome, always: failures of server and driver become `refused` with their class, no answer in time or an
@@ -78,7 +79,8 @@ async function attempt(context: CommandContext, command: DatabaseCommand): Promi
   }
 }
 
-const writes = (command: DatabaseCommand): boolean => command.kind === 'reconcileUsers';
+const writes = (command: DatabaseCommand): boolean =>
+  command.kind === 'reconcileUsers' || command.kind === 'changeShard';
 
 function dispatch(context: CommandContext, command: DatabaseCommand): Promise<CommandOutcome> {
   switch (command.kind) {
@@ -138,6 +140,8 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return checkData(context, command);
     case 'addShard':
       return addShard(context, command);
+    case 'changeShard':
+      return changeShard(context, command);
     case 'setBalancer':
       return setBalancer(context, command);
   }

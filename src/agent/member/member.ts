@@ -36,6 +36,7 @@ import type { PbmProcessOptions } from '../features/pbm/process.ts';
 import { endSamplingOn, removeSamples } from '../features/profiler/members.ts';
 import { MemberExpiry } from '../features/settings/memberExpiry.ts';
 import { MemberSettings } from '../features/settings/memberSettings.ts';
+import { ShardDrain } from '../features/shardRemoval/drain.ts';
 import { MemberBackups } from './backups.ts';
 import { MemberCertificate } from './certificate.ts';
 import { MemberCommands, type RunOptions } from './commands.ts';
@@ -86,6 +87,7 @@ export class Member {
   readonly #identity: DataIdentity;
   readonly #resources: ProcessResources;
   readonly #commands: MemberCommands;
+  readonly drain: ShardDrain;
   #config: MemberGoalConfig | null = null;
   /** The last config before a switch of data directories, whose credentials the process accepts. */
   #outgoing: MemberGoalConfig | null = null;
@@ -222,7 +224,11 @@ export class Member {
       },
       identified: (replicaSetId) => this.#identity.checkSetId(replicaSetId),
     });
+    this.drain = new ShardDrain(clock, () =>
+      this.#config && this.#ownsPort(this.#config) ? this.#config : null,
+    );
     this.#commands = new MemberCommands({
+      drain: this.drain,
       clock,
       clients: this.#clients,
       observer: this.#observer,

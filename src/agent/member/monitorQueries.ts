@@ -36,6 +36,8 @@ export async function answerMonitor(
       return diagnostics.indexes(query.only, query.after);
     case 'shardKeys':
       return diagnostics.shardKeys();
+    case 'drain':
+      return member.drain.facts(query.shards);
     case 'currentOps':
       return diagnostics.currentOps(query.internal);
     case 'killOp':

@@ -12,7 +12,7 @@ import {
   readOplogCheck,
   withChangedChunks,
 } from '../oplog/breaks.ts';
-import { type BackupMetadata, backupOf, rangesOf } from '../pbmMetadata.ts';
+import { type BackupMetadata, backupOf, rangesOf, removedShardRanges } from '../pbmMetadata.ts';
 import { Redactor } from '../redact.ts';
 import { REPOSITORY } from '../restic/cli.ts';
 import { resticIdsOf, SNAPSHOT_FILE } from '../restic/metadata.ts';
@@ -104,9 +104,16 @@ export async function listBackups(
     const oplog = sharded ? await withLastChunks(files, recorded, chunks, sizes) : recorded;
     const succeeded = backups.filter(({ state }) => state === 'succeeded');
     const ranges = rangesOf(chunks, succeeded[0], sharded ? addedShards(succeeded, oplog) : undefined);
+    const [current = [], ...earlier] = succeeded.map(({ replicaSets }) =>
+      replicaSets.map(({ name }) => name),
+    );
     found.push({
       prefix,
       backups,
+      ...removedShardRanges(
+        chunks,
+        earlier.flat().filter((name) => !current.includes(name)),
+      ),
       ...checkedRanges(ranges, await withArchivedChunks(files, oplog, matching(CHUNK))),
       ...(backups.some(({ snapshot }) => snapshot?.source.continuous) && {
         archiveRanges: await rangesOfArchive(files, matching(ARCHIVE_FILE)),

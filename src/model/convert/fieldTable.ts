@@ -210,7 +210,7 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
   },
   additionalMongodConfig: everywhere('options of mongod; those that Belay manages warn or are refused'),
   port: everywhere('port of the processes; `net.port` in the options is equivalent'),
-  shardCount: { ...everywhere('number of shards; it can grow'), ...SHARDED },
+  shardCount: { ...everywhere('number of shards; lowering it needs `maintenance.shardRemoval`'), ...SHARDED },
   mongodsPerShardCount: { ...everywhere('members of each shard'), ...SHARDED },
   configServerCount: { ...everywhere('number of config servers'), ...SHARDED },
   mongosCount: { ...everywhere('number of routers'), ...SHARDED },
@@ -294,7 +294,7 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
   adoption: onlyBelay('[takes over a running replica set](../tasks/kubernetes-adopt.md)'),
   dataAccess: withBelay('[data access for assistants](../tasks/mcp.md)'),
   maintenance: {
-    ...withBelay('windows, limits and permission for downtime'),
+    ...withBelay('windows, limits, and permission for downtime and for the removal of shards'),
     fields: {
       maxParallelShards: withBelay(
         '[restarts shards in parallel](../tasks/sharded.md#restart-shards-in-parallel)',

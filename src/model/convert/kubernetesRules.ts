@@ -1,6 +1,7 @@
 /** Rules for the fields that only pods use, and for fields that have no effect because of another one. */
 import { MIB } from '../../base/units.ts';
 import { POD_SET_NAME, POD_SET_NAME_RULE } from '../kinds/kubernetes.ts';
+import { allowsShardRemoval } from '../kinds/shards.ts';
 import { seriesOf, upgradeStep } from '../mongodb/series.ts';
 import { isDnsLabel, isDnsName } from '../schema/network.ts';
 import { formatPath, isMap, listAt, textAt, valueAt } from '../schema/paths.ts';
@@ -89,7 +90,7 @@ function checkPods(spec: Spec, conversion: Conversion): void {
     path: `shardSpecificPodSpec[${i}]`,
     podSpec,
   }));
-  for (const { path, podSpec } of specific.slice(spec.shardCount))
+  for (const { path, podSpec } of allowsShardRemoval(spec) ? [] : specific.slice(spec.shardCount))
     conversion.ignored(path, podSpec, NO_SUCH_SHARD);
   const NO_VOLUMES = 'has no effect: spec.persistent is false';
   if (spec.persistent === false) conversion.ignored('storage', spec.storage, NO_VOLUMES);

@@ -1,11 +1,13 @@
 /** Converts the members, components and shard overrides of a mongodb.com/v1 MongoDB. */
-import { MAX_SHARDS, shardIndexes } from '../kinds/shards.ts';
+import { allowsShardRemoval, MAX_SHARDS, shardIndexes } from '../kinds/shards.ts';
 import { type Conversion, withoutUndefined } from './conversion.ts';
 import { convertConfig, type TlsSetting } from './mongodbConfig.ts';
 import type { Spec } from './read.ts';
 
 export const shardNamesOf = (name: string, spec: Spec): readonly string[] =>
-  shardIndexes(spec).map((index) => `${name}-${index}`);
+  shardIndexes(allowsShardRemoval(spec) ? { shardCount: MAX_SHARDS } : spec).map(
+    (index) => `${name}-${index}`,
+  );
 
 /** One entry over the limit is enough for validation to refuse the list. */
 export const overridesOf = ({ shardOverrides = [] }: Spec): NonNullable<Spec['shardOverrides']> =>

@@ -11,6 +11,7 @@ const COPIED_FIELDS = [
   'newerVersion',
   'operation',
   'primary',
+  'shardRemoval',
   'windowOverride',
 ] as const satisfies readonly (keyof MongoDBStatus)[];
 export type CopiedField = (typeof COPIED_FIELDS)[number];

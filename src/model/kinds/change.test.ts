@@ -84,7 +84,7 @@ test('A6.5 A6.7 a shard of which nothing was made can be taken back; one that wa
   ];
   for (const one of made)
     expect(changes(three, two, one)[0]).toBe(
-      'spec.shardCount: cannot shrink from 3 to 2: removing shards is not supported',
+      'spec.shardCount: cannot shrink from 3 to 2: removing shards is not supported without spec.maintenance.shardRemoval: Allowed',
     );
   expect(changes(three, sharded({ shardCount: 1 }), status(planned, member(2, unplaced)))[0]).toMatch(
     /cannot shrink from 3 to 1: .*; the minimum is 2/,
@@ -255,4 +255,17 @@ test('one problem of a changed document brings no untrue ones along', () => {
   };
   const { problems } = validate(document, { current: object() as never });
   expect(problems.map((p) => p.path)).toEqual(['spec.members']);
+});
+
+test('shardRemoval admits a lower count, and stays until the shards have been removed', () => {
+  const maintenance = { shardRemoval: 'Allowed' };
+  const shardOverrides = [{ shardIndexes: [2], storage: { size: '50Gi' } }];
+  const lowered = sharded({ shardCount: 2, maintenance, shardOverrides });
+  const statusWith = (shard: number) => ({
+    members: [],
+    replicaSets: [{ name: `orders-s${shard}`, stage: 'ready', registered: true }],
+  });
+  expect(changes(sharded({ shardOverrides }), lowered, statusWith(2))).toEqual([]);
+  expect(changes(lowered, sharded({ shardCount: 2 }), statusWith(2))[0]).toContain('shardRemoval: Allowed');
+  expect(changes(lowered, sharded({ shardCount: 2 }), statusWith(1))).toEqual([]);
 });

@@ -4,7 +4,7 @@ import type { Problem } from '../../base/error.ts';
 import { checkedText, type DeepReadonly, labelText, wholeNumber } from '../schema/fields.ts';
 import { isDnsName, isIpLiteral } from '../schema/network.ts';
 import { isMap, type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../schema/paths.ts';
-import { shardSize } from './shards.ts';
+import { allowsShardRemoval, shardSize } from './shards.ts';
 
 export const podHostnameText = (): z.ZodString =>
   checkedText('orders-0.orders-svc.shop.svc.cluster.local', (text) =>
@@ -100,7 +100,9 @@ function shardedSize(spec: Loose, group: number, routers: boolean): number | und
 function groupProblems(name: string, spec: Loose): readonly Problem[] {
   const groups = groupsIn(spec);
   const sharded = spec['type'] === 'ShardedCluster';
-  const count = sharded ? (numberAt(spec, 'shardCount') ?? 0) + 2 : 1;
+  const least = sharded ? (numberAt(spec, 'shardCount') ?? 0) + 2 : 1;
+  // The shards that are being removed follow the others.
+  const count = sharded && allowsShardRemoval(spec) ? Math.max(least, groups.length) : least;
   if (groups.length !== count)
     return [{ path: GROUPS, message: `has ${groups.length} entries, not ${count}` }];
   const problems: Problem[] = [];

@@ -3,6 +3,7 @@ import type { Problem } from '../../base/error.ts';
 import { booleanAt, type Loose, listAt, mapAt, numberAt, textAt } from '../schema/paths.ts';
 import { MAX_MEMBERS, type MemberConfig, memberSettings, VOTING_COUNTS } from './mongodb.ts';
 import {
+  allowsShardRemoval,
   componentSections,
   inherited,
   overrideSections,
@@ -83,7 +84,9 @@ function checkSharded(spec: Loose, found: Found): void {
 }
 
 function checkShardIndexes(spec: Loose, problems: Problem[]): void {
-  const count = numberAt(spec, 'shardCount') ?? Number.POSITIVE_INFINITY;
+  // A shard keeps its settings while it drains.
+  const count =
+    (allowsShardRemoval(spec) ? undefined : numberAt(spec, 'shardCount')) ?? Number.POSITIVE_INFINITY;
   const seen = new Set<number>();
   for (const override of overrideSections(spec))
     for (const [i, index] of listAt(override.value, 'shardIndexes').entries()) {

@@ -200,7 +200,7 @@ const shardOverrideSchema = z.strictObject({
 
 const shardedFields = {
   shardCount: wholeNumber(1, MAX_SHARDS).describe(
-    'Number of shards. Can be increased; can be decreased only by shards that have not been provisioned yet.',
+    'Number of shards. Lowering it removes the last shards, and needs maintenance.shardRemoval.',
   ),
   mongodsPerShardCount: memberCount('members per shard'),
   configServerCount: memberCount('config servers'),

@@ -9,14 +9,21 @@ import { adoptionChangeProblems } from './adoption.ts';
 import { kubernetesChangeProblems } from './kubernetes.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
 import { checkOptionChanges } from './mongodbOptions.ts';
-import { inherited, shardSections, splitByOverride } from './shards.ts';
+import {
+  allowsShardRemoval,
+  inherited,
+  REMOVAL_NOT_ALLOWED,
+  shardSections,
+  splitByOverride,
+} from './shards.ts';
 import { DEFAULT_VOLUME_SIZE } from './specRevision.ts';
 import { isWatched, watchChangeProblems } from './watch.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };
 
 /** What may not change in an existing MongoDB, or not in this way. */
-export function changeProblems(before: Loose, after: Loose): Found {
+export function changeProblems(stored: Loose, after: Loose): Found {
+  const before = withDrainingShards(stored);
   const found: Found = { problems: [], warnings: [] };
   const [old, next] = [mapAt(before, 'spec'), mapAt(after, 'spec')];
   if (isWatched(before) || isWatched(after))
@@ -73,11 +80,26 @@ function checkShards(before: Loose, old: Loose, next: Loose, problems: Problem[]
   const [shards, wanted] = [numberAt(old, 'shardCount'), numberAt(next, 'shardCount')];
   if (shards === undefined || wanted === undefined || wanted >= shards) return;
   const made = madeShards(before);
+  if (made !== null && wanted >= made) return;
   const known =
     made === null || made >= shards ? '' : `; the minimum is ${made}, the number already provisioned`;
-  if (made !== null && wanted >= made) return;
-  const message = `cannot shrink from ${shards} to ${wanted}: removing shards is not supported${known}`;
-  problems.push({ path: 'spec.shardCount', message });
+  const refuse = (why: string): void =>
+    void problems.push({
+      path: 'spec.shardCount',
+      message: `cannot shrink from ${shards} to ${wanted}: ${why}`,
+    });
+  const groups = listAt(next, 'kubernetes', 'groups').length;
+  if (!allowsShardRemoval(next)) refuse(REMOVAL_NOT_ALLOWED + known);
+  else if (groups > 0 && groups - 2 < (made ?? shards))
+    refuse('keep the processes of a shard, and list it in sharding[0].draining, until it has been removed');
+}
+
+/** A change also applies to the shards that are still draining. */
+function withDrainingShards(stored: Loose): Loose {
+  const spec = mapAt(stored, 'spec');
+  const count = numberAt(spec, 'shardCount');
+  if (count === undefined || !allowsShardRemoval(spec)) return stored;
+  return { ...stored, spec: { ...spec, shardCount: Math.max(count, madeShards(stored) ?? 0) } };
 }
 
 /** What the status tells of a member as soon as anything of it may be on a host. */

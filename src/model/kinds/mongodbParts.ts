@@ -119,6 +119,10 @@ export const maintenanceSchema = z.strictObject({
     .describe(
       'Allowed permits maintenance that temporarily leaves the database without a majority. Required to restart a single-member database. Also lets a snapshot stall writes; see backup.maxWriteStall.',
     ),
+  shardRemoval: z
+    .enum(['Never', 'Allowed'])
+    .optional()
+    .describe('Allowed lets a lower shardCount drain and remove the last shards. Defaults to Never.'),
 });
 
 const scheduleSchema = z.strictObject({

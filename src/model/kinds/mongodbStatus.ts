@@ -294,6 +294,23 @@ export const mongodbStatusSchema = z.strictObject({
     })
     .optional()
     .describe('Present while a change is rolled out to several shards at a time.'),
+  shardRemoval: z
+    .strictObject({
+      shards: z.array(z.string()).describe('Shards that are being removed.'),
+      message: z.string().describe('The next step of the removal, or what it waits for.'),
+      remaining: z
+        .strictObject({
+          chunks: z.number().describe('Chunks of sharded collections.'),
+          chunkBytes: z.number().optional().describe('Uncompressed size of those chunks.'),
+          collections: z.number().describe('Unsharded collections.'),
+          databases: z.number().describe('Databases whose primary shard is being removed.'),
+        })
+        .optional()
+        .describe('Data that is still on those shards.'),
+      lastMigrationAt: z.string().optional().describe('When a chunk last left them.'),
+    })
+    .optional()
+    .describe('Progress of the removal of shards.'),
   expiryPaused: z
     .boolean()
     .optional()

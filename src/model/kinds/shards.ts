@@ -43,9 +43,19 @@ export function shardSize(spec: Loose, index: number): Field<number | undefined>
     : { path: `${override.path}.members`, value: numberAt(override.value, 'members') };
 }
 
-/** At least one, so that shard settings are validated even if shardCount is invalid. */
-export const shardIndexes = (spec: Loose): readonly number[] =>
-  Array.from({ length: Math.max(1, Math.min(numberAt(spec, 'shardCount') ?? 1, MAX_SHARDS)) }, (_, i) => i);
+/** At least one, so that shard settings are validated even if shardCount is invalid. A draining shard may have an override. */
+export function shardIndexes(spec: Loose): readonly number[] {
+  const count = Math.max(1, numberAt(spec, 'shardCount') ?? 1);
+  return Array.from({ length: MAX_SHARDS }, (_, i) => i).filter(
+    (index) => index < count || (allowsShardRemoval(spec) && overrideOf(spec, index)),
+  );
+}
+
+export const allowsShardRemoval = (spec: Loose): boolean =>
+  textAt(spec, 'maintenance', 'shardRemoval') === 'Allowed';
+
+export const REMOVAL_NOT_ALLOWED =
+  'removing shards is not supported without spec.maintenance.shardRemoval: Allowed';
 
 const shardName = (document: Loose, index: number): string =>
   textAt(listAt(document, 'spec', 'kubernetes', 'groups')[index + 1], 'replicaSet') ??

@@ -30,6 +30,7 @@ type Action =
   | { readonly action: 'ResumeExpiry' }
   | { readonly action: 'AcceptDataLoss' }
   | { readonly action: 'RotateCA' }
+  | { readonly action: 'StartBalancer' }
   | { readonly action: 'OverrideWindows' }
   | { readonly action: 'MoveMember'; readonly member: string }
   | { readonly action: 'DeleteHost'; readonly host: string }
@@ -67,6 +68,7 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   ResumeExpiry: 3,
   AcceptDataLoss: 4,
   RotateCA: 0,
+  StartBalancer: 0,
   OverrideWindows: 0,
   MoveMember: 0,
   DeleteHost: 1,
@@ -168,6 +170,8 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
       return belay(namespace, 'resume-expiry', name);
     case 'AcceptDataLoss':
       return belay(namespace, 'accept-data-loss', name);
+    case 'StartBalancer':
+      return belay(namespace, 'balancer', 'on', name);
     case 'RotateCA':
       return belay(namespace, 'rotate', 'ca', name);
     case 'OverrideWindows':
@@ -207,6 +211,7 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'AbortAdoption':
     case 'ResumeAdoption':
     case 'ResumeExpiry':
+    case 'StartBalancer':
     case 'AcceptDataLoss':
       return operation(remedy.action);
     case 'OverrideWindows':

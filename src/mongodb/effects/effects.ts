@@ -7,6 +7,7 @@ import { type Desired, isInfrastructure, type State, type Step } from '../plan/i
 import { BALANCER_EFFECTS } from './changes/balancer/steps.ts';
 import { EXPOSURE_EFFECTS } from './changes/exposure/steps.ts';
 import { ROLLOUT_EFFECTS } from './changes/rollout/steps.ts';
+import { SHARD_REMOVAL_EFFECTS } from './changes/shardRemoval/steps.ts';
 import { TLS_EFFECTS } from './changes/tls/steps.ts';
 import { USER_EFFECTS } from './changes/users/steps.ts';
 import type { Effect } from './core/effect.ts';
@@ -38,6 +39,7 @@ const EFFECTS: EffectTable<Step> = {
   ...EXPOSURE_EFFECTS,
   ...SHARDING_EFFECTS,
   ...BALANCER_EFFECTS,
+  ...SHARD_REMOVAL_EFFECTS,
   ...RESTORE_EFFECTS,
   ...COLLECTION_RESTORE_EFFECTS,
   ...REHEARSAL_EFFECTS,

@@ -9,6 +9,7 @@ import { memberKey } from '../../maintenance/availability/index.ts';
 import { PLACEMENT_ANNOTATION, placementWarning, risksOf, riskWarning } from '../../model/kinds/risk.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
+import { withLeavingShards } from '../plan/core/activity/shardRemoval.ts';
 import {
   advance,
   applyOutcome,
@@ -87,7 +88,7 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
   return {
     kind: 'MongoDB',
     finalizer: CLUSTER_FINALIZER,
-    desired: desiredOf,
+    desired: (object, state) => (state ? withLeavingShards(desiredOf(object), state) : desiredOf(object)),
     initialState: async (_, desired) => initialState(desired),
     migrateState,
     intervals: timingOf,

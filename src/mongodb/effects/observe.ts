@@ -13,6 +13,8 @@ import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import { preflightsNeeded } from '../plan/changes/rollout/preflight.ts';
 import { isAdopting } from '../plan/core/activity/adoption.ts';
+import { leavingShards } from '../plan/core/activity/shardRemoval.ts';
+import { type MemberView, view } from '../plan/core/interpret.ts';
 import {
   activeOverride,
   type Desired,
@@ -24,6 +26,7 @@ import {
   type StepDownRequest,
 } from '../plan/index.ts';
 import { readPreflights } from './changes/rollout/preflight.ts';
+import { observeDrain } from './changes/shardRemoval/observe.ts';
 import type { SuppliedCertificates } from './changes/tls/supplied.ts';
 import {
   plannedUser,
@@ -78,6 +81,11 @@ export async function observe(
   const adoption =
     isAdopting(state) &&
     (await observeAdoption(deps, { ...cluster, members: reports() }, read, everywhere || finishes()));
+  const viewOf = (member: MemberState): MemberView =>
+    view(member, readMember(deps.agents, member), state.timing);
+  const drain =
+    leavingShards(cluster).length > 0 &&
+    (await observeDrain(deps, cluster, state.members.map(viewOf), everywhere));
   // A preview must not start an installation.
   const checks = everywhere ? [] : readPreflights(deps, state, cluster.desired);
   const at = deps.clock.now();
@@ -95,6 +103,7 @@ export async function observe(
     members: reports(),
     ...platform,
     ...adoption,
+    ...(drain && { drain }),
     preflights,
     users: users.flatMap(plannedUser),
     userObjects: users,

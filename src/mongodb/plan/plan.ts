@@ -12,6 +12,7 @@ import { planRollout } from './changes/rollout/rollout.ts';
 import { planSettings } from './changes/rollout/settings.ts';
 import { planStepDown } from './changes/rollout/stepDown.ts';
 import { planSwitchover } from './changes/rollout/switchover.ts';
+import { planShardRemoval } from './changes/shardRemoval/planner.ts';
 import { planSuppliedCertificates } from './changes/tls/suppliedPlanner.ts';
 import { planPasswordRotation } from './changes/users/passwordRotation.ts';
 import { planSystemUsers, planUsers, userWork } from './changes/users/users.ts';
@@ -144,9 +145,16 @@ const MEMBERSHIP: readonly Planner[] = [
 
 /**
  * Changes to a formed database. Those that need no restart come first: an upgrade may be waiting for the feature
- * compatibility version. The balancer stops before the rollout restarts a member.
+ * compatibility version. The balancer stops before the rollout restarts a member. A drain can take days, so it yields to all of them.
  */
-const CHANGES: readonly Planner[] = [planFcv, planClone, planSettings, planBalancer, planRollout];
+const CHANGES: readonly Planner[] = [
+  planFcv,
+  planClone,
+  planSettings,
+  planBalancer,
+  planRollout,
+  planShardRemoval,
+];
 
 /** These only wait or block. They come last, so that the status names the work in progress before its symptoms. */
 const REPORTS: readonly Planner[] = [planHealth, planDamageReports, planExposureObstacles, planClusterAuth];

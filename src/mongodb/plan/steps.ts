@@ -4,6 +4,7 @@ import type { Millis } from '../../base/units.ts';
 import { BALANCER_STEPS } from './changes/balancer/steps.ts';
 import { EXPOSURE_STEPS } from './changes/exposure/steps.ts';
 import { ROLLOUT_STEPS } from './changes/rollout/steps.ts';
+import { SHARD_REMOVAL_STEPS } from './changes/shardRemoval/steps.ts';
 import { TLS_STEPS } from './changes/tls/steps.ts';
 import { USER_STEPS } from './changes/users/steps.ts';
 import type { Step, StepOutcome } from './core/decisions.ts';
@@ -37,6 +38,7 @@ export const STEPS: StepTable<Step> = {
   ...EXPOSURE_STEPS,
   ...SHARDING_STEPS,
   ...BALANCER_STEPS,
+  ...SHARD_REMOVAL_STEPS,
   ...RESTORE_STEPS,
   ...COLLECTION_RESTORE_STEPS,
   ...REHEARSAL_STEPS,

@@ -10,6 +10,7 @@ import { updateGoal } from './changes/rollout/goal.ts';
 import { trackKills } from './changes/rollout/kills.ts';
 import { updateParallelRollout } from './changes/rollout/parallel.ts';
 import { pruneSettingsRetries } from './changes/rollout/settingsNeed.ts';
+import { updateShardRemoval } from './changes/shardRemoval/state.ts';
 import { updateScramSha1 } from './changes/users/mechanisms.ts';
 import { transferUsers } from './changes/users/users.ts';
 import { isSwitchingData } from './core/activity/restore.ts';
@@ -67,6 +68,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updateRepairs(next, desired, observed, now);
   next = updateAdoption(next, desired, observed, now);
   if (!isSwitchingData(next)) next = updateReplacements(next, observed);
+  next = updateShardRemoval(next, observed);
   next = updateKeyfile(next, observed);
   next = trackStops(next, desired, observed, now);
   next = updateClusterAuth(next, desired, observed, now);

@@ -4,11 +4,18 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { MongoDB } from '../../model/index.ts';
+import { allowsShardRemoval } from '../../model/kinds/shards.ts';
 import { mapAt } from '../../model/schema/paths.ts';
 import { ApiError } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { architectureOf } from '../plan/architecture.ts';
-import { hostnamesOf, otherDeployment, roleId, withoutDeployment } from '../plan/automationConfig.ts';
+import {
+  existingShards,
+  hostnamesOf,
+  otherDeployment,
+  roleId,
+  withoutDeployment,
+} from '../plan/automationConfig.ts';
 import { buildsInUse, versionReport, withPublishedVersion } from '../plan/binaries.ts';
 import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
@@ -63,7 +70,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   scope.status['defaults'] = defaultsStatus(resource);
   scope.status['internalClusterDeferred'] = isX509Deferred(resource);
   const server = serverOf(resource) ?? (await discoverServer(scope));
-  const database = describeDatabase(resource, scope.validated<MongoDB>(server).spec, context.clusterDomain);
+  let database = describeDatabase(resource, scope.validated<MongoDB>(server).spec, context.clusterDomain);
   refuse(changeProblems(database, owned(scope, 'StatefulSet', resource)));
   const { project, baseUrl, caConfigMap, verifyCertificate } = await connect(scope, resource);
   const { isBelay } = project;
@@ -87,6 +94,11 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
       'ProjectInUse',
       `Cannot have more than 1 MongoDB Cluster per project: project ${project.name} contains ${other}; change or remove projectName in the project ConfigMap. If that MongoDB was deleted while the project was unreachable, apply and delete it again`,
     );
+  if (isBelay && allowsShardRemoval(database.model)) {
+    const shards = existingShards(database.name, stored.config, await project.goal());
+    database = describeDatabase(resource, database.model, context.clusterDomain, shards);
+    refuse(changeProblems(database, owned(scope, 'StatefulSet', resource)));
+  }
   const certificates = await readCertificates(scope, database);
   const keyFile = await prepareAdoption(scope, project, database, stored.config, certificates);
   const roles = readRoles(scope, database);

@@ -2,7 +2,8 @@
 
 import { z } from 'zod';
 import { memberSettings, seriesOf } from '../../model/index.ts';
-import type { Loose } from '../../model/schema/paths.ts';
+import { MAX_SHARDS } from '../../model/kinds/shards.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { type Certificates, hashOf } from './certificates.ts';
 import { type Database, type Group, horizonsOf, hostnameOf, setNameOf } from './database.ts';
 import { reportedHealthSchema } from './health.ts';
@@ -12,6 +13,7 @@ import { memberInOpsManager, opsManagerAuth, optionsInOpsManager } from './merge
 import { idOf, range } from './objects.ts';
 import type { AutomationConfig, ReplicaSetConfig, Resource } from './shapes.ts';
 import { TLS_DIRECTORY } from './statefulSet.ts';
+import { unlessEmpty } from './status.ts';
 import { retainedUsers } from './users.ts';
 
 /** The parts of automationStatus that the operator reads. */
@@ -148,7 +150,7 @@ export function automationConfigOf(
       .map((group) =>
         replicaSetOf(database, group, inputs, find(current.replicaSets, '_id', setNameOf(database, group))),
       ),
-    sharding: model.type === 'ShardedCluster' ? [shardingOf(database, current)] : [],
+    sharding: model.type === 'ShardedCluster' ? [shardingOf(database, current, inputs.isBelay)] : [],
     tls: {
       ...current.tls,
       CAFilePath: fileOf(inputs.certificates?.ca),
@@ -246,18 +248,30 @@ function replicaSetOf(
   return { protocolVersion: '1', ...current, _id: setNameOf(database, group), members };
 }
 
-const shardingOf = ({ name, groups }: Database, { sharding }: AutomationConfig): Loose => ({
+const shardingOf = ({ name, groups }: Database, { sharding }: AutomationConfig, isBelay: boolean): Loose => ({
   ...sharding?.[0],
   name,
   configServerReplica: `${name}-config`,
   shards: groups
-    .filter(({ role }) => role === 'shard')
+    .filter(({ role, draining }) => role === 'shard' && !draining)
     .map((shard) => ({
       ...find(sharding?.[0]?.shards, '_id', shard.name),
       _id: shard.name,
       rs: shard.name,
     })),
+  ...(isBelay && { draining: unlessEmpty(groups.flatMap((group) => (group.draining ? group.name : []))) }),
 });
+
+/** The shards that need their pods: those of which the control plane has members or files, or else those of the config. */
+export function existingShards(name: string, config: AutomationConfig, { belay }: Goal): number {
+  const sets = Array.isArray(belay?.memberStates)
+    ? [
+        ...belay.memberStates.map((member) => textAt(member, 'replicaSet')),
+        ...listAt(belay, 'shardRemoval', 'shards'),
+      ]
+    : (config.replicaSets ?? []).map(({ _id }) => _id);
+  return range(MAX_SHARDS).findLastIndex((index) => sets.includes(`${name}-${index}`)) + 1;
+}
 
 /** Frees the project. With Belay, its users stay as long as its data; see `withDeclaredUsers`. */
 export const withoutDeployment = (

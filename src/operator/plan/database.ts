@@ -11,6 +11,8 @@ export interface Group {
   readonly name: string;
   readonly role: 'standalone' | 'replicaSet' | 'config' | 'shard' | 'mongos';
   readonly size: number;
+  /** A shard that has left the spec and still has members. */
+  readonly draining?: true;
   readonly service: string;
   /** The hostname of a process is POD.DOMAIN. */
   readonly domain: string;
@@ -53,7 +55,13 @@ export function clientService({ metadata, spec }: Resource): string {
 export const serviceDomain = ({ metadata, spec }: Resource, service: string, clusterDomain: string): string =>
   `${service}.${metadata.namespace}.svc.${spec?.clusterDomain ?? clusterDomain}`;
 
-export function describeDatabase(resource: Resource, model: MongoDBSpec, clusterDomain: string): Database {
+/** `existingShards` exceeds `shardCount` while shards are being removed. */
+export function describeDatabase(
+  resource: Resource,
+  model: MongoDBSpec,
+  clusterDomain: string,
+  existingShards = 0,
+): Database {
   const { name } = resource.metadata;
   const spec = withoutNulls(resource.spec) as Database['spec'];
   const behind = (service: string) => ({ service, domain: serviceDomain(resource, service, clusterDomain) });
@@ -84,7 +92,7 @@ export function describeDatabase(resource: Resource, model: MongoDBSpec, cluster
     memberConfig: model.configSrv.memberConfig ?? base.memberConfig,
     podSpecs: [spec.podSpec, spec.configSrvPodSpec],
   };
-  const shards = range(model.shardCount).map((index): Group => {
+  const shards = range(Math.max(model.shardCount, existingShards)).map((index): Group => {
     const position =
       model.shardOverrides?.findIndex(({ shardIndexes }) => shardIndexes.includes(index)) ?? -1;
     const [override, pods] = [model.shardOverrides?.[position], spec.shardOverrides?.[position]];
@@ -92,6 +100,7 @@ export function describeDatabase(resource: Resource, model: MongoDBSpec, cluster
       ...behind(`${name}-sh`),
       name: `${name}-${index}`,
       role: 'shard',
+      ...(index >= model.shardCount && { draining: true }),
       size: override?.members ?? model.mongodsPerShardCount,
       options: merge(model.shard.additionalMongodConfig, override?.additionalMongodConfig),
       memberConfig: override?.memberConfig ?? model.shard.memberConfig ?? base.memberConfig,

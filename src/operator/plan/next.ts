@@ -235,7 +235,7 @@ function outcomeOf(database: Database, plan: Omit<Plan, 'outcome'>, observed: Ob
       'AgentsNotRegistered',
       `Waiting for ${unlisted.size} agents named ${unlisted.name}-N.${unlisted.domain}; registered: ${agents.join(', ') || 'none'}. Check spec.clusterDomain`,
     );
-  return plan.actions.length > 0
+  return plan.actions.length > 0 || database.groups.some(({ draining }) => draining)
     ? pending('Updating', 'Updating StatefulSets and Services')
     : ready('Running');
 }

@@ -10,6 +10,7 @@ import {
   validateChange,
 } from '../../model/index.ts';
 import { adoptionChangeProblems } from '../../model/kinds/adoption.ts';
+import { allowsShardRemoval, REMOVAL_NOT_ALLOWED } from '../../model/kinds/shards.ts';
 import { type Database, describeDatabase, hostnameOf } from './database.ts';
 import { type KubeObject, range } from './objects.ts';
 import type { Resource } from './shapes.ts';
@@ -29,11 +30,12 @@ export function updateProblems(
   const tooLong = hostnameProblems(database);
   if (tooLong.length > 0) return tooLong;
   const before = previous && runningDatabase(previous, server);
-  if (server === 'opsManager') return before === undefined ? [] : shardProblems(before, database);
+  if (server === 'opsManager')
+    return before === undefined ? [] : shardProblems(before, database, 'removing shards is not supported');
   if (before === undefined)
     return [...adoptionProblems(database, previous), ...(hasData ? [] : creationProblems(database))];
   return [
-    ...shardProblems(before, database),
+    ...(allowsShardRemoval(database.model) ? [] : shardProblems(before, database, REMOVAL_NOT_ALLOWED)),
     ...versionProblems(before, database),
     ...fixedFieldProblems(before, database),
     ...sharedProblems(before, database),
@@ -92,9 +94,9 @@ function creationProblems(database: Database): readonly Problem[] {
 
 const shardCount = ({ model }: Database): number => (model.type === 'ShardedCluster' ? model.shardCount : 0);
 
-function shardProblems(before: Database, after: Database): readonly Problem[] {
+function shardProblems(before: Database, after: Database, why: string): readonly Problem[] {
   const [from, to] = [shardCount(before), shardCount(after)];
-  const message = `cannot shrink from ${from} to ${to}: removing shards is not supported`;
+  const message = `cannot shrink from ${from} to ${to}: ${why}`;
   return to > 0 && to < from ? [{ path: 'spec.shardCount', message }] : [];
 }
 

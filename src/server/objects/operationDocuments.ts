@@ -14,6 +14,7 @@ import {
   REQUESTED_BY_ANNOTATION,
 } from '../../mongodb/effects/core/names.ts';
 import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
+import { withLeavingShards } from '../../mongodb/plan/core/activity/shardRemoval.ts';
 import { sameKindOfDomain } from '../../mongodb/plan/core/failureDomains.ts';
 import {
   desiredFrom,
@@ -173,9 +174,10 @@ async function domainProblems(deps: ApiDeps, domains: readonly string[]): Promis
 /** The cluster's current planner input. Read-only. */
 export async function sceneOf(deps: ApiDeps, cluster: StoredObject<'MongoDB'>) {
   const { metadata } = cluster;
-  const desired = desiredFrom({ metadata, spec: cluster.spec });
+  const specified = desiredFrom({ metadata, spec: cluster.spec });
   const stored = await deps.store.loadState(metadata.uid);
-  const state = stored === null ? initialState(desired) : migrateState(stored.value);
+  const state = stored === null ? initialState(specified) : migrateState(stored.value);
+  const desired = withLeavingShards(specified, state);
   const observed = await deps.provider.look({ object: cluster, desired, state });
   return { desired, state, observed, now: deps.clock.now() };
 }

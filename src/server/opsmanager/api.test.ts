@@ -328,6 +328,21 @@ test('B4.3 B4.4 translates each topology, and reports no process at its goal wit
   );
 });
 
+test('a draining shard needs permission, and keeps its processes outside shardCount', async () => {
+  const document = shardedConfig('orders', endpoints(4));
+  const { at } = await project('draining', document);
+  document.sharding[0].draining = [document.sharding[0].shards.pop()._id];
+  const refused = await om.send('PUT', `${at}/automationConfig`, document);
+  expect(JSON.stringify(refused.body)).toContain('shardRemoval: Allowed');
+  await om.call('PUT', `${at}/automationConfig`, {
+    ...document,
+    belay: { spec: { maintenance: { shardRemoval: 'Allowed' } } },
+  });
+  await expect
+    .poll(() => specOf('draining'))
+    .toMatchObject({ shardCount: 1, kubernetes: { groups: { length: 4 } } });
+});
+
 test('B4.3 horizons reach the spec', async () => {
   const document = config(1);
   document.processes[0].args2_6.net.tls.mode = 'requireSSL';

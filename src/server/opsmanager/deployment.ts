@@ -159,6 +159,7 @@ function sharded(
   const references = [
     ['configServerReplica', configServerReplica] as const,
     ...shards.map(({ rs }, i) => [`shards[${i}].rs`, rs] as const),
+    ...draining.map((rs, i) => [`draining[${i}]`, rs] as const),
   ];
   problems.push(...duplicates(references.map(([field, id]) => [`sharding[0].${field}`, id])));
   const groups = references.flatMap(
@@ -168,7 +169,6 @@ function sharded(
   for (const [i, { _id, rs }] of shards.entries())
     if (_id !== rs) refuse(`shards[${i}]._id`, `must be ${rs}: a shard has the name of its replica set`);
   if (shards.length === 0) refuse('shards', 'must have at least one shard');
-  if (draining.length > 0) refuse('draining', 'removing shards is not supported');
   const processes = all.filter(({ processType, cluster }) => processType === 'mongos' && cluster === name);
   if (processes.length === 0) refuse('name', `no mongos process has cluster ${name}`);
   const routers = { path: 'processes', processes, members: [] };

@@ -238,11 +238,19 @@ function processObstacle(
 ): Obstacle | null {
   if (isStopped(database)) return obstacle;
   const member = memberOf(database, process);
+  // A drained shard's processes stay in the config until they have reached the goal.
+  if (member === undefined && isDraining(database, process)) return obstacle;
   if (member?.health !== 'healthy')
     return obstacle ?? waiting('WaitingForMember', `${process.name} is not healthy`);
   return project.status.achieved.version === project.goal.version && member.stage === 'active'
     ? null
     : obstacle;
+}
+
+function isDraining(database: StoredObject<'MongoDB'> | null, { hostname }: ProcessAddress): boolean {
+  if (database?.spec.type !== 'ShardedCluster') return false;
+  const groups = database.spec.kubernetes?.groups.slice(database.spec.shardCount + 1, -1) ?? [];
+  return groups.some(({ processes }) => processes.some((process) => process.hostname === hostname));
 }
 
 function processStatus(

@@ -5,6 +5,7 @@ import type { Problem } from '../../base/error.ts';
 import { type Secret, secret } from '../../base/secret.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { memberX509Obstacle } from '../../model/kinds/security.ts';
+import { allowsShardRemoval, REMOVAL_NOT_ALLOWED } from '../../model/kinds/shards.ts';
 import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { type Config, configSchema } from '../features/projects/config.ts';
 import { invalidConfig, parse } from '../features/projects/errors.ts';
@@ -329,6 +330,9 @@ const hasHorizons = ({ members }: ProcessGroup): boolean => members.some((m) => 
 function shardedFields(context: Context, groups: readonly ProcessGroup[]): Loose {
   const [configServers, shards, routers] = [groups[0]!, groups.slice(1, -1), groups.at(-1)!];
   const { spec } = context.config.belay;
+  const draining = context.config.sharding[0]?.draining.length ?? 0;
+  if (draining > 0 && !allowsShardRemoval(spec))
+    context.problems.push({ path: 'sharding[0].draining', message: REMOVAL_NOT_ALLOWED });
   context.origins['spec.configServerCount'] = `${configServers.path}.members`;
   context.origins['spec.mongodsPerShardCount'] = `${shards[0]?.path}.members`;
   for (const { path } of groups.filter(hasHorizons))
@@ -344,7 +348,7 @@ function shardedFields(context: Context, groups: readonly ProcessGroup[]): Loose
     context.origins[`spec.shard.${field}`] =
       context.origins[`spec.shardOverrides[0].${field}`] ?? 'replicaSets';
   return {
-    shardCount: shards.length,
+    shardCount: shards.length - draining,
     mongodsPerShardCount: members,
     configServerCount: configServers.members.length,
     mongosCount: routers.processes.length,

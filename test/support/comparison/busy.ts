@@ -48,9 +48,12 @@ export class BusyWorkload {
   }
 
   /** Replaces the workload's databases. The catalog does not change afterwards. The client needs all privileges. */
-  static async create(client: MongoClient, seed: number): Promise<BusyWorkload> {
+  static async create(client: MongoClient, seed: number, primaryShard?: string): Promise<BusyWorkload> {
     const busy = new BusyWorkload(client, seed);
-    for (const name of ['shop', 'crm', 'busy']) await client.db(name).dropDatabase();
+    for (const name of ['shop', 'crm', 'busy']) {
+      await client.db(name).dropDatabase();
+      if (primaryShard) await client.db('admin').command({ enableSharding: name, primaryShard });
+    }
     await busy.#workload.round(undefined, {});
     await dropCollectionsWithoutHistory(client);
     await client.db('shop').createCollection('report');
@@ -89,7 +92,9 @@ export class BusyWorkload {
 
   /** The first two documents swap their unique keys. One of them returns with an equal `_id`, in another type or case. */
   async #reuse(): Promise<void> {
-    const cache = this.#client.db('busy').collection<Item>('cache', { writeConcern: { w: 1 } });
+    const cache = this.#client
+      .db('busy')
+      .collection<Item>('cache', { writeConcern: { w: 1 }, readConcern: { level: 'local' } });
     const options = { limit: 2, hint: { $natural: 1 } };
     const [first, second] = await cache.find({ key: { $gte: 0 } }, options).toArray();
     if (!first || !second) throw new Error('the cache is empty');

@@ -51,7 +51,7 @@ spec:
                       hidden: {description: Hide the member from clients. Requires priority 0., x-kubernetes-preserve-unknown-fields: true}
                       secondaryDelaySecs: {description: "Replication delay of a delayed member, in seconds. Requires priority 0.", x-kubernetes-preserve-unknown-fields: true}
                       arbiterOnly: {x-kubernetes-preserve-unknown-fields: true}
-                shardCount: {description: Number of shards. Can be increased; can be decreased only by shards that have not been provisioned yet., type: integer, minimum: 0, maximum: 1000}
+                shardCount: {description: "Number of shards. Lowering it removes the last shards, and needs maintenance.shardRemoval.", type: integer, minimum: 0, maximum: 1000}
                 mongodsPerShardCount: {description: "Number of members per shard, of which 1, 3, 5 or 7 must be voting members.", type: integer, minimum: 0, maximum: 1000}
                 configServerCount: {description: "Number of config servers, of which 1, 3, 5 or 7 must be voting members.", type: integer, minimum: 0, maximum: 1000}
                 mongosCount: {description: Number of mongos routers., type: integer, minimum: 0, maximum: 1000}

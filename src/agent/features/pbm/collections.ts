@@ -11,11 +11,13 @@ import {
   isStale,
   mergeChunks,
   rangesOf,
+  removedShardRanges,
 } from '../../../backup/pbmMetadata.ts';
 import type { Redactor } from '../../../backup/redact.ts';
 import { secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import {
+  type CheckedRanges,
   type PbmBackup,
   type PbmInventory,
   type PbmStorage,
@@ -396,14 +398,23 @@ export class PbmCollections {
     return starts.length === 0 ? 0 : Math.min(...starts);
   }
 
+  async #savedOplog(backups: PbmInventory['backups'], oplogOnly: boolean): Promise<CheckedRanges> {
+    const base = backups.find(({ state, profile }) => state === 'succeeded' && profile === undefined);
+    const [chunks, shards] = [await this.#mergedChunks(), await this.#shardsAdded()];
+    if (shards.size === 0) return { ranges: rangesOf(chunks, base) };
+    const { setName } = await this.#primary().db('admin').command({ hello: 1 }, BOUNDED);
+    const removed = chunks.map(({ rs }) => rs).filter((rs) => rs !== setName && !shards.has(rs));
+    const current = chunks.filter(({ rs }) => !removed.includes(rs));
+    // PBM does not know the snapshots, which may have other shards than its last backup.
+    const ranges = oplogOnly ? rangesOf(current, undefined, shards) : rangesOf(chunks, base);
+    return { ranges, ...removedShardRanges(chunks, removed) };
+  }
+
   async inventory(): Promise<PbmInventory> {
     const configs = await this.#configs();
     const main = configs.find(({ profile }) => !profile);
     const backups = await this.#allBackups(main?.epoch);
-    const base = backups.find(({ state, profile }) => state === 'succeeded' && profile === undefined);
-    // PBM does not know the snapshots, which may have more shards than its last backup.
-    const shards = main?.pitr?.oplogOnly ? await this.#shardsAdded() : new Map();
-    const ranges = rangesOf(await this.#mergedChunks(), shards.size > 0 ? undefined : base, shards);
+    const saved = await this.#savedOplog(backups, main?.pitr?.oplogOnly === true);
     const locks = await this.locks();
     const enabled = main?.pitr?.enabled === true;
     const hosts = locks.flatMap(({ type, stale, node }) => (type === 'pitr' && !stale ? String(node) : []));
@@ -418,7 +429,7 @@ export class PbmCollections {
         .filter(({ type }) => type !== 'pitr')
         .map(({ type, replset, stale }) => ({ type: String(type), replicaSet: String(replset), stale })),
       backups,
-      pitr: { enabled, running, ...(running && { hosts }), ...(error === null ? {} : { error }), ranges },
+      pitr: { enabled, running, ...(running && { hosts }), ...(error === null ? {} : { error }), ...saved },
     };
   }
 }

@@ -139,7 +139,7 @@ async function checkCluster({ job: { parts }, ...cluster }: Completion): Promise
   const removed = copied.find((name) => !shards.includes(name));
   if (removed !== undefined)
     throw new Inconsistent(
-      `${removed} is no longer a shard of the cluster, and Belay does not support removing one; add it again with addShard`,
+      `${removed} is no longer a shard of the cluster; lower spec.shardCount if it was the last one, or add it again with addShard`,
     );
   if (shards.toSorted().join() !== copied.toSorted().join())
     throw new Inconsistent(

@@ -67,7 +67,8 @@ async function replaceShardList(client: MongoClient, { shards }: ClusterSeed): P
   const documents = listed.flatMap((document) => {
     const shard = shards.find(({ from }) => from === document.get('_id'));
     // A shard updates its address only from a later version of its config, and the source's may have been forced higher.
-    const kept = [...document].filter(([field]) => field !== 'replSetConfigVersion');
+    // Whether a shard drains follows from the spec of the cluster that gets the data.
+    const kept = [...document].filter(([field]) => field !== 'replSetConfigVersion' && field !== 'draining');
     return shard === undefined ? [] : [new Map([...kept, ['_id', shard.name], ['host', shard.address]])];
   });
   if (documents.length !== listed.length || documents.length !== shards.length)

@@ -272,6 +272,7 @@ function setLines(status: AnyStatus): readonly string[] {
     pair('Routers', `${healthy} of ${routers.length} can reach the config servers`),
     pair('Balancer', balancerText(status)),
     ...rolloutLines(status),
+    ...(status.shardRemoval ? [pair('Removal', status.shardRemoval.message)] : []),
   ];
 }
 

@@ -5,6 +5,7 @@ import type { Remedy } from '../../../model/remedies/remedy.ts';
 import type { BalancerStep } from '../changes/balancer/types.ts';
 import type { ExposureStep } from '../changes/exposure/types.ts';
 import type { RolloutStep } from '../changes/rollout/types.ts';
+import type { ShardRemovalStep } from '../changes/shardRemoval/types.ts';
 import type { TlsStep } from '../changes/tls/types.ts';
 import type { UserStep } from '../changes/users/types.ts';
 import type { AdoptionStep } from '../external/adoption/types.ts';
@@ -34,6 +35,7 @@ export type Step =
   | ExposureStep
   | ShardingStep
   | BalancerStep
+  | ShardRemovalStep
   | RestoreStep
   | CollectionRestoreStep
   | RehearsalStep
@@ -72,6 +74,7 @@ export type Reason =
   | 'CertificateExpiring'
   | 'AuthorityChanged'
   | 'ShardMissing'
+  | 'ShardRemoval'
   /** A maintenance task waits for the step. */
   | 'HostMaintenance'
   | 'BalancerRests'
@@ -102,6 +105,10 @@ export type WaitReason =
   | 'WaitingForMembers'
   | 'WaitingForRouter'
   | 'BalancerFinishing'
+  | 'ShardDraining'
+  | 'BalancerWindow'
+  | 'MovingData'
+  | 'UndoAvailable'
   | 'RestoreQueued'
   | 'RestoreInProgress'
   | 'SnapshotNotAcknowledged'
@@ -140,6 +147,7 @@ export type BlockReason =
   | 'SplitIdentity'
   | 'CannotAdopt'
   | 'CannotAbort'
+  | 'CannotRemoveShard'
   | 'OplogTooSmall'
   | 'AdoptionAborted'
   | 'MembersUnreachable'

@@ -63,7 +63,8 @@ function withPods(all: readonly Group[], { name, sharded, kubernetes }: Desired)
   if (kubernetes === undefined) return all;
   const prefixes = sharded === null ? [] : statefulSetNames(name, sharded.shardCount);
   return all.map((group, i) => {
-    const { replicaSet = group.name, processes = [] } = kubernetes.groups[i] ?? {};
+    // The list can still have the pods of a shard that has been removed.
+    const { replicaSet = group.name, processes = [] } = kubernetes.groups.at(isRouter(group) ? -1 : i) ?? {};
     return { ...group, name: replicaSet, memberPrefix: prefixes[i] ?? name, pods: { processes } };
   });
 }

@@ -14,6 +14,7 @@ import type { MemberRole } from '../../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../../protocol/trust.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from '../changes/exposure/types.ts';
 import type { KillHalt, ParallelRollout } from '../changes/rollout/types.ts';
+import type { ObservedDrain } from '../changes/shardRemoval/types.ts';
 import type { AppliedUser, DesiredUser } from '../changes/users/types.ts';
 import type { AdoptionState, ObservedAdoption } from '../external/adoption/types.ts';
 import type { Placement, PlacementError } from '../lifecycle/provisioning/types.ts';
@@ -49,7 +50,10 @@ export interface DesiredComponent {
 }
 
 export interface DesiredShards {
+  /** `withLeavingShards` adds the shards that are being removed. */
   readonly shardCount: number;
+  /** `spec.shardCount`, if the spec allows the removal of shards. */
+  readonly keptShards?: number;
   readonly shard: DesiredComponent;
   /** Replaces `shard`, by shard index. */
   readonly overrides?: Readonly<Record<number, DesiredComponent>>;
@@ -365,6 +369,10 @@ export interface State extends ExposureState {
   readonly secretsDeleted: boolean;
   /** Set while a rollout needs the balancer stopped, even if it was already off. */
   readonly balancer: SavedBalancer | null;
+  /** The shards that were told to drain, until that is cancelled or nothing of them is left. */
+  readonly drainingShards?: readonly string[];
+  /** When a collection or database last began to move off such a shard. */
+  readonly lastMoveAt?: Millis;
   /** The last balancer change that a router confirmed. Other routers report it with a delay. */
   readonly balancerSet?: { readonly on: boolean; readonly at: Millis; readonly autoMerge?: boolean };
   /**
@@ -461,6 +469,8 @@ export interface Observed {
   readonly certificates?: ObservedCertificates;
   /** Present until an adoption has ended. */
   readonly adoption?: ObservedAdoption;
+  /** Present while shards are being removed. */
+  readonly drain?: ObservedDrain;
   readonly capabilities: Capabilities;
   /**
    * The platform's pure placement function. A member missing from the result gets its host and address during

@@ -3,6 +3,7 @@
 import type { StepEffect } from '../../../api/preview.ts';
 import { check } from '../../../base/error.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
+import { afterDraining } from '../changes/shardRemoval/steps.ts';
 import type { BlockReason, Plan, Step, WaitReason } from '../core/decisions.ts';
 import { views } from '../core/interpret.ts';
 import { RETRY_CAP } from '../core/limits.ts';
@@ -101,6 +102,11 @@ export function detailedPreview(
     // Some state changes need a second observation, such as a member that must stay caught up.
     if (next.act !== null || model.state !== previous) {
       at += 1000;
+      continue;
+    }
+    const drained = next.blocks.length === 0 ? afterDraining(model) : null;
+    if (drained !== null) {
+      model = drained;
       continue;
     }
     const timed = next.waits.find((w) => TIMED.has(w.on) && w.until > at);

@@ -1,5 +1,6 @@
 import { formatDuration } from '../../../base/units.ts';
 import { snapshotMembers } from '../core/activity/backup.ts';
+import { holdsNewShards } from '../core/activity/shardRemoval.ts';
 import type { Decision } from '../core/decisions.ts';
 import {
   configOf,
@@ -42,7 +43,7 @@ export const planHealth: Planner = (input) => {
     decisions.push(wait('WaitingForMembers', soon(input), `router ${name} ${why}`, name));
   }
   const [has, wanted] = [stayingMembers(input.state).length, wantedMembers(input.desired)];
-  if (has !== wanted && decisions.length === 0) {
+  if (has !== wanted && decisions.length === 0 && !holdsNewShards(input.state)) {
     decisions.push(
       wait(
         'WaitingForMembers',

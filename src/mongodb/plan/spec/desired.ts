@@ -179,6 +179,7 @@ function shardedOf(spec: MongoDBSpec, configOf: (given: Loose) => Loose): Desire
   });
   return {
     shardCount: spec.shardCount,
+    ...(spec.maintenance.shardRemoval === 'Allowed' && { keptShards: spec.shardCount }),
     ...(overrides.length === 0 ? {} : { overrides: Object.fromEntries(overrides) }),
     shard: component(spec.mongodsPerShardCount, spec.shard),
     config: component(spec.configServerCount, spec.configSrv),

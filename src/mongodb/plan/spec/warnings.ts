@@ -16,6 +16,7 @@ const when = (applies: boolean, path: string, message: string): readonly Warning
 /** Changes that do not reach existing members or users. */
 export function fieldChangeWarnings(before: MongoDBSpec, after: MongoDBSpec): readonly Warning[] {
   const kept = 'applies only to new members; existing members are not moved';
+  const shardsOf = (spec: MongoDBSpec): number => (spec.type === 'ShardedCluster' ? spec.shardCount : 0);
   const hasSha1 = (spec: MongoDBSpec): boolean => spec.security.authentication.modes.includes('SCRAM-SHA-1');
   return [
     ...when(
@@ -25,6 +26,11 @@ export function fieldChangeWarnings(before: MongoDBSpec, after: MongoDBSpec): re
       'spec.security.tls.certsSecretPrefix',
       'changes the CA: clients that do not trust the new one can no longer connect',
     ),
+    ...when(
+      after.maintenance.shardRemoval === 'Allowed' && shardsOf(after) < shardsOf(before),
+      'spec.shardCount',
+      'drains the last shards and then deletes their members and volumes; change streams end, and writes to unsharded collections can fail while they move',
+    ).map((warning): Warning => ({ ...warning, once: true })),
     ...when(before.port !== after.port, 'spec.port', kept),
     ...when(stable(before.placement) !== stable(after.placement), 'spec.placement', kept),
     ...when(
@@ -68,6 +74,17 @@ export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
       usesHostDisk(spec) && !spec.persistent,
       'spec.persistent',
       'has no effect on hosts: data is always stored on a persistent volume',
+    ),
+    ...when(
+      spec.type !== 'ShardedCluster' && spec.maintenance.shardRemoval !== undefined,
+      'spec.maintenance.shardRemoval',
+      'has no effect: the database is not sharded',
+    ),
+    ...when(
+      spec.type === 'ShardedCluster' &&
+        (spec.shardOverrides ?? []).some(({ shardIndexes }) => Math.max(...shardIndexes) >= spec.shardCount),
+      'spec.shardOverrides',
+      'an index beyond spec.shardCount has an effect only while that shard is being removed',
     ),
     ...when(usesHostDisk(spec) && spec.storage.class !== undefined, 'spec.storage.class', NO_CLASSES),
     ...when(

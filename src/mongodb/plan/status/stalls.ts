@@ -34,6 +34,11 @@ const check =
   (text: string): Adviser =>
   () => [manual(text)];
 const CHECK_AGENTS = check('check that the agents are connected, and read their logs');
+const CHECK_DRAIN = check(
+  "check sh.status(), and look for failed migrations in the log of the shard's primary",
+);
+/** They last for days, and are the cause of no other wait. */
+const DRAIN_WAITS: readonly WaitReason[] = ['ShardDraining', 'BalancerWindow', 'MovingData', 'UndoAvailable'];
 
 const START_AGENT: Adviser = (input, wait) => {
   const member = memberOf(input.state, wait.member ?? '');
@@ -107,6 +112,10 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
     ),
   ),
   BalancerFinishing: direct(HOUR, check('inspect the chunk migration with sh.status() and db.currentOp()')),
+  ShardDraining: direct(HOUR, CHECK_DRAIN),
+  BalancerWindow: direct(25 * HOUR, CHECK_DRAIN),
+  MovingData: direct(24 * HOUR, check('check the progress of the move with db.currentOp()')),
+  UndoAvailable: 'scheduled',
   WaitingForPrimary: indirect(
     5 * MINUTE,
     check(
@@ -209,7 +218,7 @@ const awaitsWork = ({ all }: StallInput, { member }: Wait, { indirect }: Bound):
 function isExplained({ plan, observed }: StallInput, wait: Wait): boolean {
   const causes = plan.waits.filter(({ on }) => {
     const policy = POLICIES[on];
-    return typeof policy === 'string' || !policy.indirect;
+    return !DRAIN_WAITS.includes(on) && (typeof policy === 'string' || !policy.indirect);
   });
   // A closed maintenance window, for example, does not explain an unhealthy member.
   if (wait.on === 'WaitingForMembers' && wait.member !== undefined)
@@ -221,7 +230,8 @@ function sinceOf(input: StallInput, { on, member }: Wait): Millis {
   const { before, now } = input;
   const known = before?.waits?.find((wait) => wait.reason === on && wait.member === member);
   if (known === undefined || (on === 'InitialSync' && syncAdvanced(input, member))) return now;
-  return Math.min(now, Date.parse(known.since));
+  const migrated = DRAIN_WAITS.includes(on) ? input.observed.drain?.facts?.lastMigrationAt : undefined;
+  return Math.min(now, Math.max(Date.parse(known.since), migrated ?? 0));
 }
 
 function syncAdvanced({ all, before }: StallInput, name: string | undefined): boolean {

@@ -5,6 +5,7 @@ import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../../model/schema/meta.ts';
 import { exposedCondition, exposureStatus, publicEndpoints } from '../changes/exposure/status.ts';
 import { parallelRolloutStatus } from '../changes/rollout/parallel.ts';
+import { shardRemovalStatus } from '../changes/shardRemoval/status.ts';
 import { certificateCondition } from '../changes/tls/certificateStatus.ts';
 import { dataAccessStatus } from '../changes/users/dataAccess.ts';
 import { awaitsClone } from '../core/activity/restore.ts';
@@ -104,6 +105,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...remediesStatus({ ...input, all }, phase, health, drafts, warnings),
     ...dataAccessStatus(input),
     ...adoptionStatus(input),
+    ...shardRemovalStatus({ ...input, all }),
     ...backupSummary({ ...input, all }, plan),
   };
 }

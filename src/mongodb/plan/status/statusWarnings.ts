@@ -2,6 +2,7 @@
 
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/report.ts';
+import { shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
 import { isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
@@ -38,6 +39,7 @@ export function statusWarnings(input: PlannerInput): readonly StatusWarning[] {
     ...overcommitWarnings(all, observed),
     ...memoryStatusWarnings(desired, state, observed),
     ...cleanupWarnings(input),
+    ...shardRemovalWarnings(input),
     ...keptDataWarnings(input),
     ...expiryWarnings(input),
     ...pbmVersionWarnings(input),

@@ -3,6 +3,7 @@
 import type { PlanAnswer, PlannedSteps } from '../../../api/preview.ts';
 import { isKind, type StoredObject } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
+import { shardRemovalPlanWarnings } from '../../../mongodb/plan/changes/shardRemoval/status.ts';
 import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
 import { clientWarnings, finishWarnings } from '../../../mongodb/plan/external/adoption/status.ts';
 import {
@@ -152,7 +153,14 @@ async function previewOf(
   const checked = refusals.length === 0 ? preview : { ...preview, refusals, converges: false };
   return {
     ...(await annotatePlan(deps, { ...object, metadata }, state, checked)),
-    warnings: [...adoptionPlanWarnings({ observed, desired, state }), ...warnings],
+    warnings: [
+      ...adoptionPlanWarnings({ observed, desired, state }),
+      ...shardRemovalPlanWarnings({ observed, desired, state }).map((message) => ({
+        path: 'spec.shardCount',
+        message,
+      })),
+      ...warnings,
+    ],
   };
 }
 

@@ -37,7 +37,13 @@ export const planRetirement: Planner = (input) => {
     .flatMap(
       (member) =>
         awaitLastRouter(input, member) ??
-        takeDown(input, member, left.includes(member) ? 'Replacing' : 'ScaleDown'),
+        takeDown(
+          input,
+          member,
+          left.includes(member) && !input.state.drainingShards?.includes(member.replicaSet)
+            ? 'Replacing'
+            : 'ScaleDown',
+        ),
     );
   return verdict(decisions, false);
 };

@@ -1,6 +1,7 @@
 /** Adds members to the state and marks surplus ones, so that each group has the size that the spec asks for. */
 
 import { exclusiveRestore } from '../../core/activity/restore.ts';
+import { holdsNewShards } from '../../core/activity/shardRemoval.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, views } from '../../core/interpret.ts';
 import { holdsMembership } from '../../core/operations/membership.ts';
 import { runningWork } from '../../core/operations/running.ts';
@@ -29,6 +30,10 @@ export function updateScale(state: State, desired: Desired, observed: Observed):
   if (replacing) return withMoreRouters(state, desired);
   return groupsOf(desired)
     .filter(({ name }) => !holdsMembership(state, desired, name))
+    .filter(
+      ({ name, role }) =>
+        !holdsNewShards(state) || role === 'router' || state.replicaSets.some((set) => set.name === name),
+    )
     .reduce((next, group) => scaleGroup(next, group, observed), dropRevertedShards(state, desired));
 }
 
@@ -42,10 +47,11 @@ function withMoreRouters(state: State, desired: Desired): State {
   return missing > 0 ? withNewMembers(state, routers, missing) : state;
 }
 
-/** Drops a shard that was removed from the spec before any of its members was provisioned. */
+/** Drops a shard that was removed from the spec before any of its members was provisioned or, if removal is allowed, initiated. */
 function dropRevertedShards(state: State, desired: Desired): State {
   const wanted = new Set(groupsOf(desired).map(({ name }) => name));
-  const isGoing = (m: MemberState): boolean => m.stage === 'removing' || isUnprovisioned(m);
+  const isGoing = (m: MemberState): boolean =>
+    m.stage === 'removing' || isUnprovisioned(m) || desired.sharded?.keptShards !== undefined;
   const backed = state.replicaSets
     .filter((set) => !wanted.has(set.name) && isBeforeInitiate(set) && !set.registered)
     .map(({ name }) => ({ name, members: everyMember(state).filter((m) => m.replicaSet === name) }))

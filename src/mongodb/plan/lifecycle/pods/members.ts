@@ -5,6 +5,7 @@ import { awaitsClone } from '../../core/activity/restore.ts';
 import { nextDirectory } from '../../core/backupDirectory.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, primaryOf, views } from '../../core/interpret.ts';
 import {
+  everyMember,
   initialState,
   pendingOf,
   retryOf,
@@ -76,7 +77,8 @@ function releaseAbsentPods(state: State, desired: Desired, observed: Observed): 
   if (observed.services === null) return state;
   const all = views(state, observed);
   let next = state;
-  for (const member of state.members) {
+  // The files of a removed shard must be deleted, or a later shard would start on them.
+  for (const member of desired.deleting === null ? state.members : everyMember(state)) {
     const { name, stage, serviceId, volumeId } = member;
     const pending = pendingOf(state, name);
     if (isConnected(observed, { ...member, host: pending?.host ?? member.host })) continue;

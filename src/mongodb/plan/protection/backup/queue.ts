@@ -4,6 +4,7 @@
  */
 
 import { HOUR, type Millis } from '../../../../base/units.ts';
+import { isPersistent, moveText, retryDelay } from '../../changes/shardRemoval/moves.ts';
 import { awaitsSafetyBackup, restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { hasEnded } from '../../core/interpret.ts';
@@ -80,6 +81,10 @@ export function otherWork(input: QueueInput, plan: Plan): string | null {
   if (state.operation !== null && !idle) return `operation ${state.operation.name}`;
   const member = state.members.find(({ stage }) => stage === 'reloading' || stage === 'upgrading');
   if (member !== undefined) return `a rollout: ${busyText(member)}`;
+  const { problem, facts: { failure } = {} } = observed.drain ?? {};
+  const retries = failure && !isPersistent(failure) && failure.ageMillis < retryDelay(failure);
+  const betweenMoves = state.lastMoveAt !== undefined && (problem !== undefined || retries);
+  if (betweenMoves || plan.act?.because === 'ShardRemoval') return 'the removal of a shard';
   if (plan.act?.steps.some((step) => conflicts(input, step))) return `a rollout: ${plan.act.detail}`;
   const between = plan.waits.find(({ on }) => on === 'ClientsLookAgain' || on === 'BalancerFinishing');
   return between === undefined ? null : `a rollout: ${between.detail}`;
@@ -107,6 +112,8 @@ export function databaseObstacle(
 export function queueReason(input: PlannerInput, backup: BackupRequest, busy: string | null): string | null {
   const task = backupState(input.state).job?.task;
   if (task?.kind === 'backup') return `waiting for backup ${task.name}`;
+  const moving = input.observed.drain?.facts?.moving;
+  if (moving !== undefined) return `waiting for the move of ${moveText(moving)}`;
   if (busy !== null && waitedFor(input, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
   const storage = storageNameOf(input, backup);
   const obstacle = needsPbm(input, backup)

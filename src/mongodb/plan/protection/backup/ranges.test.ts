@@ -3,7 +3,7 @@ import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { DAY, HOUR, MINUTE } from '../../../../base/units.ts';
 import type { PbmBackup, PbmRange } from '../../../../protocol/pbm.ts';
 import { backupsOf, timeText } from './catalog.ts';
-import { rangeOf, restorableRanges } from './ranges.ts';
+import { listedRangeOf, rangeOf, restorableRanges } from './ranges.ts';
 import { renewalReason } from './renewal.ts';
 import { selectBackup } from './selection.ts';
 import { withBackup } from './state.ts';
@@ -152,4 +152,14 @@ test.each([5_000, 0])('a failed replay ends the range after %i ms, and its backu
   const scene = fixture.scene();
   expect(restorableRanges(scene).map(({ to }) => to)).toEqual(length ? [timeText(until)] : []);
   expect([backupsOf(scene)[0]?.status.problem, renewalReason(scene)]).toEqual([undefined, 'failed']);
+});
+
+test('the saved oplog of a removed shard limits only the backups that have it', () => {
+  const folder = { ranges: [{ start: 0, end: DAY }], removedShards: { s1: [{ start: 0, end: HOUR }] } };
+  const range = (time: number, name: string) =>
+    listedRangeOf(folder, { ...listed(time), replicaSets: [{ name } as PbmBackup['replicaSets'][number]] });
+  const rangeEndReason = 'a shard was removed';
+  expect(range(MINUTE, 's1')).toEqual({ restorableUntil: timeText(HOUR), rangeEndReason });
+  expect(range(2 * HOUR, 's1')).toEqual({ rangeEndReason });
+  expect(range(2 * HOUR, 's0')).toEqual({ restorableUntil: timeText(DAY) });
 });

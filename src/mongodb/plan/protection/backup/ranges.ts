@@ -62,10 +62,38 @@ function archiveRange(
   return ends.sort((a, b) => order(a) - order(b))[0] ?? {};
 }
 
+const SHARD_REMOVED = 'a shard was removed';
+
+const removedShardsOf = ({ state }: PlannerInput, { status }: BackupRequest): readonly string[] =>
+  (status.source?.replicaSets ?? [])
+    .filter(
+      ({ shardIndex }) =>
+        shardIndex !== undefined && !state.replicaSets.some((set) => set.shardIndex === shardIndex),
+    )
+    .map(({ name }) => name);
+
+/** The saved oplog of a removed shard can end before the removal. */
+function withRemovedShards(
+  range: RangeEnd,
+  { removedShards }: CheckedRanges,
+  shards: readonly string[],
+  restoreTo: Millis,
+): RangeEnd {
+  return shards
+    .map((shard) => ({
+      ...rangeAfter(removedShards?.[shard] ?? [], restoreTo),
+      rangeEndReason: SHARD_REMOVED,
+    }))
+    .reduce<RangeEnd>((a, b) => (timeOf(b.restorableUntil) < timeOf(a.restorableUntil) ? b : a), range);
+}
+
 /** Of a backup in the listing of a storage. An older agent does not list the archive. */
 export function listedRangeOf(folder: CheckedRanges, backup: PbmBackup): RangeEnd {
-  if (!backup.snapshot?.source.continuous) return rangeOf(folder, backup);
   const sets = backup.replicaSets.map(({ name }) => name);
+  if (!backup.snapshot?.source.continuous) {
+    const removed = sets.filter((set) => folder.removedShards?.[set]);
+    return withRemovedShards(rangeOf(folder, backup), folder, removed, backup.restoreTo);
+  }
   return folder.archiveRanges === undefined ? {} : archiveRange(folder, sets, backup.restoreTo);
 }
 
@@ -120,6 +148,8 @@ export function inventoryOn(input: PlannerInput, storage: string | undefined): P
 
 export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd {
   const range = withReplayLimit(reportedRangeEnd(input, backup), backup);
+  if (range.restorableUntil && !range.rangeEndReason && removedShardsOf(input, backup).length > 0)
+    return { ...range, rangeEndReason: SHARD_REMOVED };
   if (range.rangeEndReason !== OPLOG_NOT_SAVED) return range;
   const end = timeOf(range.restorableUntil ?? backup.status.restoreTo);
   const restore = backupState(input.state).restores?.find((time) => time >= end);
@@ -139,11 +169,13 @@ function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd 
   const listed = storageOf(input, status.storage)?.findings?.find((finding) => finding.uid === uid);
   if (hasArchive(backup)) return archivedRangeEnd(input, backup, listed);
   if (pitr === undefined || pitr.unchecked) return withListedRange(status, listed);
-  const reported = rangeOf(pitr, {
-    type: spec.type,
-    restoreTo: timeOf(status.restoreTo),
-    settings: status.settings,
-  });
+  const restoreTo = timeOf(status.restoreTo);
+  const removed = [
+    ...removedShardsOf(input, backup),
+    ...(status.replicaSets ?? []).filter((set) => pitr.removedShards?.[set]),
+  ];
+  const range = rangeOf(pitr, { type: spec.type, restoreTo, settings: status.settings });
+  const reported = withRemovedShards(range, pitr, removed, restoreTo);
   // The agent cannot tell since when a shard needs oplog once it has been removed or added again. The listing can.
   const onlyListed =
     status.snapshot?.parts !== undefined &&
@@ -175,7 +207,8 @@ function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: Ra
 /** Data files need as many shards as they were taken from, and PBM needs the same feature compatibility version. */
 function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupRequest): boolean {
   const shards = status.source?.replicaSets.filter(({ role }) => role === 'shardServer').length;
-  if (spec.type !== 'logical' && shards && shards !== desired.sharded?.shardCount) return true;
+  const count = desired.sharded?.shardCount ?? 0;
+  if (shards && (spec.type === 'logical' ? shards > count : shards !== count)) return true;
   const fcv = state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv;
   return spec.type !== 'snapshot' && fcv != null && (status.featureCompatibilityVersion ?? fcv) !== fcv;
 }

@@ -19,7 +19,8 @@ export function renewalReason(input: PlannerInput): string | null {
 
 export function nextRenewal(state: State): Millis {
   const { renewal } = backupState(state);
-  return renewal === undefined ? 0 : renewal.at + renewal.delay;
+  // The moves of a shard's removal do not recur, and a queued backup lets them go first.
+  return renewal === undefined || renewal.at < (state.lastMoveAt ?? 0) ? 0 : renewal.at + renewal.delay;
 }
 
 export function withRenewal(state: State, now: Millis): State {

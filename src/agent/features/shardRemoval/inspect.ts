@@ -1,0 +1,155 @@
+/** Finds what is left on the shards that leave. It only reads: `removeShard` would also start a drain or commit it. */
+import type { Document, MongoClient } from 'mongodb';
+import {
+  DDL_COORDINATORS,
+  isApplicationDatabase,
+  publicName,
+  splitNamespace,
+} from '../../../backup/oplog/operation.ts';
+import { compareVersions } from '../../../model/mongodb/series.ts';
+import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../protocol/shardRemoval.ts';
+import { unless } from '../../core/database/commandContext.ts';
+import { blockingOrphans, chunkBytes, collectionsOn, lastMigration, strandedZones } from './chunks.ts';
+import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
+
+function publicNamespace(namespace: string): string {
+  const [db, collection] = splitNamespace(namespace);
+  return `${db}.${publicName(collection)}`;
+}
+
+const idsOf = (documents: readonly Document[]): string[] =>
+  [...new Set(documents.map(({ _id }) => _id))].slice(0, MAX_LISTED);
+const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
+/** These details only explain, so the drain goes on without them. */
+const optional = <T>(reading: Promise<T>): Promise<Partial<T>> => reading.catch(() => ({}));
+
+export async function inspectShards(cluster: ClusterReader, names: readonly string[]): Promise<DrainFacts> {
+  const { router } = cluster;
+  // First, so that a move which ends meanwhile is not started again.
+  const [resharding] = await readConfig(router, 'reshardingOperations', { state: { $ne: 'quiesced' } });
+  const shards = await readConfig(router, 'shards');
+  const leaving = shards.filter(({ _id }) => names.includes(_id));
+  const staying = shards.filter(({ _id, draining }) => !names.includes(_id) && !draining);
+  const contents = await Promise.all(leaving.map((shard) => contentsOf(cluster, shard)));
+  const sharded = contents.flatMap((shard) => shard.sharded);
+  const databases = contents.flatMap((shard) => shard.databases);
+  const unsharded = contents
+    .flatMap(({ movable }) => movable)
+    .sort((a, b) => Number(b.tracked) - Number(a.tracked) || b.bytes - a.bytes);
+  const window = (await readConfig(router, 'settings', { _id: 'balancer' }))[0]?.['activeWindow'];
+  const migration = sharded.length === 0 ? {} : await optional(lastMigration(router, names));
+  return {
+    shards: shards.map(({ _id, draining }) => ({ name: _id, draining: draining === true })),
+    diskBytes: sum(contents.map(({ diskBytes }) => diskBytes)),
+    chunks: sum(sharded.map(({ chunks }) => chunks)),
+    zones: await strandedZones(router, leaving, staying),
+    jumbo: idsOf(sharded.filter(({ jumbo }) => jumbo)),
+    unbalanced: idsOf(
+      sharded.filter(({ noBalance, permitMigrations }) => noBalance || permitMigrations === false),
+    ),
+    ...(window && { balancerWindow: `${window.start} to ${window.stop}` }),
+    ...migration,
+    ...(sharded.length > 0 && (await optional(chunkBytes(router, names)))),
+    ...(sharded.length > 0 && (await optional(blockingOrphans(cluster, names, staying)))),
+    collectionCount: unsharded.length + sum(contents.map(({ unmovable }) => unmovable)),
+    collections: unsharded.slice(0, MAX_LISTED),
+    unregistered: contents.flatMap(({ unregistered }) => unregistered).slice(0, MAX_LISTED),
+    databaseCount: databases.length,
+    databases: databases.slice(0, MAX_LISTED),
+    ...Object.assign({}, ...contents.map(({ work }) => work)),
+    ...(resharding && { moving: { command: 'moveCollection', name: publicNamespace(resharding['ns']) } }),
+  };
+}
+
+interface Contents extends Pick<DrainFacts, 'diskBytes' | 'databases' | 'unregistered'> {
+  readonly sharded: readonly Document[];
+  /** The unsharded collections, by whether `moveCollection` supports them. */
+  readonly movable: readonly UnshardedCollection[];
+  readonly unmovable: number;
+  readonly work: Pick<DrainFacts, 'moving' | 'coordinator'>;
+}
+
+async function contentsOf(cluster: ClusterReader, shard: Document): Promise<Contents> {
+  const primary = await cluster.primaryOf(shard);
+  const work = await workOf(primary, shard['_id']);
+  const { version } = await primary.db().admin().buildInfo(BOUNDED);
+  const registered = await readConfig(cluster.router, 'collections', {}, { projection: { _id: 1 } });
+  const tracked = new Set(registered.map(({ _id }) => publicNamespace(_id)));
+  const own = await collectionsOn(cluster.router, shard['_id']);
+  const movable: UnshardedCollection[] = [];
+  for (const { _id } of own.filter(({ unsplittable }) => unsplittable))
+    movable.push({ name: publicNamespace(_id), bytes: await sizeOf(primary, _id), tracked: true });
+  const databases: { name: string; bytes: number }[] = [];
+  let unmovable = 0;
+  for (const { _id: db } of await readConfig(cluster.router, 'databases', { primary: shard['_id'] })) {
+    const database = { name: db, bytes: 0 };
+    databases.push(database);
+    const listed = await primary
+      .db(db)
+      .listCollections({ type: { $ne: 'view' } }, { nameOnly: false, ...BOUNDED })
+      .toArray();
+    for (const collection of listed) {
+      const name = `${db}.${collection.name}`;
+      if (collection.name.startsWith('system.') || tracked.has(name)) continue;
+      const bytes = await sizeOf(primary, name);
+      database.bytes += bytes;
+      if (isMovable(collection, version)) movable.push({ name, bytes, tracked: false });
+      else unmovable++;
+    }
+  }
+  const { totalSize = 0, databases: stored } = await primary
+    .db()
+    .admin()
+    .listDatabases({ filter: { name: { $ne: 'local' } }, ...BOUNDED });
+  const sharded = own.filter(({ unsplittable }) => !unsplittable);
+  const primaryFor = new Set(databases.map(({ name }) => name));
+  const others = stored
+    .map(({ name }) => name)
+    .filter((db) => isApplicationDatabase(db) && !primaryFor.has(db));
+  // A DDL command may not have dropped its old copies yet.
+  const unregistered = work.coordinator
+    ? []
+    : (await namespacesIn(primary, others)).filter((name) => !tracked.has(name));
+  return { diskBytes: totalSize, unregistered, databases, sharded, movable, unmovable, work };
+}
+
+async function namespacesIn(primary: MongoClient, databases: readonly string[]): Promise<readonly string[]> {
+  const found: string[] = [];
+  for (const db of databases)
+    for await (const { name } of primary
+      .db(db)
+      .listCollections({ type: 'collection' }, { nameOnly: true, ...BOUNDED }))
+      if (!publicName(name).startsWith('system.')) found.push(`${db}.${publicName(name)}`);
+  return found;
+}
+
+const isMovable = ({ name, options }: Document, version: string): boolean =>
+  compareVersions(version, options.timeseries ? '8.0.10' : '8.0.0') >= 0 &&
+  options.encryptedFields === undefined &&
+  !name.startsWith('enxcol_.');
+
+/** A collection that has been dropped meanwhile has the size 0. */
+async function sizeOf(primary: MongoClient, namespace: string): Promise<number> {
+  const [db, name] = splitNamespace(namespace);
+  const pipeline = [{ $collStats: { storageStats: {} } }, { $project: { size: '$storageStats.totalSize' } }];
+  const rows = await unless(
+    [NAMESPACE_NOT_FOUND],
+    primary.db(db).collection(name).aggregate(pipeline, BOUNDED).toArray(),
+  );
+  return Number(rows?.[0]?.size ?? 0);
+}
+const NAMESPACE_NOT_FOUND = 26;
+
+/** Other shards would wait forever for a coordinator that has been deleted. */
+async function workOf(primary: MongoClient, shard: string): Promise<Contents['work']> {
+  const records = await Promise.all(
+    [DDL_COORDINATORS, 'transaction_coordinators', 'migrationCoordinators'].map((collection) =>
+      readConfig(primary, collection, {}, { readConcern: { level: 'local' }, projection: { _id: 1 } }),
+    ),
+  );
+  const name = records.flat().find(({ _id }) => _id.operationType === 'movePrimary')?.['_id'].namespace;
+  return {
+    ...(records.flat().length > 0 && { coordinator: shard }),
+    ...(name && { moving: { command: 'movePrimary', name } }),
+  };
+}

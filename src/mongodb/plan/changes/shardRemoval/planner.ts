@@ -1,0 +1,204 @@
+/**
+ * Removes the last shards: checks, drains the chunks, moves the unsharded data, and commits. Chunks go first, because they can
+ * take days and leave point-in-time recovery intact. Each decision follows from what MongoDB reports now.
+ */
+import { formatCount, formatList, formatMoment } from '../../../../base/units.ts';
+import { manual } from '../../../../model/remedies/remedy.ts';
+import type { DrainFacts, Move } from '../../../../protocol/shardRemoval.ts';
+import { holdsNewShards, isSurplus, leavingShards } from '../../core/activity/shardRemoval.ts';
+import type { Decision } from '../../core/decisions.ts';
+import { busyText } from '../../core/operations/busy.ts';
+import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
+import { groupsOf } from '../../core/topology.ts';
+import { closedWindow } from '../../core/windows.ts';
+import { workingRouter } from '../../lifecycle/sharding/routers.ts';
+import {
+  hasDrainCommands,
+  isEmpty,
+  isPersistent,
+  moveRemedy,
+  moveText,
+  nextMove,
+  recipients,
+  retryDelay,
+} from './moves.ts';
+import { cannotRemove, chunkWait, leavingText, settingBlocks, spaceBlock } from './obstacles.ts';
+import type { ShardRemovalStep } from './types.ts';
+
+export const planShardRemoval: Planner = (input) =>
+  input.desired.deleting !== null || input.desired.suspend
+    ? null
+    : verdict([...removalDecisions(input), newShardWait(input)], false);
+
+export function removalDecisions(input: PlannerInput): readonly Decision[] {
+  const { desired, state, observed } = input;
+  const leaving = leavingShards(input);
+  const [last] = leaving;
+  if (last === undefined) return [];
+  const { facts, problem = 'waiting for a router', outdated } = observed.drain ?? {};
+  const via = workingRouter(input.all)?.member.name;
+  if (outdated) return [cannotRemove(input, problem, manual('upgrade the agents of all members'))];
+  if (facts === undefined || via === undefined)
+    return [
+      wait(
+        'ShardDraining',
+        soon(input),
+        `the contents of ${leavingText(input)} are not known yet: ${problem}`,
+      ),
+    ];
+  const send = (
+    kind: Exclude<ShardRemovalStep['kind'], 'moveData'>,
+    { name }: ReplicaSetState,
+    text: string,
+  ): Decision =>
+    backingOff(input, kind, name) ?? act('ShardRemoval', [{ kind, replicaSet: name, via }], text);
+  /** Undefined if it is no shard. */
+  const drains = (set: ReplicaSetState): boolean | undefined =>
+    facts.shards.find(({ name }) => name === set.name)?.draining;
+
+  const kept = leaving.findLast(
+    (set) => !isSurplus(desired, set) && (drains(set) === false || (drains(set) && hasDrainCommands(state))),
+  );
+  if (kept !== undefined) return [send('stopDraining', kept, `cancel the removal of ${kept.name}`)];
+  // Config servers that have lost their data list no shard, which must not pass for a finished removal.
+  const [to] = recipients(input, facts);
+  if (to === undefined)
+    return [
+      cannotRemove(
+        input,
+        'MongoDB lists no other shard that can take the data',
+        manual('check the shards with sh.status()'),
+      ),
+    ];
+  const unfinished = restoreWait(input) ?? laterShardWait(input, last);
+  if (unfinished !== null) return [unfinished];
+  const next = leaving.find(
+    (set) => drains(set) === false || (drains(set) && !state.drainingShards?.includes(set.name)),
+  );
+  // Only before a drain, because files do not shrink when their documents leave.
+  const noSpace =
+    next && !drains(next) && spaceBlock(input, 'the data', facts.diskBytes, recipients(input, facts));
+  const blocks = [...settingBlocks(input, facts), ...(noSpace ? [noSpace] : [])];
+  if (blocks.length > 0) return blocks;
+  if (next !== undefined)
+    return [send('drainShard', next, `let the balancer move the chunks off ${next.name}`)];
+  if (facts.moving !== undefined) {
+    const left = `${formatCount(facts.collectionCount, 'unsharded collection')} and ${formatCount(facts.databaseCount, 'database')} left`;
+    return [
+      wait(
+        'MovingData',
+        soon(input),
+        `draining ${leavingText(input)}: moving ${moveText(facts.moving)}; ${left}`,
+      ),
+    ];
+  }
+  if (facts.chunks > 0) return [chunkWait(input, facts)];
+  const move = nextMove(state, facts);
+  if (move !== null)
+    return [
+      spaceBlock(input, moveText(move), move.bytes, [to]) ??
+        moveWait(input, facts, move) ??
+        act(
+          'ShardRemoval',
+          [{ kind: 'moveData', via, move, to: to.name }],
+          `move ${moveText(move)} to ${to.name}`,
+        ),
+    ];
+  return [
+    commitWait(input, facts) ??
+      send('removeShard', last, `remove the empty shard ${last.name} from the cluster`),
+  ];
+}
+
+/** A restore needs the shards for which it was accepted. */
+function restoreWait(input: PlannerInput): Decision | null {
+  const { restore } = input.state;
+  const waits = restore?.active ?? restore?.hold ?? input.observed.restores?.[0];
+  return waits === undefined
+    ? null
+    : wait('RestoreInProgress', soon(input), `the removal of ${leavingText(input)} waits for a restore`);
+}
+
+/** Shards leave from the end, so one that is still being added goes first. */
+function laterShardWait(input: PlannerInput, last: ReplicaSetState): Decision | null {
+  const later = input.state.replicaSets.find(
+    ({ shardIndex, registered }) => !registered && (shardIndex ?? 0) > (last.shardIndex ?? 0),
+  );
+  return later
+    ? wait('WaitingForMembers', soon(input), `${last.name} will be removed after ${later.name}`)
+    : null;
+}
+
+/** Applications notice these steps, and a restart can abort them. */
+function disruptionWait(input: PlannerInput, what: string): Decision | null {
+  const { desired, state, now } = input;
+  const closed = closedWindow(desired, state, now);
+  if (closed !== null)
+    return wait(
+      'MaintenanceWindow',
+      closed.opensAt,
+      `${what} waits for the maintenance window (${closed.text}), which opens at ${formatMoment(closed.opensAt)}`,
+    );
+  const busy = state.members.find(({ stage }) => stage === 'reloading' || stage === 'upgrading');
+  return busy === undefined && state.balancer === null
+    ? null
+    : wait(
+        'DisruptionInProgress',
+        soon(input),
+        `${what} waits for the rolling change${busy ? `: ${busyText(busy)}` : ''}`,
+      );
+}
+
+function moveWait(input: PlannerInput, { failure }: DrainFacts, move: Move): Decision | null {
+  const what = `the move of ${moveText(move)}`;
+  if (failure?.move.name === move.name && failure.ageMillis < retryDelay(failure)) {
+    const cause = `${what} failed: ${failure.message}`;
+    return isPersistent(failure)
+      ? cannotRemove(input, cause, moveRemedy(failure))
+      : wait('Backoff', soon(input), cause);
+  }
+  // A move can lose an index that is being built.
+  const build = input.all
+    .flatMap(({ database }) => database?.indexBuilds ?? [])
+    .find(({ namespace }) => namespace.split('.')[0] === move.name.split('.')[0]);
+  if (build !== undefined)
+    return wait('MovingData', soon(input), `${what} waits for an index build on ${build.namespace}`);
+  return disruptionWait(input, what) ?? backingOff(input, 'moveData', 'cluster');
+}
+
+function commitWait(input: PlannerInput, facts: DrainFacts): Decision | null {
+  const what = `the removal of ${leavingText(input)}`;
+  if (!isEmpty(facts))
+    return wait('ShardDraining', soon(input), `${what} waits for its last collections to move`);
+  if (facts.coordinator !== undefined)
+    return wait(
+      'ShardDraining',
+      soon(input),
+      `${facts.coordinator} still coordinates a transaction, a migration or a DDL command`,
+    );
+  // An operation may be working on the members.
+  const operation = input.state.operation ?? input.state.repairs?.[0];
+  if (operation !== undefined)
+    return wait('OperationInProgress', soon(input), `${what} waits for operation ${operation.name}`);
+  const kept = input.state.restore?.kept?.find(({ expired }) => !expired);
+  return kept === undefined
+    ? disruptionWait(input, what)
+    : wait(
+        'UndoAvailable',
+        soon(input),
+        `${what} would prevent an undo of restore ${kept.name}, and waits until ${formatMoment(kept.until)} or until that Restore is deleted`,
+      );
+}
+
+function newShardWait(input: PlannerInput): Decision | null {
+  const { desired, state } = input;
+  if (!holdsNewShards(state)) return null;
+  const missing = groupsOf(desired).filter(
+    ({ name, role }) => role === 'shardServer' && !state.replicaSets.some((set) => set.name === name),
+  );
+  if (missing.length === 0) return null;
+  const old = state.retired?.find(({ replicaSet }) => state.drainingShards?.includes(replicaSet));
+  const detail = `${formatList(missing.map(({ name }) => name))} will be added when ${old?.name ?? formatList(state.drainingShards ?? [])} has been removed`;
+  return wait(old ? 'AgentNotConnected' : 'MovingData', soon(input), detail, old?.name);
+}

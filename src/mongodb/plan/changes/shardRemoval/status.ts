@@ -1,0 +1,97 @@
+/** The progress of a removal, and what applications and backups will notice. */
+import { formatCount, formatList } from '../../../../base/units.ts';
+import type { MongoDBStatus } from '../../../../model/index.ts';
+import { isSurplus, leavingShards } from '../../core/activity/shardRemoval.ts';
+import type { Cluster } from '../../core/cluster.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { workingRouter } from '../../lifecycle/sharding/routers.ts';
+import { hasDrainCommands, onlineMoves } from './moves.ts';
+import { orphanText, windowText } from './obstacles.ts';
+import { removalDecisions } from './planner.ts';
+
+export function shardRemovalStatus(cluster: PlannerInput): Pick<MongoDBStatus, 'shardRemoval'> {
+  const shards = [
+    ...new Set([...leavingShards(cluster).map(({ name }) => name), ...(cluster.state.drainingShards ?? [])]),
+  ].sort();
+  const facts = cluster.observed.drain?.facts;
+  if (shards.length === 0) return {};
+  const [next] = removalDecisions(cluster);
+  const message = next && 'detail' in next ? next.detail : `deleting the members of ${formatList(shards)}`;
+  if (facts === undefined) return { shardRemoval: { shards, message } };
+  const {
+    chunks,
+    chunkBytes,
+    collectionCount: collections,
+    databaseCount: databases,
+    lastMigrationAt,
+  } = facts;
+  return {
+    shardRemoval: {
+      shards,
+      message,
+      remaining: { chunks, ...(chunkBytes !== undefined && { chunkBytes }), collections, databases },
+      ...(lastMigrationAt !== undefined && { lastMigrationAt: new Date(lastMigrationAt).toISOString() }),
+    },
+  };
+}
+
+/** False if every drain is about to be cancelled. */
+const removesShards = (cluster: Cluster): boolean =>
+  leavingShards(cluster).some((set) => isSurplus(cluster.desired, set) || !hasDrainCommands(cluster.state));
+
+function backupWarnings(cluster: Cluster): readonly string[] {
+  const { desired, state, observed } = cluster;
+  if (desired.backup === undefined || !removesShards(cluster)) return [];
+  const facts = observed.drain?.facts;
+  const end =
+    facts && onlineMoves(state, facts).length > 0
+      ? 'each move of a collection and at the removal'
+      : 'the removal';
+  return [
+    'backups continue while chunks drain, and wait while a collection or database moves; after the removal, earlier backups restore only as clones',
+    ...(desired.backup.pitr
+      ? [
+          `the restorable range ends at ${end}; later writes are protected once the next base backup has finished`,
+        ]
+      : []),
+  ];
+}
+
+const uncancelledWarnings = (cluster: Cluster): readonly string[] =>
+  leavingShards(cluster)
+    .filter((set) => !isSurplus(cluster.desired, set) && !hasDrainCommands(cluster.state))
+    .map(
+      ({ name }) =>
+        `a drain cannot be cancelled before MongoDB 8.3, so ${name} is removed and then added as a new shard`,
+    );
+
+export function shardRemovalWarnings(input: PlannerInput): readonly string[] {
+  const own = shardRemovalStatus(input).shardRemoval?.shards ?? [];
+  const foreign = (workingRouter(input.all)?.database?.router?.shards ?? []).filter(
+    ({ name, draining }) => draining && !own.includes(name),
+  );
+  return [
+    ...uncancelledWarnings(input),
+    ...backupWarnings(input),
+    ...foreign.map(({ name }) => `MongoDB is draining ${name}, although spec.shardCount includes it`),
+  ];
+}
+
+/** For `belay plan`. */
+export function shardRemovalPlanWarnings(cluster: Cluster): readonly string[] {
+  const facts = cluster.observed.drain?.facts;
+  if (facts === undefined || !removesShards(cluster)) return [];
+  const { chunks, balancerWindow, orphans, collectionCount } = facts;
+  const online = onlineMoves(cluster.state, facts).length;
+  return [
+    ...uncancelledWarnings(cluster),
+    chunks > 0 && balancerWindow && windowText(balancerWindow),
+    orphans && orphanText(orphans),
+    online > 0 &&
+      `moveCollection moves ${formatCount(online, 'unsharded collection')}, for at least five minutes each; do not change their indexes meanwhile`,
+    collectionCount > online &&
+      `movePrimary copies ${formatCount(collectionCount - online, 'unsharded collection')}; writes to them fail, and are not retried, until their database has moved`,
+    'open change streams end when the shard is removed, and may not be resumable',
+    ...backupWarnings(cluster),
+  ].flatMap((text) => text || []);
+}
