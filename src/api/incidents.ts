@@ -39,7 +39,6 @@ const details = named('IncidentDetails', {
     }),
   ).describe('Oldest first. In a long one, an entry with the reason Omitted replaces the middle.'),
 });
-export type IncidentDetails = z.output<typeof details>;
 
 const silence = named('Silence', {
   namespace: text,

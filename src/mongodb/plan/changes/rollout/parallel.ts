@@ -6,8 +6,8 @@ import { isUnderWay } from '../../core/pendingChange.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
+import { currentGroups, unhealthyMongods } from '../../core/waves.ts';
 import { isOutdated, isSetUp } from './rollout.ts';
-import { currentGroups, unhealthyMongods } from './waves.ts';
 
 /** The shards of these members, in rollout order. */
 function shardsOf(input: PlannerInput, members: readonly MemberView[]): readonly string[] {

@@ -45,6 +45,7 @@ import {
 import { pendingOf, retryOf } from '../../core/state.ts';
 import { type Group, groupsOf, isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
+import { nextWave, together } from '../../core/waves.ts';
 import { closedWindow } from '../../core/windows.ts';
 import {
   availabilityObstacle,
@@ -58,7 +59,6 @@ import { haltedByKill } from './kills.ts';
 import { needsConfigFirst, preflightHold } from './preflight.ts';
 import { needsSettings, restartCause } from './settingsNeed.ts';
 import { versionObstacle } from './versionObstacle.ts';
-import { nextWave, together } from './waves.ts';
 
 /**
  * Applies a new config, TLS mode or binary to one member of a replica set at a time, in this order:

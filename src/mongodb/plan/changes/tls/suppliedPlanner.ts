@@ -8,7 +8,7 @@ import { hasUnacknowledgedConfig } from '../../core/interpret.ts';
 import { actOn, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
-import { nextBatch, together } from '../rollout/waves.ts';
+import { nextBatch, together } from '../../core/waves.ts';
 
 /**
  * Adds CAs and replaces expired certificates. Unlike the rollout it does not wait for healthy peers, because a new

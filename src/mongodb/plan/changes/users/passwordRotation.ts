@@ -18,9 +18,9 @@ import {
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { pendingOf, retryOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
+import { nextBatch, together } from '../../core/waves.ts';
 import { noPrimary } from '../../lifecycle/bootstrap/bootstrap.ts';
 import { needOf } from '../rollout/rollout.ts';
-import { nextBatch, together } from '../rollout/waves.ts';
 
 /**
  * Rotates system passwords so that every agent always has a valid one: stage them, send agents both, change each

@@ -2,12 +2,12 @@
  * A wave restarts one member in each of several shards. It begins when every mongod is healthy and all its shards are
  * ready, and the next one waits until it has recovered.
  */
-import { formatList } from '../../../../base/units.ts';
-import type { Decision, Step } from '../../core/decisions.ts';
-import { isHealthy, type MemberView } from '../../core/interpret.ts';
-import { type PlannerInput, soon, wait } from '../../core/planner.ts';
-import { retryOf } from '../../core/state.ts';
-import { isRouter } from '../../core/topology.ts';
+import { formatList } from '../../../base/units.ts';
+import type { Decision, Step } from './decisions.ts';
+import { isHealthy, type MemberView } from './interpret.ts';
+import { type PlannerInput, soon, wait } from './planner.ts';
+import { retryOf } from './state.ts';
+import { isRouter } from './topology.ts';
 
 type Action = Extract<Decision, { readonly kind: 'act' }>;
 
