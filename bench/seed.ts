@@ -28,12 +28,17 @@ async function replace(database: Database, method: 'Snapshot' | 'Logical'): Prom
   const pid = database.pidOf(old) ?? 0;
   const [started, cpu] = [Date.now(), cpuMillis(pid)];
   const operation = await database.stack.operate({ type: 'Replace', member: old.name }, database.name);
-  const successor = { index: Number(old.index) + 1, votes: 1 } as const;
-  const votes = async (): Promise<boolean> => (await database.members(successor)).length > 0;
+  const successor = { index: Number(old.index) + 1 };
+  let shown = '';
+  const votes = async (): Promise<boolean> => {
+    const [member] = await database.members(successor);
+    const activity = member?.message?.replace(/[,;].*| \d+ %.*/, '') ?? shown;
+    if (activity !== shown) note(activity);
+    shown = activity;
+    return member?.votes === 1;
+  };
   await until('the vote of the new member', votes, database.stack.patience, POLL);
   const cost = { millis: Date.now() - started, cpu: cpuMillis(pid) - cpu };
-  const steps = (await database.journal()).filter(({ at }) => at >= started);
-  note(`${method}: ${steps.map(({ step, at }) => `${step} at ${at - started} ms`).join(', ')}`);
   const { initialSync } = await database.member(successor);
   if (initialSync?.method !== method) throw new Error(`${method} was not used: ${initialSync?.reason}`);
   await database.succeeded(operation);

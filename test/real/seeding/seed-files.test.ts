@@ -95,12 +95,15 @@ let ofOneVoter: string;
 let second: ExternalMember;
 
 test('files with writes that were rolled back are refused, also after an unstable checkpoint', async () => {
-  ofOnlyVoter = await copyFiles();
   second = await set.startSpare();
   await set.reconfigure((config) => ({
     ...config,
-    members: [...config['members'], { _id: 1, host: second.host }],
+    members: [...config['members'], { _id: 1, host: second.host, votes: 0, priority: 0 }],
   }));
+  await set.untilHealthy();
+  await write(2);
+  ofOnlyVoter = await copyFiles();
+  await set.reconfigure((config) => ({ ...config, members: [config['members'][0], { _id: 1, host: second.host }] }));
   await expect
     .poll(async () => (await set.command({ replSetGetStatus: 1 }))['writeMajorityCount'], PATIENT)
     .toBe(2);
@@ -144,7 +147,7 @@ test('files with an unfinished index build catch up without an initial sync', as
   await client.close();
   const { metrics } = await set.commandOn(third, { serverStatus: 1 });
   await set.kill(third);
-  expect([...counts, metrics.repl.initialSync.completed]).toEqual([5, 5, 0]);
+  expect([...counts, metrics.repl.initialSync.completed]).toEqual([6, 6, 0]);
 });
 
 test('at its old address and without peers, a member neither votes nor elects itself', async () => {
