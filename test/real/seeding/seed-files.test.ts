@@ -103,7 +103,10 @@ test('files with writes that were rolled back are refused, also after an unstabl
   await set.untilHealthy();
   await write(2);
   ofOnlyVoter = await copyFiles();
-  await set.reconfigure((config) => ({ ...config, members: [config['members'][0], { _id: 1, host: second.host }] }));
+  await set.reconfigure((config) => ({
+    ...config,
+    members: [config['members'][0], { _id: 1, host: second.host }],
+  }));
   await expect
     .poll(async () => (await set.command({ replSetGetStatus: 1 }))['writeMajorityCount'], PATIENT)
     .toBe(2);

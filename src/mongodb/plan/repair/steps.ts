@@ -16,6 +16,7 @@ import {
   type StepTable,
 } from '../core/stepDefinition.ts';
 import type { MemberState, State } from '../core/types.ts';
+import { predictSwitch } from '../seeding/steps.ts';
 import { mayRestart, needsRenewal } from './certificates.ts';
 import { frozenProcess, withDamage, withDiagnosis } from './damage.ts';
 import { mayResetData, withDataReset } from './resync.ts';
@@ -90,8 +91,7 @@ export const REPAIR_STEPS: StepTable<RepairStep> = {
         step,
       ),
     predictResult: predictConfigResult,
-    predict: (model, { member, data }) =>
-      updateFacts(withStarted(model, member), member, () => ({ data: { ...data, setAside: [] } })),
+    predict: predictSwitch,
     describe: () => ({ impact: 'the member is unavailable until its initial sync ends' }),
   },
 };

@@ -1,5 +1,5 @@
 import type { Millis } from '../../../base/units.ts';
-import type { DataGoal } from '../../../protocol/dataDirectory.ts';
+import type { DataSwitch } from '../seeding/types.ts';
 
 /** These steps make no member unavailable that is available now, so they need no lock. */
 export type RepairStep =
@@ -7,12 +7,7 @@ export type RepairStep =
   /** Replaces only the certificate, even if other changes are pending. */
   | { readonly kind: 'renewCertificate'; readonly member: string; readonly restart: boolean }
   /** Sets the data directory aside and starts the member on an empty one. */
-  | {
-      readonly kind: 'resetData';
-      readonly member: string;
-      readonly configVersion: number;
-      readonly data: DataGoal;
-    };
+  | ({ readonly kind: 'resetData' } & DataSwitch);
 
 /** The part of a member's persisted state that describes damage and its repair. */
 export interface MemberDamage {

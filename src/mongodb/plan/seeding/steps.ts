@@ -27,12 +27,14 @@ const COMMON = {
   },
 };
 
+export const predictSwitch = (model: Model, { member, data }: DataSwitch): Model =>
+  updateFacts(withStarted(model, member), member, () => ({ data: { ...data, setAside: [] } }));
+
 const SWITCH = {
   ...COMMON,
   onIntent: withVersionUsed,
   predictResult: predictConfigResult,
-  predict: (model: Model, { member, data }: DataSwitch): Model =>
-    updateFacts(withStarted(model, member), member, () => ({ data: { ...data, setAside: [] } })),
+  predict: predictSwitch,
 };
 
 const withSwitched = (state: State, step: DataSwitch, result: StepResult): State =>
