@@ -78,12 +78,6 @@ test('a snapshot of the drain restores in place, and the drain starts again', as
   await backups.untilSummary(({ pitr, running }) => pitr === 'Running' && running === undefined);
 });
 
-test.runIf(version.startsWith('8.3'))('raising the count cancels the drain', async () => {
-  await db.change({ shardCount: 3 });
-  expect(await shards()).toEqual(['bank-s0', 'bank-s1', 'bank-s2']);
-  await db.apply({ shardCount: 1 });
-});
-
 test('two shards are removed although a member is dead, once the restore cannot be undone', async () => {
   const memberConfig = [{}, { votes: 0, priority: 0 }];
   await db.apply({

@@ -107,6 +107,16 @@ test('a drain says what it waits for, and its times are restorable', async () =>
   await untilSaved(db, backup, draining.pointInTime);
 });
 
+test('raising the count cancels the drain on 8.3, and otherwise says what follows', async () => {
+  const cancels = version.startsWith('8.3');
+  await db.apply({ shardCount: 2 });
+  if (cancels) await db.ready();
+  else await backups.untilDatabase(({ warnings }) => warnings.join().includes('then added as a new shard'));
+  expect(await config('shards').countDocuments({ draining: true })).toBe(cancels ? 0 : 1);
+  await db.apply(ONE_SHARD);
+  await untilMessage(/draining aged-s1/);
+});
+
 test('the shard is removed under writes, across a restart of its members and crashes of the control plane', async () => {
   await db.apply({ shard: withParameters({ orphanCleanupDelaySecs: 0 }) });
   await db.operate({ type: 'Restart', members: ['aged-s0-0', 'aged-s1-0'] });
@@ -114,7 +124,10 @@ test('the shard is removed under writes, across a restart of its members and cra
     await config('settings').updateOne({ _id: 'balancer' }, { $unset: { activeWindow: 1 } });
     await untilMessage(/mov(e|ing) (collection|database)/);
     await crashControlPlane(stack);
-    await untilMessage(/mov(e|ing) database/);
+    await stack.until(
+      async () => (await config('databases').countDocuments({ primary: 'aged-s1' })) < 3,
+      'a moved database',
+    );
     await stack.until(async () => (await config('shards').countDocuments()) === 1, 'the removal');
     await crashControlPlane(stack);
     await db.ready();
