@@ -37,7 +37,11 @@ export async function inspectShards(cluster: ClusterReader, names: readonly stri
     .flatMap(({ movable }) => movable)
     .sort((a, b) => Number(b.tracked) - Number(a.tracked) || b.bytes - a.bytes);
   const window = (await readConfig(router, 'settings', { _id: 'balancer' }))[0]?.['activeWindow'];
-  const migration = sharded.length === 0 ? {} : await optional(lastMigration(router, names));
+  const progress = sharded.length > 0 && {
+    ...(await optional(lastMigration(router, names))),
+    ...(await optional(chunkBytes(router, names))),
+    ...(await optional(blockingOrphans(cluster, names, staying))),
+  };
   return {
     shards: shards.map(({ _id, draining }) => ({ name: _id, draining: draining === true })),
     diskBytes: sum(contents.map(({ diskBytes }) => diskBytes)),
@@ -48,9 +52,7 @@ export async function inspectShards(cluster: ClusterReader, names: readonly stri
       sharded.filter(({ noBalance, permitMigrations }) => noBalance || permitMigrations === false),
     ),
     ...(window && { balancerWindow: `${window.start} to ${window.stop}` }),
-    ...migration,
-    ...(sharded.length > 0 && (await optional(chunkBytes(router, names)))),
-    ...(sharded.length > 0 && (await optional(blockingOrphans(cluster, names, staying)))),
+    ...progress,
     collectionCount: unsharded.length + sum(contents.map(({ unmovable }) => unmovable)),
     collections: unsharded.slice(0, MAX_LISTED),
     unregistered: contents.flatMap(({ unregistered }) => unregistered).slice(0, MAX_LISTED),

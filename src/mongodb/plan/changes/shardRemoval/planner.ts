@@ -62,7 +62,8 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
   );
   if (kept !== undefined) return [send('stopDraining', kept, `cancel the removal of ${kept.name}`)];
   // Config servers that have lost their data list no shard, which must not pass for a finished removal.
-  const [to] = recipients(input, facts);
+  const staying = recipients(input, facts);
+  const [to] = staying;
   if (to === undefined)
     return [
       cannotRemove(
@@ -77,8 +78,7 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
     (set) => drains(set) === false || (drains(set) && !state.drainingShards?.includes(set.name)),
   );
   // Only before a drain, because files do not shrink when their documents leave.
-  const noSpace =
-    next && !drains(next) && spaceBlock(input, 'the data', facts.diskBytes, recipients(input, facts));
+  const noSpace = next && !drains(next) && spaceBlock(input, 'the data', facts.diskBytes, staying);
   const blocks = [...settingBlocks(input, facts), ...(noSpace ? [noSpace] : [])];
   if (blocks.length > 0) return blocks;
   if (next !== undefined)

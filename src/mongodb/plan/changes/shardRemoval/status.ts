@@ -9,10 +9,13 @@ import { hasDrainCommands, onlineMoves } from './moves.ts';
 import { orphanText, windowText } from './obstacles.ts';
 import { removalDecisions } from './planner.ts';
 
-export function shardRemovalStatus(cluster: PlannerInput): Pick<MongoDBStatus, 'shardRemoval'> {
-  const shards = [
+const shardsInRemoval = (cluster: Cluster): readonly string[] =>
+  [
     ...new Set([...leavingShards(cluster).map(({ name }) => name), ...(cluster.state.drainingShards ?? [])]),
   ].sort();
+
+export function shardRemovalStatus(cluster: PlannerInput): Pick<MongoDBStatus, 'shardRemoval'> {
+  const shards = shardsInRemoval(cluster);
   const facts = cluster.observed.drain?.facts;
   if (shards.length === 0) return {};
   const [next] = removalDecisions(cluster);
@@ -66,7 +69,7 @@ const uncancelledWarnings = (cluster: Cluster): readonly string[] =>
     );
 
 export function shardRemovalWarnings(input: PlannerInput): readonly string[] {
-  const own = shardRemovalStatus(input).shardRemoval?.shards ?? [];
+  const own = shardsInRemoval(input);
   const foreign = (workingRouter(input.all)?.database?.router?.shards ?? []).filter(
     ({ name, draining }) => draining && !own.includes(name),
   );
