@@ -50,7 +50,10 @@ beforeAll(async () => {
   db = await Database.create(stack, 'aged', {
     ...SPECS.ShardedCluster,
     shard: withParameters({}),
-    configSrv: withParameters({ reshardingMinimumOperationDurationMillis: 0 }),
+    configSrv: withParameters({
+      reshardingMinimumOperationDurationMillis: 0,
+      ...(!version.startsWith('7.') && { reshardingDelayBeforeRemainingOperationTimeQueryMillis: 0 }),
+    }),
   });
   backups = new Backups(db);
   client = await stack.connect('aged', 'backup');
@@ -134,7 +137,8 @@ test('the shard is removed under writes, across a restart of its members and cra
   };
   await db.underWrites(() => busy.during(remove()));
   expect(await inconsistencies(client)).toEqual([]);
-  const idle = /(annex|queue)\./;
+  // moveCollection gives a collection an internal shard key.
+  const idle = /^annex\.(?!log shard key)|^queue\.(?!\w+ shard key)/;
   expect(Object.keys(only(draining.state, idle)).join()).toContain('annex.series');
   expect(only(await recordState(client), idle)).toEqual(only(draining.state, idle));
   expect(await withDeployment(db, readQueue)).toEqual({ counter: 3, jobs: [3] });

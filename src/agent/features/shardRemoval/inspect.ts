@@ -6,7 +6,6 @@ import {
   publicName,
   splitNamespace,
 } from '../../../backup/oplog/operation.ts';
-import { compareVersions } from '../../../model/mongodb/series.ts';
 import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../protocol/shardRemoval.ts';
 import { unless } from '../../core/database/commandContext.ts';
 import { blockingOrphans, chunkBytes, collectionsOn, lastMigration, strandedZones } from './chunks.ts';
@@ -65,7 +64,7 @@ export async function inspectShards(cluster: ClusterReader, names: readonly stri
 
 interface Contents extends Pick<DrainFacts, 'diskBytes' | 'databases' | 'unregistered'> {
   readonly sharded: readonly Document[];
-  /** The unsharded collections, by whether `moveCollection` supports them. */
+  /** The unsharded collections, by whether `moveCollection` suits them. */
   readonly movable: readonly UnshardedCollection[];
   readonly unmovable: number;
   readonly work: Pick<DrainFacts, 'moving' | 'coordinator'>;
@@ -74,7 +73,6 @@ interface Contents extends Pick<DrainFacts, 'diskBytes' | 'databases' | 'unregis
 async function contentsOf(cluster: ClusterReader, shard: Document): Promise<Contents> {
   const primary = await cluster.primaryOf(shard);
   const work = await workOf(primary, shard['_id']);
-  const { version } = await primary.db().admin().buildInfo(BOUNDED);
   const registered = await readConfig(cluster.router, 'collections', {}, { projection: { _id: 1 } });
   const tracked = new Set(registered.map(({ _id }) => publicNamespace(_id)));
   const own = await collectionsOn(cluster.router, shard['_id']);
@@ -95,7 +93,7 @@ async function contentsOf(cluster: ClusterReader, shard: Document): Promise<Cont
       if (collection.name.startsWith('system.') || tracked.has(name)) continue;
       const bytes = await sizeOf(primary, name);
       database.bytes += bytes;
-      if (isMovable(collection, version)) movable.push({ name, bytes, tracked: false });
+      if (isMovable(collection)) movable.push({ name, bytes, tracked: false });
       else unmovable++;
     }
   }
@@ -125,10 +123,9 @@ async function namespacesIn(primary: MongoClient, databases: readonly string[]):
   return found;
 }
 
-const isMovable = ({ name, options }: Document, version: string): boolean =>
-  compareVersions(version, options.timeseries ? '8.0.10' : '8.0.0') >= 0 &&
-  options.encryptedFields === undefined &&
-  !name.startsWith('enxcol_.');
+/** After `moveCollection`, PBM takes a time series collection for a sharded one, and refuses logical backups. */
+const isMovable = ({ name, options }: Document): boolean =>
+  options.timeseries === undefined && options.encryptedFields === undefined && !name.startsWith('enxcol_.');
 
 /** A collection that has been dropped meanwhile has the size 0. */
 async function sizeOf(primary: MongoClient, namespace: string): Promise<number> {
