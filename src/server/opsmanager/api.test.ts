@@ -334,13 +334,10 @@ test('a draining shard needs permission, and keeps its processes outside shardCo
   document.sharding[0].draining = [document.sharding[0].shards.pop()._id];
   const refused = await om.send('PUT', `${at}/automationConfig`, document);
   expect(JSON.stringify(refused.body)).toContain('shardRemoval: Allowed');
-  await om.call('PUT', `${at}/automationConfig`, {
-    ...document,
-    belay: { spec: { maintenance: { shardRemoval: 'Allowed' } } },
-  });
-  await expect
-    .poll(() => specOf('draining'))
-    .toMatchObject({ shardCount: 1, kubernetes: { groups: { length: 4 } } });
+  const belay = { spec: { maintenance: { shardRemoval: 'Allowed' } } };
+  await om.call('PUT', `${at}/automationConfig`, { ...document, belay });
+  const spec = { shardCount: 1, kubernetes: { groups: { length: 4 } } };
+  await expect.poll(() => specOf('draining')).toMatchObject(spec);
 });
 
 test('B4.3 horizons reach the spec', async () => {
