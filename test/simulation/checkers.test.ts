@@ -34,7 +34,7 @@ class Fixture {
     votesChangedAt: Number.NEGATIVE_INFINITY,
   };
 
-  watcher(id: string): Watcher {
+  watcher(id: string, scenario: Loose = {}): Watcher {
     const make = CHECKERS[id];
     if (make === undefined) throw new Error(`no checker ${id}`);
     const fail = (invariant: string): void => {
@@ -48,7 +48,7 @@ class Fixture {
     const noFaults = { rates: {}, faults: [] };
     return make({
       sim: { ...sim, installation: { disk }, planes: [{ alive: true }] },
-      scenario: noFaults,
+      scenario: { ...noFaults, ...scenario },
       users: { edits: [] },
       injector,
       clients: this.clients,
@@ -631,6 +631,25 @@ test.each([
   const step = (mongod: Loose): void => watcher.member?.(mongod as never, [{ kind: 'saveConfig' } as never]);
   step({ host: 'a:1', options: {}, data: { seeded: true, config: { members }, last: { wall } } });
   step({ host: 'b:1', writable: true, data: { config: { members: [{ host: 'a:1', votes: 1 }] } } });
+  expect(fixture.broken).toEqual(broken);
+});
+
+test.each([
+  ['one member', [0], []],
+  ['two members of a shard', [0, 0], ['WAVES']],
+  ['two shards without a canary', [0, 1], ['WAVES']],
+])('WAVES a restart of %s', (_, shards, broken) => {
+  const fixture = new Fixture();
+  const members = shards.map((shardIndex, i) => ({
+    name: `c-${i}`,
+    role: 'shardServer',
+    stage: 'active',
+    shardIndex,
+  }));
+  const steps = members.map(({ name }) => ({ kind: 'reload', member: name }));
+  const provider = { plan: (_: Loose) => ({ act: { steps } }) };
+  fixture.watcher('WAVES', { kind: 'parallel' }).started?.({} as never, provider as never);
+  provider.plan({ state: { members }, desired: { maxParallelShards: 2 } });
   expect(fixture.broken).toEqual(broken);
 });
 
