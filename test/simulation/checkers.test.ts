@@ -649,7 +649,7 @@ test.each([
   const steps = members.map(({ name }) => ({ kind: 'reload', member: name }));
   const provider = { plan: (_: Loose) => ({ act: { steps } }) };
   fixture.watcher('WAVES', { kind: 'parallel' }).started?.({} as never, provider as never);
-  provider.plan({ state: { members }, desired: { maxParallelShards: 2 } });
+  provider.plan({ state: { uid: 'uid-c', members }, desired: { maxParallelShards: 2 } });
   expect(fixture.broken).toEqual(broken);
 });
 

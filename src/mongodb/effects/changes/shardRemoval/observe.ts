@@ -1,5 +1,7 @@
+import type { Clock } from '../../../../base/clock.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
+import type { Agents } from '../../../../channel/agents.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { drainFacts } from '../../../../protocol/shardRemoval.ts';
 import { leavingShards } from '../../../plan/core/activity/shardRemoval.ts';
@@ -7,7 +9,6 @@ import type { MemberView } from '../../../plan/core/interpret.ts';
 import type { Desired, Observed, State } from '../../../plan/index.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { within } from '../../core/within.ts';
-import { type EffectDeps, ref } from '../../core/work.ts';
 
 /** An inspection continues on the agent, and must not delay repairs. */
 const REPLY_LIMIT: Millis = 2 * SECOND;
@@ -15,18 +16,17 @@ const PREVIEW_ATTEMPTS = 10;
 
 /** Asks a router's agent what is left on the shards that leave. A preview waits longer. */
 export async function observeDrain(
-  { agents, clock }: Pick<EffectDeps, 'agents' | 'clock'>,
+  { agents, clock }: { readonly agents: Agents; readonly clock: Clock },
   cluster: { readonly desired: Desired; readonly state: State },
   all: readonly MemberView[],
   preview: boolean,
 ): Promise<NonNullable<Observed['drain']>> {
-  const router = workingRouter(all);
+  const { host, serviceId } = workingRouter(all)?.member ?? {};
   // An older agent would restore a snapshot with the shard still draining.
   const outdated = all.find(({ facts }) => lacks(facts, 'shardRemoval'))?.member;
   if (outdated !== undefined) return { problem: `the agent of ${outdated.name} is too old`, outdated: true };
-  if (router === null || agents.monitor === undefined)
+  if (!host || !serviceId || agents.monitor === undefined)
     return { problem: 'no router reaches the config servers' };
-  const { host, serviceId } = ref(router.member);
   const query = { kind: 'drain', serviceId, shards: leavingShards(cluster).map(({ name }) => name) } as const;
   for (let attempt = 1; ; attempt++)
     try {
