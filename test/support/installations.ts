@@ -1,4 +1,5 @@
 /** Control planes that share nothing but a bucket with snapshots. */
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,7 +10,7 @@ import type { Database } from './database.ts';
 import { pbmEnvironment } from './pbm.ts';
 import type { TestS3 } from './s3.ts';
 import { applyPassword, ENCRYPTION } from './snapshots.ts';
-import { PATIENCE, Stack } from './stack.ts';
+import { commandOf, PATIENCE, Stack } from './stack.ts';
 
 /** The BackupStorage is named `s3`. */
 export async function install(s3: TestS3): Promise<Stack> {
@@ -26,22 +27,25 @@ export async function install(s3: TestS3): Promise<Stack> {
 }
 
 /**
- * Ends the database and its control plane, and runs `work` on a new one that has imported the backup. Returns the number
- * of connections that were made meanwhile to the addresses of the database's members.
+ * Ends the database and its control plane, and runs `work` on a new one that has imported the backup. Returns the command
+ * lines of the processes that connected meanwhile to the addresses of the database's members.
  */
 export async function fromBucketAlone(
   s3: TestS3,
   db: Database,
   backup: string,
   work: (stack: Stack, imported: string) => Promise<void>,
-): Promise<number> {
+): Promise<readonly string[]> {
   const members = await db.members();
   const { pbmName } = await new Backups(db).finished(backup);
   await db.stack.stop();
-  let connections = 0;
+  const callers: string[] = [];
   const listeners = members.map(() =>
     createServer((socket) => {
-      connections++;
+      const sockets = execFileSync('ss', ['-tnpH', `sport = :${socket.remotePort ?? 0}`], {
+        encoding: 'utf8',
+      });
+      callers.push(commandOf(Number(/pid=(\d+)/.exec(sockets)?.[1])).join(' '));
       socket.destroy();
     }),
   );
@@ -61,7 +65,7 @@ export async function fromBucketAlone(
     );
     const { items } = await fresh.server.api.get<{ items: Backup[] }>(objectPath('backups', 'default'));
     await work(fresh, items.find(({ status }) => status?.pbmName === pbmName)?.metadata.name ?? '');
-    return connections - members.length;
+    return [...new Set(callers.slice(members.length))];
   } finally {
     for (const listener of listeners) listener.close();
     await stack?.stop();

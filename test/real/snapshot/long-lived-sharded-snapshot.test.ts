@@ -126,9 +126,9 @@ test('a restore to the time equals the source, and so does its undo', async () =
 
 test("a clone from the bucket alone equals the source, and never connects to the source's servers", async () => {
   const { db, backup } = fixture;
-  const connections = await fromBucketAlone(s3, db, backup, async (fresh, imported) => {
+  const callers = await fromBucketAlone(s3, db, backup, async (fresh, imported) => {
     const source = { ...fixture, db: new Database(fresh, db.name, {}), backup: imported };
     expect.soft(atRest(await cloneWithSpec(source, 'copy', expectBank))).toEqual([]);
   });
-  expect(connections).toBe(0);
+  expect(callers).toEqual([]);
 }, 1_200_000);

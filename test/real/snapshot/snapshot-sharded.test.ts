@@ -149,11 +149,11 @@ test("without a time, all shards have the snapshot's time", async () => {
 });
 
 test("a new installation clones it from the bucket alone, and never connects to the source's ports", async () => {
-  const connections = await fromBucketAlone(s3, db, backup, async (fresh, imported) => {
+  const callers = await fromBucketAlone(s3, db, backup, async (fresh, imported) => {
     const dataSource = { backup: imported, pointInTime: busy };
     const copy = await clone(fresh, 'busy', { ...bankSpec(1), version: UPGRADED, dataSource });
     expect(await readBooks(copy)).toEqual(books.busy);
     expect(await inspectBank(copy)).toEqual(soundBank(copy));
   });
-  expect(connections).toBe(0);
+  expect(callers).toEqual([]);
 });
