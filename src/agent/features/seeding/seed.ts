@@ -18,8 +18,8 @@ type SeedJob = Extract<RecoveryJob, { kind: 'seed' }>;
 type OpTime = NonNullable<Awaited<ReturnType<typeof oplogEdge>>>;
 
 const OPLOG_CHECK_INTERVAL: Millis = 15 * SECOND;
-/** An initial sync does not copy the oplog. */
-const MAX_OPLOG_SHARE = 0.9;
+/** An initial sync does not copy the oplog, but takes about three times as long for the rest. */
+const MAX_OPLOG_SHARE = 0.7;
 const LOCAL = { readConcern: { level: 'local' } } as const;
 
 const unusable = (message: string): RecoveryFailure => new RecoveryFailure('source', message);
