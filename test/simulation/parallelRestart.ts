@@ -1,4 +1,4 @@
-/** Restarts a cluster with `maxParallelShards: 100%`, without faults. */
+/** Restarts a sharded cluster without faults. */
 import { MINUTE, SECOND } from '../../src/base/units.ts';
 import { objectsOf } from './groundTruth.ts';
 import { drawParallelScenario, parallelCluster, RESTART } from './parallelScenario.ts';
@@ -12,8 +12,8 @@ interface Restarted {
   readonly commits: number;
 }
 
-export async function restartShards(shards: number): Promise<Restarted> {
-  const cluster = parallelCluster(shards, '100%');
+export async function restartShards(shards: number, parallel: number | string = '100%'): Promise<Restarted> {
+  const cluster = parallelCluster(shards, parallel);
   const hosts = Array.from({ length: 12 }, (_, i) => ({ name: `h${i + 1}`, versions: [cluster.version] }));
   const quiet = { planes: 1, edits: [], faults: [], tasks: [] };
   const { sim, users, injector } = new Run({
