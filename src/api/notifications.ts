@@ -57,6 +57,10 @@ export const SETTINGS = z.strictObject({
     .optional()
     .describe('Recipients of e-mail.'),
   interval: duration.optional().describe(`Time between heartbeats. Default: ${DEFAULT_INTERVAL}.`),
+  groupAlerts: z
+    .boolean({ error: 'must be true or false' })
+    .optional()
+    .describe('Send only the alerts that open, worsen or end an incident. Default: false.'),
   remindEvery: durationOrNever
     .optional()
     .describe(
@@ -120,6 +124,7 @@ const destination = named('Destination', {
   from: text.exactOptional(),
   to: list(text).exactOptional(),
   interval: text.exactOptional(),
+  groupAlerts: flag.exactOptional(),
   remindEvery: text.exactOptional(),
   thresholds: (SETTINGS.shape.thresholds.unwrap() as z.ZodType<Thresholds>).exactOptional(),
   declared: z.literal(true).exactOptional().describe('It comes from a file, and the API cannot change it.'),

@@ -76,6 +76,8 @@ test.each([
   ['notifications.a.secret=b,notifications.a.thresholds.diskFree=20', /diskFree must be a percentage/],
   ['notifications.a.secret=b,notifications.a.namespaces=shop', /namespaces must list/],
   ['notifications.a.secret=b,notifications.a.namespaces={*}', /namespaces must list/],
+  ['notifications.a.secret=b,notifications.a.groupAlerts=yes', /groupAlerts must be true or false/],
+  ['server.incidentQuietPeriod=2h', /from 20s to 1h/],
   ['fsGroup=any', /fsGroup must be/],
   ['webhook.evictionToken=short', /webhook.evictionToken/],
   ['projectNamespaces={shop}', /set watchNamespaces to .*,shop/],
@@ -102,7 +104,7 @@ test('the control plane reads the destinations that the chart declares', async (
       from: 'belay@example.com',
       to: ['a@example.com', 'b@example.com'],
     },
-    pager: { secret: 'all', format: 'pagerduty', urlKey: 'url' },
+    pager: { secret: 'all', format: 'pagerduty', urlKey: 'url', groupAlerts: true },
     alive: { secret: 'all', format: 'heartbeat', interval: '30s' },
   };
   const data: Record<string, string> = {
@@ -128,13 +130,17 @@ test('the control plane reads the destinations that the chart declares', async (
     { format: 'heartbeat', interval: '30s' },
     { format: 'email', to: notifications.dbas.to },
     { format: 'generic', remindEvery: '30m', thresholds: notifications.oncall.thresholds },
-    { format: 'pagerduty', domain: '127.0.0.1' },
+    { format: 'pagerduty', domain: '127.0.0.1', groupAlerts: true },
   ]);
 });
 
 test('metric history is on unless a value turns it off', async () => {
   expect(await render('--set=server.metricHistory=null')).not.toContain('--no-metric-history');
   expect(await render('--set=server.metricHistory=false')).toContain('--no-metric-history');
+});
+
+test('a value sets the quiet period of incidents', async () => {
+  expect(await render('--set=server.incidentQuietPeriod=90s')).toContain('--incident-quiet-period=90s');
 });
 
 test('no user is forced, and no group on OpenShift', async () => {

@@ -28,6 +28,7 @@ caCertificate: ""
 #     key: url # optional
 #     format: slack # optional: generic, slack, email, pagerduty or heartbeat
 #     namespaces: [shop] # optional: report only their databases
+#     groupAlerts: true # optional: one message for each incident
 #     remindEvery: 1h # optional
 #     thresholds: {replicationLag: 2m} # optional
 #   dbas: {secret: smtp, format: email, from: belay@example.com, to: [dba@example.com]}
@@ -54,6 +55,8 @@ server:
   restoreMode: false
   # Stores 35 days of metrics, in about 100 KiB for each member. The warning that a volume will fill needs it.
   metricHistory: true
+  # An incident closes after this time without a recurrence. Empty: 5m.
+  incidentQuietPeriod: ""
   # It can be raised if the StorageClass allows expansion.
   storage: 5Gi
   storageClass: ""

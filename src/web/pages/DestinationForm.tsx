@@ -1,4 +1,4 @@
-import { NativeSelect, TextInput } from '@mantine/core';
+import { Checkbox, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import type { Destination } from '../../api/notifications.ts';
 import {
@@ -44,6 +44,7 @@ export function DestinationForm({ old, taken, onClose }: Props): ReactNode {
         ]),
       ),
       to: given('to')?.split(/\s*,\s*/),
+      groupAlerts: 'groupAlerts' in values || undefined,
       namespaces: namespacesOf(values['namespaces']),
       thresholds: thresholds.length === 0 ? undefined : Object.fromEntries(thresholds),
     };
@@ -152,6 +153,12 @@ function ReceiverFields({ format, old }: FieldsProps): ReactNode {
 const AlertFields = ({ format, old }: FieldsProps): ReactNode => (
   <>
     <NamespacesInput initial={old?.namespaces} />
+    <Checkbox
+      name="groupAlerts"
+      label="Send one message for each incident"
+      description="Further messages follow only when it worsens or ends."
+      defaultChecked={old === undefined || old.groupAlerts}
+    />
     <div className="fields">
       <TextInput
         name="remindEvery"

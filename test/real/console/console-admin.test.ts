@@ -297,7 +297,7 @@ test('e-mail, PagerDuty and heartbeat destinations have their own fields', { tim
   expect(JSON.parse(await stack.run('notifications', 'list', '-o', 'json'))).toMatchObject([
     { format: 'email', to: ['a@example.com', 'b@example.com'], thresholds: { oplogWindow: '1d' } },
     { format: 'heartbeat', interval: '5m' },
-    { format: 'pagerduty', remindEvery: '30m' },
+    { format: 'pagerduty', groupAlerts: true, remindEvery: '30m' },
   ]);
   for (const name of Object.keys(forms)) await stack.run('notifications', 'remove', name);
 });

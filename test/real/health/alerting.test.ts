@@ -40,10 +40,7 @@ const events = (type: string) =>
 beforeAll(async () => {
   const ca = await makeCertificate('mail CA');
   [stack, mailpit, pagerDuty, monitor] = await Promise.all([
-    Stack.start({
-      server: { args: ['--incident-quiet-period', '20s'] },
-      env: { NODE_EXTRA_CA_CERTS: file('ca.pem', ca.cert) },
-    }),
+    Stack.start({ env: { NODE_EXTRA_CA_CERTS: file('ca.pem', ca.cert) } }),
     startMailpit({ mode: 'starttls', ca }),
     startReceiver(),
     startReceiver(),

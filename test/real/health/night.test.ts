@@ -79,6 +79,7 @@ beforeAll(async () => {
       url: `smtp://${mailpit.address}?starttls=false`,
       from: 'belay@example.com',
       to: ['dba@example.com'],
+      groupAlerts: true,
     },
   });
   await applyPassword(stack);

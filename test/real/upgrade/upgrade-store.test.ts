@@ -1,8 +1,10 @@
-/** A store that Belay 0.3.0 wrote is migrated, records incidents, and keeps them through a state backup. */
+/** A store that Belay 0.3.0 wrote keeps its open alert, records incidents, and keeps them through a state backup. */
 import path from 'node:path';
 import { test } from 'vitest';
 import { MINUTE, SECOND } from '../../../src/base/units.ts';
 import { Database } from '../../support/database.ts';
+import { PAGERDUTY_EVENT, ROUTING_KEY } from '../../support/pagerduty.ts';
+import { startReceiver } from '../../support/receiver.ts';
 import { installRelease } from '../../support/release.ts';
 import { BELAY, Stack, terminate } from '../../support/stack.ts';
 import { postgresMissing, startPostgres } from '../../support/store/postgres.ts';
@@ -23,12 +25,21 @@ test.concurrent.for(['SQLite', 'PostgreSQL'])(
     const items = async (route: string): Promise<readonly { id: string }[]> =>
       (await stack.server.api.get<{ items: { id: string }[] }>(`/api/v1/${route}`)).items;
 
+    const pager = await startReceiver();
+    onTestFinished(() => pager.close());
+    await stack.server.api.request('PUT', '/api/v1/notification-destinations/pager', {
+      body: { url: pager.url, routingKey: ROUTING_KEY },
+    });
+
     await new Database(stack, 'wide', {
       type: 'ReplicaSet',
       members: 3,
       placement: { spread: 'required' },
     }).apply({});
-    await stack.untilPhase('wide', 'Failed');
+    await stack.until(
+      async () => JSON.stringify(await items('notification-destinations')).includes('Blocked: default/wide'),
+      'the delivery of the alert',
+    );
     const [events, audit] = [await items('events'), await items('audit?type=change')];
     const { spec } = (await stack.object('mongodb', 'wide'))!;
     await terminate(stack.server.process);
@@ -56,5 +67,10 @@ test.concurrent.for(['SQLite', 'PostgreSQL'])(
     stack.server = await stack.startServer('restored', { args });
     expect(await kept()).toEqual(before);
     expect(await timeline()).toEqual(expect.arrayContaining(entries));
+
+    await stack.server.api.request('DELETE', '/api/v1/namespaces/default/mongodb/wide');
+    await stack.until(async () => pager.requests.length > 1, 'the resolution');
+    const [trigger, ...later] = pager.requests.map(({ body }) => PAGERDUTY_EVENT.parse(body));
+    expect(later).toMatchObject([{ event_action: 'resolve', dedup_key: trigger?.dedup_key }]);
   },
 );

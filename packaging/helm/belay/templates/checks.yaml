@@ -52,7 +52,7 @@
 {{- fail (printf "notifications.%s must be a map such as {secret: %s-webhook}" $name $name) }}
 {{- end }}
 {{- $format := dig "format" "generic" $entry | toString }}
-{{- $alerting := list "namespaces" "remindEvery" "thresholds" }}
+{{- $alerting := list "namespaces" "groupAlerts" "remindEvery" "thresholds" }}
 {{- $fields := get (dict "generic" $alerting "slack" $alerting "email" (concat (list "from" "to") $alerting) "pagerduty" (prepend $alerting "urlKey") "heartbeat" (list "interval")) $format }}
 {{- if not $fields }}
 {{- fail (printf "notifications.%s.format must be generic, slack, email, pagerduty or heartbeat" $name) }}
@@ -72,7 +72,7 @@
 {{- $timeOrNever := list (printf "\"(never|%s)\"" $duration) "a duration of at least 10s, such as 5m or 2h, or never" }}
 {{- $key := list "\"[-._a-zA-Z0-9]+\"" "a key of the Secret" }}
 {{- $address := "\"[-._+'a-zA-Z0-9]+@[a-zA-Z0-9]([-.a-zA-Z0-9]*[a-zA-Z0-9])?\"" }}
-{{- $rules := dict "key" $key "urlKey" $key "interval" $time "remindEvery" $timeOrNever "thresholds" (list "[{].*[}]" "a map such as {replicationLag: 2m}") "from" (list $address "an e-mail address") "to" (list (printf "\\[%s(,%s){0,49}\\]" $address $address) "a list of 1 to 50 e-mail addresses") }}
+{{- $rules := dict "key" $key "urlKey" $key "interval" $time "groupAlerts" (list "(true|false)" "true or false") "remindEvery" $timeOrNever "thresholds" (list "[{].*[}]" "a map such as {replicationLag: 2m}") "from" (list $address "an e-mail address") "to" (list (printf "\\[%s(,%s){0,49}\\]" $address $address) "a list of 1 to 50 e-mail addresses") }}
 {{- $thresholds := dict "replicationLag" $timeOrNever "oplogWindow" $timeOrNever "degradedFor" $time "backupOverdue" $time "diskFree" (list "\"[1-9][0-9]%\"" "a percentage from 10% to 99%") }}
 {{- range $field, $rule := $rules }}
 {{- if and (or (hasKey $entry $field) (and (eq $format "email") (has $field (list "from" "to")))) (not (regexMatch (printf "^%s$" (first $rule)) (toJson (get $entry $field)))) }}
@@ -91,6 +91,10 @@
 {{- $advice := printf "notifications.%s.namespaces must list 1 to 100 namespace names; omit it for all" $name }}
 {{- if not (and (kindIs "slice" $namespaces) $namespaces (le (len $namespaces) 100)) }}{{ fail $advice }}{{ end }}
 {{- range $namespaces }}{{ if not (and (kindIs "string" .) (regexMatch $label .)) }}{{ fail $advice }}{{ end }}{{ end }}
+{{- end }}
+
+{{- if not (regexMatch "^([2-9][0-9]s|[1-9][0-9]{2}s|[1-9]m|[1-5][0-9]m|60m|1h)$" (.Values.server.incidentQuietPeriod | default "5m")) }}
+{{- fail "server.incidentQuietPeriod must be a duration from 20s to 1h, such as 90s or 10m" }}
 {{- end }}
 
 {{- if not .Values.server.postgresqlSecret }}

@@ -101,6 +101,9 @@ spec:
             {{- if eq (toString $server.metricHistory) "false" }}
             - --no-metric-history
             {{- end }}
+            {{- with $server.incidentQuietPeriod }}
+            - --incident-quiet-period={{ . }}
+            {{- end }}
             {{- range until (int $server.replicas) }}
             - --public-url=https://{{ $name }}-server-{{ . }}.{{ $name }}-server.{{ include "belay.domain" $ }}:7718
             {{- end }}

@@ -35,6 +35,7 @@ export function notificationCommands(program: CliCommand): void {
       ).choices(DESTINATION_FORMATS),
     )
     .option('--namespaces <a,b>', 'report only the databases of these namespaces')
+    .option('--group-alerts', 'send one message for an incident, and more only when it worsens or ends')
     .option('--from <address>', 'sender of e-mail')
     .option('--to <a,b>', 'recipients of e-mail')
     .option('--interval <duration>', `time between heartbeats (default: ${DEFAULT_INTERVAL})`)
@@ -45,7 +46,7 @@ export function notificationCommands(program: CliCommand): void {
     .option('--threshold <name=value>', `repeatable (default: ${THRESHOLDS.join(' ')})`, parseThreshold)
     .examples(
       'belay notifications set oncall --url-file webhook.url',
-      'belay notifications set dbas --url-file smtp.url --from belay@example.com --to dba@example.com',
+      'belay notifications set dbas --url-file smtp.url --from belay@example.com --to dba@example.com --group-alerts',
       'belay notifications set pager --routing-key-file pagerduty.key --threshold replicationLag=2m',
       'belay notifications set alive --format heartbeat --url-file heartbeat.url',
     )
@@ -62,6 +63,7 @@ export function notificationCommands(program: CliCommand): void {
             ?.split(',')
             .map((address) => address.trim()),
           interval: text(o, 'interval'),
+          groupAlerts: o['groupAlerts'],
           remindEvery: text(o, 'remindEvery'),
           thresholds: o['threshold'],
         },

@@ -35,9 +35,10 @@ export async function events(
     else if (items.length === 0)
       terminal.err(`no events${options.allNamespaces ? '' : ` in namespace ${context.namespace}`}`);
     else {
-      const shown = occurrencesOf(items).slice(-limit);
+      const timed = (since ?? until) !== undefined;
+      const shown = timed ? occurrencesOf(items).slice(-limit) : items;
       const { headings, rows } = rowsOf('Event', shown, wide, options.allNamespaces, context.now());
-      if (since ?? until) {
+      if (timed) {
         headings.unshift('TIME');
         for (const [i, { spec }] of shown.entries())
           rows[i]?.unshift(formatMoment(Date.parse(spec.lastTimestamp ?? '')));

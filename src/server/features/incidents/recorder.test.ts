@@ -50,7 +50,7 @@ afterEach(async () => {
 });
 
 const chat = (settings = {}): Promise<void> =>
-  fleet.addDestination(undefined, { format: 'slack', ...settings });
+  fleet.addDestination(undefined, { format: 'slack', groupAlerts: true, ...settings });
 const messages = (): readonly string[] =>
   fleet.attempts.map(({ notification }) => summaryOf(notification.alerts).replaceAll(': shop/orders', ''));
 const near = (at: number): unknown =>
@@ -120,6 +120,36 @@ test('a generic webhook gets every type of an outage in one request', async () =
   await lasting(5 * MINUTE, OUTAGE);
   expect(messages()).toEqual(['Degraded, NotWritable, Blocked']);
   expect(new Set(fleet.alerts.map(({ incident }) => incident))).toEqual(new Set([(await only()).id]));
+});
+
+test.each(['slack', 'email', 'pagerduty'] as const)('by default, %s gets every alert', async (format) => {
+  await fleet.addDestination(undefined, { format });
+  await lasting(2 * MINUTE, OUTAGE);
+  await lasting(30 * SECOND);
+  expect(fleet.alerts.map(({ state, type }) => `${state} ${type}`).sort()).toEqual(
+    ['firing', 'resolved'].flatMap((state) =>
+      ['Blocked', 'Degraded', 'NotWritable'].map((type) => `${state} ${type}`),
+    ),
+  );
+});
+
+test.each([true, false])('every sent alert resolves after groupAlerts becomes %s', async (groupAlerts) => {
+  await chat({ groupAlerts: !groupAlerts });
+  await lasting(2 * MINUTE, OUTAGE);
+  await chat({ groupAlerts });
+  await fleet.clock.advance(2 * MINUTE);
+  await lasting(QUIET);
+  const states = Map.groupBy(fleet.alerts, ({ key }) => key).values();
+  expect([...states]).toMatchObject(Array(3).fill([{ state: 'firing' }, { state: 'resolved' }]));
+});
+
+test('a short outage does not hide the fault that preceded it', async () => {
+  await fleet.addDestination();
+  await lasting(50 * SECOND, { 1: SILENT }, { conditions: [] });
+  await lasting(50 * SECOND, OUTAGE, { conditions: [] });
+  await lasting(QUIET);
+  expect(messages()).toEqual(['Degraded', 'Resolved Degraded']);
+  await only();
 });
 
 test.each([
@@ -250,8 +280,8 @@ test('an acknowledgement stops reminders, and lapses when the incident becomes w
   ]);
 });
 
-test.each(['slack', 'generic'])('a silence holds back %s messages, but not the record', async (format) => {
-  await chat({ format });
+test.each([true, false])('a silence stops only the messages (grouped: %s)', async (groupAlerts) => {
+  await chat({ groupAlerts });
   await fleet.store.create({
     ...recordKey(SILENCE_KIND, uid),
     spec: { until: formatMoment(fleet.clock.now() + 10 * MINUTE) },

@@ -89,5 +89,6 @@ test('equal events are listed at their own times', async () => {
     ['3 to 5', '5 to 3', '3 to 5'].map((text) => `spec.members from ${text}`),
   );
   expect(new Set(listed.match(/^\S+Z/gm)).size).toBe(3);
+  expect((await out('events --reason SpecChanged')).match(/spec.members/g)).toHaveLength(2);
   expect(await out('events --reason SpecChanged --type Warning')).toBe('');
 });

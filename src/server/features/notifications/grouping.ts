@@ -106,7 +106,7 @@ export function groupedTransitions(
   return { open, alerts, nextAt };
 }
 
-/** For a destination whose format has changed to one that gets every alert. */
+/** For a destination that no longer groups its alerts. */
 export const ungrouped = (open: OpenAlerts): OpenAlerts =>
   Object.fromEntries(
     Object.entries(open).flatMap(([key, { endedAt: _, ...alert }]) => (alert.unsent ? [] : [[key, alert]])),

@@ -11,6 +11,8 @@ export const RESOLVE_AFTER: Millis = 20 * SECOND;
 export const QUIET_PERIOD: Millis = 5 * MINUTE;
 /** Problems that begin within this time share a notification. */
 export const GROUP_WAIT: Millis = 5 * SECOND;
+/** How long a member's fault waits for the alert of the outage that followed it. */
+export const OUTAGE_WAIT: Millis = 30 * SECOND;
 /** The least time between writes of a destination's state, and between its requests. Slack allows one a second. */
 export const PACE: Millis = SECOND;
 /** How often the conditions that depend only on the time are checked. */
@@ -43,8 +45,6 @@ export const SMTP_TIMEOUT: Millis = 20 * SECOND;
 export const FIRST_RETRY: Millis = 5 * SECOND;
 export const MAX_RETRY: Millis = 5 * MINUTE;
 export const MAX_RETRY_AFTER: Millis = HOUR;
-/** About a day of attempts for an alert that the receiver rejects. */
-export const REJECTED_ATTEMPTS = 34;
 
 export const ALERTS_PER_NOTIFICATION = 100;
 export const DELIVERIES_KEPT = 10;

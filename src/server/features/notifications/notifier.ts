@@ -46,7 +46,7 @@ import {
   withTransitions,
 } from './outbox.ts';
 import type { Send } from './send.ts';
-import { intervalOf, isGrouped, type Limits, limitsOf, reminderOf } from './settings.ts';
+import { intervalOf, type Limits, limitsOf, reminderOf } from './settings.ts';
 import { isActive, SILENCE_KIND } from './silences.ts';
 import { type Subject, Tracker } from './tracker.ts';
 
@@ -150,7 +150,7 @@ export class Notifier implements Reconciler {
       isSilenced: (subject: Subject) => this.#isSilenced(subject, now),
       remindEvery: reminderOf(destination.spec),
     };
-    const grouped = isGrouped(destination.spec);
+    const grouped = destination.spec.groupAlerts === true;
     const transitions = grouped
       ? groupedTransitions(owned.tracker, outbox.open, now, options)
       : owned.tracker.transitions(ungrouped(outbox.open), now, options);
@@ -169,7 +169,7 @@ export class Notifier implements Reconciler {
     const next = withNotification(outbox, randomUUID(), spec.format, metadata.generation);
     if (next === outbox || next.sending === null) return next;
     const url = consoleUrl?.();
-    const alerts = await withLinks(store, next.sending.alerts, url, isGrouped(spec));
+    const alerts = await withLinks(store, next.sending.alerts, url, spec.groupAlerts === true);
     return { ...next, sending: { ...next.sending, alerts, installation: { id, ...(url && { url }) } } };
   }
 

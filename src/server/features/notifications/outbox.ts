@@ -14,7 +14,6 @@ import {
   MAX_RETRY,
   MAX_RETRY_AFTER,
   PACE,
-  REJECTED_ATTEMPTS,
 } from './limits.ts';
 import { summaryOf } from './text.ts';
 import type { OpenAlerts, Transitions } from './tracker.ts';
@@ -175,12 +174,11 @@ export function withRejection(
     generation,
     message: `${message} (${summaryOf(alerts)} was set aside)`,
     since: before?.since ?? now,
-    retryAt: now + backoff(attempts, FIRST_RETRY, MAX_RETRY_AFTER),
+    retryAt: now + backoff(attempts, FIRST_RETRY, MAX_RETRY),
   };
-  const rejected = [...rejectedWithout(outbox, alerts), ...(attempts < REJECTED_ATTEMPTS ? [entry] : [])];
   return {
     ...next,
-    rejected: rejected.slice(-MAX_REJECTED),
+    rejected: [...rejectedWithout(outbox, alerts), entry].slice(-MAX_REJECTED),
     size: outbox.queue.length > 0 ? 1 : ALERTS_PER_NOTIFICATION,
   };
 }

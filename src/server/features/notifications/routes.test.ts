@@ -155,9 +155,10 @@ test('thresholds and reminders are stored as given', async () => {
     'diskFree=20%',
     '--remind-every',
     '30m',
+    '--group-alerts',
   );
   expect(JSON.parse((await cli.belay(['notifications', 'list', '-o', 'json'])).out)).toMatchObject([
-    { remindEvery: '30m', thresholds: { oplogWindow: '1d', diskFree: '20%' } },
+    { groupAlerts: true, remindEvery: '30m', thresholds: { oplogWindow: '1d', diskFree: '20%' } },
   ]);
   expect(await set(receiver.url, '--threshold', 'lag=1m')).toMatchObject({
     code: 2,

@@ -44,6 +44,7 @@ const FIELDS: readonly (readonly [keyof Given, readonly DestinationFormat[], str
   ['to', ['email'], "the recipients' addresses"],
   ['interval', ['heartbeat']],
   ['namespaces', ALERTING],
+  ['groupAlerts', ALERTING],
   ['remindEvery', ALERTING],
   ['thresholds', ALERTING],
 ];
@@ -90,13 +91,14 @@ export const DESTINATION_REQUEST = destinationFields.superRefine((given, context
 export type DestinationRequest = z.output<typeof DESTINATION_REQUEST>;
 
 export function settingsOf(given: Given): Settings {
-  const { namespaces, from, to, interval, remindEvery, thresholds } = given;
+  const { namespaces, from, to, interval, groupAlerts, remindEvery, thresholds } = given;
   return {
     format: formatOf(given),
     ...(namespaces && { namespaces }),
     ...(from && { from }),
     ...(to && { to }),
     ...(interval && { interval }),
+    ...(groupAlerts && { groupAlerts }),
     ...(remindEvery && { remindEvery }),
     ...(thresholds && { thresholds: thresholds as Thresholds }),
   };
@@ -110,9 +112,6 @@ function millis(text: string): Millis | null {
 
 export const intervalOf = ({ interval = DEFAULT_INTERVAL }: Settings): Millis =>
   millis(interval) ?? MIN_DURATION;
-
-/** A program may depend on any type of alert, so the generic format has them all. */
-export const isGrouped = ({ format }: Settings): boolean => format !== 'generic';
 
 export const reminderOf = ({ format, remindEvery = defaultReminder(format) }: Settings): Millis | null =>
   millis(remindEvery);

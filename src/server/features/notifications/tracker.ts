@@ -3,7 +3,7 @@
 import { formatMoment, type Millis } from '../../../base/units.ts';
 import type { Alert, AlertType } from '../../../protocol/notifications.ts';
 import type { Finding, Findings } from './conditions.ts';
-import { FIRE_AFTER, MAX_CAUSES, MAX_OPEN, MAX_REMEDIES, QUIET_PERIOD, RESOLVE_AFTER } from './limits.ts';
+import { FIRE_AFTER, MAX_CAUSES, MAX_OPEN, MAX_REMEDIES, OUTAGE_WAIT, QUIET_PERIOD, RESOLVE_AFTER } from './limits.ts';
 import { shortened } from './text.ts';
 
 /** `KIND/NAMESPACE/NAME` */
@@ -246,11 +246,11 @@ export class Tracker {
       if (found.length === 0 || isSilenced(subject)) continue;
       // The warnings that belong to an outage are noticed at other times than it, and go into its notification.
       const outage = found.find(({ finding }) => finding.type === 'NotWritable' && finding.cumulative);
-      const outageAt = before[`NotWritable/${subject}`] ? undefined : outage?.dueAt;
+      const outageAt = before[`NotWritable/${subject}`] ? Infinity : (outage?.dueAt ?? Infinity);
       for (const timed of found) {
         const { type, after } = timed.finding;
-        const joins =
-          outageAt !== undefined && (type === 'Degraded' || type === 'Blocked') && after === FIRE_AFTER;
+        const related = type === 'Blocked' || (type === 'Degraded' && outageAt <= timed.dueAt + OUTAGE_WAIT);
+        const joins = related && after === FIRE_AFTER && outageAt < Infinity;
         fire(`${type}/${subject}`, joins ? { ...timed, dueAt: outageAt } : timed);
       }
     }
