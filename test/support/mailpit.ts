@@ -27,6 +27,7 @@ export interface Mailpit {
   readonly address: string;
   /** Oldest first. */
   mails(): Promise<readonly Mail[]>;
+  latestHeaders(): Promise<Readonly<Record<string, readonly string[]>>>;
   close(): void;
 }
 
@@ -78,6 +79,7 @@ export async function startMailpit(tls?: {
   return {
     address,
     mails,
+    latestHeaders: () => get('message/latest/headers'),
     close() {
       child.kill('SIGKILL');
       rmSync(cwd, { recursive: true, force: true, maxRetries: 3 });

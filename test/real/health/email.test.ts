@@ -71,6 +71,12 @@ test('nothing is sent to a server without STARTTLS, unless the URL allows it', a
   expect(await mails()).toHaveLength(1);
 });
 
+test('the greeting has a domain name', async () => {
+  const { address, latestHeaders } = await server();
+  await sendTest(`smtp://${address}?starttls=false`);
+  expect((await latestHeaders())['Received']?.[0]).toMatch(/^from [\w-]+\.[\w.-]+ /);
+});
+
 test('nothing is sent to a server whose certificate has another CA or name', async () => {
   const other = await makeCertificate('other CA');
   for (const mode of ['starttls', 'tls'] as const)

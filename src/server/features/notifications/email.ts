@@ -1,6 +1,7 @@
 /** Sends a notification as a plain-text e-mail. No result contains the server's name or its reply, only the reply's code. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { hostname } from 'node:os';
 import type { Secret } from '../../../base/secret.ts';
 import { formatList, SECOND } from '../../../base/units.ts';
 import type { Alert, Notification } from '../../../protocol/notifications.ts';
@@ -56,6 +57,8 @@ export async function sendEmail(
       host,
       port,
       connection,
+      // Without a qualified name, nodemailer greets as [127.0.0.1], which some relays refuse.
+      name: hostname().includes('.') ? hostname() : from.split('@')[1],
       secure: encryption === 'tls',
       requireTLS: encryption === 'starttls',
       ignoreTLS: encryption === 'none',
