@@ -131,6 +131,9 @@ isolated('discovery explains what blocks an adoption', import.meta.filename, () 
       args: ['--oplogSize', '100'],
     });
     await set.command({ createUser: 'pinned', pwd: 'pinned-secret', roles: [], ...restricted });
+    await set.command({ createRole: 'inner', privileges: [], roles: [], ...restricted });
+    await set.command({ createRole: 'outer', privileges: [], roles: ['inner'] });
+    await set.command({ createUser: 'nested', pwd: 'nested-secret', roles: ['outer'] });
     const { code, out, err } = await adopt(stack, set.uri(null), 'orders', '--keyfile', set.keyFile);
     expect(code, err).toBe(0);
     expect(parse(out).spec).toMatchObject({
@@ -140,7 +143,8 @@ isolated('discovery explains what blocks an adoption', import.meta.filename, () 
       security: { tls: { mode: 'disabled' }, authentication: { modes: ['SCRAM-SHA-256', 'SCRAM-SHA-1'] } },
       additionalMongodConfig: { 'replication.oplogSizeMB': 100 },
     });
-    for (const text of ['DelayRestarts', 'SingleVoter', 'admin.pinned']) expect(err).toContain(text);
+    for (const text of ['DelayRestarts', 'SingleVoter', 'admin.pinned', 'admin.nested'])
+      expect(err).toContain(text);
     expect(await blockers(set.uri(MONITOR))).toEqual(['KeyfileMissing']);
     expect(await blockers(set.uri(MONITOR).replace('=rs0', '=other'), '--watch')).toEqual([
       'WrongReplicaSet',

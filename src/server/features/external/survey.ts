@@ -139,17 +139,36 @@ async function readDetails(
   };
 }
 
+/** A user or a role. Its id is `DATABASE.NAME`. */
+interface RoleHolder {
+  readonly _id: string;
+  readonly roles: readonly { readonly db: string; readonly role: string }[];
+  readonly authenticationRestrictions?: readonly Document[];
+}
+
+const roleIds = ({ roles }: RoleHolder): readonly string[] => roles.map(({ db, role }) => `${db}.${role}`);
+const hasServerAddress = ({ authenticationRestrictions = [] }: RoleHolder): boolean =>
+  authenticationRestrictions.some((each) => 'serverAddress' in each);
+
 /** The users that affect the document. Their credentials are not read. */
 async function readUsers(client: MongoClient): Promise<readonly SurveyedUser[]> {
-  const restricted = { 'authenticationRestrictions.serverAddress': { $exists: true } };
-  const users = await client
-    .db('admin')
-    .collection('system.users')
-    .find({ $or: [{ db: '$external' }, restricted] }, { projection: { authenticationRestrictions: 1 } })
-    .limit(MAX_USERS)
-    .toArray();
-  return users.map(({ _id, authenticationRestrictions = [] }) => ({
-    name: String(_id),
-    restrictsServer: authenticationRestrictions.some((each: Document) => each['serverAddress'] !== undefined),
-  }));
+  const projection = { roles: 1, authenticationRestrictions: 1 };
+  const admin = client.db('admin');
+  const roles = await admin
+    .collection<RoleHolder>('system.roles')
+    .find({}, { projection })
+    .toArray()
+    .catch(() => []);
+  // The set grows during the loop, until it has every role that inherits a restriction.
+  const restricted = new Set(roles.filter(hasServerAddress).map(({ _id }) => _id));
+  for (const id of restricted)
+    for (const role of roles) if (roleIds(role).includes(id)) restricted.add(role._id);
+  const found: SurveyedUser[] = [];
+  const users = admin.collection<RoleHolder>('system.users');
+  for await (const user of users.find({}, { projection })) {
+    const restrictsServer = hasServerAddress(user) || roleIds(user).some((id) => restricted.has(id));
+    if (restrictsServer || user._id.startsWith('$external.')) found.push({ name: user._id, restrictsServer });
+    if (found.length === MAX_USERS) break;
+  }
+  return found;
 }
