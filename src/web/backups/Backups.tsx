@@ -164,7 +164,7 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
           Size: ({ status }) =>
             status?.snapshot ? (
               <>
-                {formatBytes(status.snapshot.restoredBytes)}
+                {formatBytes(status.snapshot.restoredBytes)} when restored
                 <div className="muted small">{snapshotCost(status.snapshot)}</div>
               </>
             ) : status?.sizeBytes === undefined ? (

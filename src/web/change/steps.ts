@@ -2,7 +2,7 @@
 
 import type { Plan, PlanStep } from '../../api/preview.ts';
 import { equalValues } from '../../base/equal.ts';
-import { stepName } from '../../mongodb/plan/core/stepNames.ts';
+import { journalTarget, stepName } from '../../mongodb/plan/core/stepNames.ts';
 import type { JournalEntry } from '../api/types.ts';
 
 export const stepTitle = (kind: string): string =>
@@ -19,11 +19,9 @@ const BACKUP_TASKS: ReadonlyMap<string, string> = new Map(
 );
 
 /** The title of a journal entry, and its target if that means something to a user. */
-export function journalLabel({
-  step,
-  target,
-}: Pick<JournalEntry, 'step' | 'target'>): readonly [string, string] {
-  if (step !== 'pbmJob') return [stepTitle(step), step === 'applyUser' ? '' : target];
+export function journalLabel(entry: Pick<JournalEntry, 'step' | 'target'>): readonly [string, string] {
+  const { step, target } = entry;
+  if (step !== 'pbmJob') return [stepTitle(step), step === 'applyUser' ? '' : journalTarget(entry)];
   const [task = '', name = ''] = target.split(' ');
   const title = BACKUP_TASKS.get(task);
   return title === undefined ? [stepTitle(step), ''] : [title, name];

@@ -319,7 +319,9 @@ export class PbmCollections {
         hint: NEWEST.sort,
       })
       .toArray();
-    return entry ? this.#redactor.message(String(entry['msg'])) : null;
+    if (entry === undefined) return null;
+    // Go appends an argument in this form if PBM's format string has no place for it.
+    return this.#redactor.message(String(entry['msg']).replace(/%!\(EXTRA [^=]+=(.*)\)/s, ': $1'));
   }
 
   lastError(opid: string): Promise<string | null> {

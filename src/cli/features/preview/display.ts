@@ -90,7 +90,7 @@ function durationLines(steps: readonly StepRow[]): readonly string[] {
   if (known.length === 0) return ['No time estimate: these steps have not run on this database before.'];
   return unknown.length === 0
     ? [`Estimated time: ${total}, based on previous runs.`]
-    : [`Estimated time: ${total}, based on previous runs; no estimate for ${unknown.join(', ')}.`];
+    : [`Estimated time: unknown for ${unknown.join(', ')}; the other steps took ${total} before.`];
 }
 
 /** The impact of the whole plan on applications. */

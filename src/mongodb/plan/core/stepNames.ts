@@ -1,4 +1,5 @@
 /** The names of steps in plans, progress and messages. The API and the journal keep the step's kind. */
+import { textAt } from '../../../model/schema/paths.ts';
 
 /** Kinds whose own words would mislead, or mean nothing to a user. */
 const NAMES: ReadonlyMap<string, string> = new Map(
@@ -73,3 +74,9 @@ const NOUNS: ReadonlyMap<string, string> = new Map(
 /** The step as the subject of a sentence: `provisioning of orders-1`. */
 export const stepText = (kind: string, target: string): string =>
   `${NOUNS.get(kind) ?? `step "${stepName(kind)}"`} of ${target}`;
+
+/** The target of a journal entry, with the version that tells an upgrade from its revert. */
+export function journalTarget(entry: { step: string; target: string; detail?: unknown }): string {
+  const version = entry.step === 'upgrade' && textAt(entry.detail, 'version');
+  return version ? `${entry.target} to ${version}` : entry.target;
+}

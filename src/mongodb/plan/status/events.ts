@@ -10,11 +10,7 @@ export function eventsFor(
   after: MongoDBStatus,
   now: Millis,
 ): readonly EventDraft[] {
-  const events: EventDraft[] = [];
-  if (after.primary !== undefined && before?.primary !== after.primary) {
-    const from = before?.primary === undefined ? '' : ` (was ${before.primary})`;
-    events.push({ type: 'Normal', reason: 'PrimaryElected', message: `${after.primary} is primary${from}` });
-  }
+  const events = electionEvents(before, after);
   const blocked = after.conditions.find((c) => c.type === 'Blocked');
   const was = before?.conditions.find((c) => c.type === 'Blocked');
   if (blocked?.status === 'True' && (was?.status !== 'True' || was.reason !== blocked.reason)) {
@@ -36,6 +32,19 @@ export function eventsFor(
     });
   }
   return events;
+}
+
+/** A sharded cluster has no primary of its own. */
+function electionEvents(before: MongoDBStatus | null, after: MongoDBStatus): EventDraft[] {
+  const changes =
+    after.primary === undefined
+      ? (after.replicaSets ?? []).map((set) => [before?.replicaSets?.find((old) => old.name === set.name), set])
+      : [[before, after]];
+  return changes.flatMap(([was, is]): EventDraft[] => {
+    if (is?.primary === undefined || is.primary === was?.primary) return [];
+    const from = was?.primary === undefined ? '' : ` (was ${was.primary})`;
+    return [{ type: 'Normal', reason: 'PrimaryElected', message: `${is.primary} is primary${from}` }];
+  });
 }
 
 /**

@@ -132,6 +132,17 @@ test('A7.5 events: phases, primaries and members that went or came back, each on
   expect(reasons(bad, good)).toEqual(['Normal PrimaryElected', 'Normal MemberHealthy', 'Normal Ready']);
 });
 
+test('an election in a shard is an event', () => {
+  const { primary: _, ...status } = of(seen(state, d, HEALTHY));
+  const withPrimaries = (...names: string[]): MongoDBStatus => ({
+    ...status,
+    replicaSets: names.map((primary, i) => ({ ...status.replicaSets[0]!, name: `shard${i}`, primary })),
+  });
+  expect(eventsFor(withPrimaries('a-0', 'b-0'), withPrimaries('a-0', 'b-1'), 0)).toMatchObject([
+    { reason: 'PrimaryElected', message: 'b-1 is primary (was b-0)' },
+  ]);
+});
+
 test('A6.5 that a member is being placed is told with the intent, until it is known where it is', () => {
   const want = desired({}, 1);
   const bare: State = { ...initialState(want), credentialsReady: true };

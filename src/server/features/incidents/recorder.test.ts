@@ -71,11 +71,11 @@ test('without a destination, a crash is stored with its cause, its election and 
       {
         ...step,
         clusterUid: uid,
-        step: 'reload',
+        step: 'upgrade',
         target: 'orders-0',
-        reason: 'Repair',
+        reason: 'VersionChanged',
         epoch: 1,
-        detail: null,
+        detail: { version: '8.0.23' },
       },
     ],
     outcomes: [{ ...step, kind: 'done', message: '' }],
@@ -89,7 +89,7 @@ test('without a destination, a crash is stored with its cause, its election and 
     worst: { cause: 'orders-0 stopped unexpectedly (killed)' },
   });
   expect(timeline.map(({ message }) => message)).toEqual(
-    expect.arrayContaining(['orders-1 is primary (was orders-0)', 'restart orders-0']),
+    expect.arrayContaining(['orders-1 is primary (was orders-0)', 'upgrade orders-0 to 8.0.23']),
   );
 });
 

@@ -2,7 +2,7 @@
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { IncidentRecord, TimelineEntry } from '../../../engine/incidents.ts';
 import type { Store } from '../../../engine/store.ts';
-import { stepName } from '../../../mongodb/plan/core/stepNames.ts';
+import { journalTarget, stepName } from '../../../mongodb/plan/core/stepNames.ts';
 import { shortened } from '../notifications/text.ts';
 
 /** The entries kept at each end of a long timeline. */
@@ -27,11 +27,12 @@ export async function readActivity(store: Store, uid: string): Promise<readonly 
     ...events.flatMap(({ times, type, reason, message }) =>
       times.map((at): TimelineEntry => ({ at, source: 'event', type, reason, message })),
     ),
-    ...steps.flatMap(({ at, step, target, reason, outcome }): TimelineEntry[] => {
+    ...steps.flatMap((entry): TimelineEntry[] => {
+      const { at, step, target, reason, outcome } = entry;
       if (outcome === null || outcome.kind === 'superseded') return [];
       const done = outcome.kind === 'done';
       // The target of a backup job names its task.
-      const action = step === 'pbmJob' ? target : `${stepName(step)} ${target}`;
+      const action = step === 'pbmJob' ? target : `${stepName(step)} ${journalTarget(entry)}`;
       const message = `${action}${done ? '' : ` (${outcome.kind}: ${outcome.message})`}`;
       return [{ at, source: 'step', type: done ? 'Normal' : 'Warning', reason, message }];
     }),

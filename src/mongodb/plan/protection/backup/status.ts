@@ -451,5 +451,7 @@ export function backupEvents(
   );
   if (is !== undefined && is.reason !== was?.reason && ALARMING.test(is.reason))
     events.push({ type: 'Warning', reason: is.reason, message: is.message });
+  if (was?.status === 'False' && is?.status === 'True')
+    events.push({ type: 'Normal', reason: 'BackupReady', message: is.message });
   return events;
 }
