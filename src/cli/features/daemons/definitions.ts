@@ -89,6 +89,11 @@ const listen = (command: CliCommand): CliCommand =>
       "priority of the control plane's own lock requests, from -100 (highest) to 100 (default: 100)",
       parsePriority,
     )
+    .option(
+      '--incident-quiet-period <duration>',
+      'close an incident after this time without a recurrence (default: 5m)',
+      parseQuietPeriod,
+    )
     .option('--no-metric-history', 'store no history of metrics, for example if Prometheus keeps it')
     .addOption(storeOption());
 
@@ -123,11 +128,6 @@ export function serverCommand(program: CliCommand): void {
     .option(
       '--ops-manager-bootstrap <dir>',
       'create an Ops Manager API key from the files orgId, publicKey and privateKey',
-    )
-    .option(
-      '--incident-quiet-period <duration>',
-      'close an incident after this time without a recurrence (default: 5m)',
-      parseQuietPeriod,
     )
     .option('--notifications-file <file>', 'YAML file that declares notification destinations')
     .option('--metrics-token-file <file>', 'file with a bearer token that can read only /api/v1/metrics')

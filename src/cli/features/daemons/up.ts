@@ -38,6 +38,7 @@ export interface UpOptions extends NetworkFlags, MaintenanceListen, InstallFlags
   readonly agentListen: string;
   readonly store?: string;
   readonly metricHistory?: boolean;
+  readonly incidentQuietPeriod?: number;
   readonly binDir?: string;
   readonly simulate?: boolean;
   readonly address: string;
@@ -210,7 +211,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
   // A failed start closes the installers, so each attempt needs its own.
   const binaries = () =>
     chooseBinaries(options, dataDir, io.env, attempts++ === 0 ? terminal : { ...terminal, err: () => {} });
-  const { listen, agentListen, store, address } = options;
+  const { listen, agentListen, store, address, metricHistory, incidentQuietPeriod } = options;
   const logFile = path.join(dataDir, 'belay.log');
   const local = await surviveFullDisk(
     { error: (message, fields) => terminal.err(`warning: ${message}: ${fields?.['error']}`) },
@@ -224,7 +225,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
         ...(await binaries()),
         address,
         logFile,
-        server: { signIn, metricHistory: options.metricHistory, ...maintenanceOf(options) },
+        server: { signIn, metricHistory, incidentQuietPeriod, ...maintenanceOf(options) },
       }),
   );
   const { url, tokenFile, caFile, agentUrls, maintenancePort } = local.server;
