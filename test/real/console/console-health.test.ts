@@ -60,7 +60,9 @@ async function expectCauseAndAction(label: StatusLabel): Promise<void> {
     return [summarize(database).message, step?.command ?? step?.description ?? 'a next step'];
   };
   const onFirstScreen = async (text: string): Promise<boolean[]> => {
-    const boxes = await Promise.all((await page.getByText(text).all()).map((one) => one.boundingBox()));
+    // An incident can have the same cause.
+    const outsideTables = page.getByText(text).and(page.locator(':not(td *)'));
+    const boxes = await Promise.all((await outsideTables.all()).map((one) => one.boundingBox()));
     return boxes.map((box) => box !== null && box.y >= 0 && box.y + box.height <= 800);
   };
   for (const width of [390, 1280]) {

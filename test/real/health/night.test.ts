@@ -8,7 +8,7 @@ import type { Incident } from '../../../src/api/incidents.ts';
 import { MINUTE, SECOND } from '../../../src/base/units.ts';
 import { windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
-import { launchBrowser, openDatabase } from '../../support/browser.ts';
+import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { killChild, killHost, startHost } from '../../support/hosts.ts';
 import { type Mailpit, startMailpit } from '../../support/mailpit.ts';
@@ -109,27 +109,36 @@ afterAll(async () => {
   await stack?.stop();
 });
 
-test('a rolling restart and a restore open no incident', { timeout: 5 * MINUTE }, async () => {
-  await Promise.all([
-    orders.operate({ type: 'Restart' }).then(() => orders.ready()),
-    new Backups(ledger).take('evening', SNAPSHOT).then(() => restore(ledger, 'back', { backup: 'evening' })),
-  ]);
-  expect(await incidents()).toEqual([]);
-  expect(await mailpit.mails()).toEqual([]);
-});
-
-test('every fault opens an incident that closes, across a crash of the control plane', {
-  timeout: 12 * MINUTE,
-}, async () => {
+/** The result notes the end of the fault. */
+async function restoreAndFailBackup(): Promise<() => void> {
   const backups = new Backups(ledger);
+  await backups.take('evening', SNAPSHOT);
+  await restore(ledger, 'back', { backup: 'evening' });
   // It waits for the snapshot that follows the restore.
   await backups.take('late', SNAPSHOT);
+  expect(await incidents({ database: ledger.name })).toEqual([]);
   await backups.request('nightly', SNAPSHOT);
   kill(await suspendRestic(stack, LOCKED_PASS));
   expect(await backups.finished('nightly')).toMatchObject({ state: 'Failed' });
-  const backupWorks = begin(ledger, /backup nightly: .*restic/);
+  return begin(ledger, /backup nightly: .*restic/);
+}
 
-  await Promise.all([killPrimary(orders, 1).then(() => killPrimary(orders, 1)), killPrimary(carts, 3)]);
+async function restartAndElectTwice(): Promise<void> {
+  await orders.operate({ type: 'Restart' });
+  await orders.ready();
+  expect(await incidents({ database: orders.name })).toEqual([]);
+  await killPrimary(orders, 1);
+  await killPrimary(orders, 1);
+}
+
+test('faults open incidents, also across a crash of the control plane, and planned work opens none', {
+  timeout: 12 * MINUTE,
+}, async () => {
+  const [backupWorks] = await Promise.all([
+    restoreAndFailBackup(),
+    restartAndElectTwice(),
+    killPrimary(carts, 3),
+  ]);
 
   const hostIsBack = begin(orders, /is unreachable \(host db3\)/);
   const majorityIsBack = begin(carts, /carts has no majority/);
@@ -138,7 +147,7 @@ test('every fault opens an incident that closes, across a crash of the control p
   await sleep(25 * SECOND);
   await killChild(stack.server.process);
   stack.server = await stack.startServer('server', SERVER);
-  await backups.take('again', SNAPSHOT).then(backupWorks);
+  await new Backups(ledger).take('again', SNAPSHOT).then(backupWorks);
   await Promise.all([untilOpen(orders, 1), untilOpen(carts, 1)]);
 
   const dead = await orders.member({ hostName: 'db3' });
@@ -180,6 +189,8 @@ test('the console shows the same', async () => {
   const errors: string[] = [];
   const page = await openDatabase(browser, stack.server, 'orders', errors);
   await page.getByRole('region', { name: 'Incidents of the last week' }).getByText('host db3').waitFor();
+  await page.locator('.chart-shaded').first().waitFor();
+  errors.push(...(await inspect(page, 'night-overview')));
   await page.getByRole('link', { name: 'Incidents', exact: true }).click();
   await page.getByText('default/ledger').first().waitFor();
   expect.soft(await page.locator('tbody tr').count()).toBe(6);

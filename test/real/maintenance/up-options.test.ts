@@ -11,7 +11,7 @@ test("belay up applies the maintenance limit and priority to Belay's restarts", 
     Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, version: MONGODB_7 }),
     Database.create(stack, 'carts', { type: 'Standalone', version: MONGODB_7 }),
   ]);
-  await stack.run('maintenance', 'create', '--node', 'default/carts-0', '--mode', 'force', '--wait');
+  await stack.run('maintenance', 'create', '--node', 'carts-0', '--mode', 'force', '--wait');
   await stack.operate({ type: 'Restart' }, 'orders');
   const tasks = (): Promise<string> => stack.run('maintenance', 'list', '--all', '-o', 'json');
   await expect.poll(tasks, { timeout: LONG / 4, interval: 2000 }).toContain('DisabledNodesLimitReached');

@@ -452,6 +452,6 @@ export function backupEvents(
   if (is !== undefined && is.reason !== was?.reason && ALARMING.test(is.reason))
     events.push({ type: 'Warning', reason: is.reason, message: is.message });
   if (was?.status === 'False' && is?.status === 'True')
-    events.push({ type: 'Normal', reason: 'BackupReady', message: is.message });
+    events.push({ type: 'Normal', reason: 'BackupReady', message: `backups are ready; ${is.message}` });
   return events;
 }
