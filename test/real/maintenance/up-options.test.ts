@@ -3,7 +3,9 @@ import { Database } from '../../support/database.ts';
 import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { LONG, Stack } from '../../support/stack.ts';
 
-test("belay up applies the maintenance limit and priority to Belay's restarts", { timeout: LONG }, async () => {
+test("belay up applies the maintenance limit and priority to Belay's restarts", {
+  timeout: LONG,
+}, async () => {
   const options = ['--maintenance-max-unavailable', '1', '--maintenance-priority', '42'];
   const stack = await Stack.up(['--bin-dir', MONGODB_DIR, ...options]);
   onTestFinished(() => stack.stop());

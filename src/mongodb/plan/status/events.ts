@@ -38,7 +38,10 @@ export function eventsFor(
 function electionEvents(before: MongoDBStatus | null, after: MongoDBStatus): EventDraft[] {
   const changes =
     after.primary === undefined
-      ? (after.replicaSets ?? []).map((set) => [before?.replicaSets?.find((old) => old.name === set.name), set])
+      ? (after.replicaSets ?? []).map((set) => [
+          before?.replicaSets?.find((old) => old.name === set.name),
+          set,
+        ])
       : [[before, after]];
   return changes.flatMap(([was, is]): EventDraft[] => {
     if (is?.primary === undefined || is.primary === was?.primary) return [];

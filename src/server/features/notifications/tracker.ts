@@ -3,7 +3,15 @@
 import { formatMoment, type Millis } from '../../../base/units.ts';
 import type { Alert, AlertType } from '../../../protocol/notifications.ts';
 import type { Finding, Findings } from './conditions.ts';
-import { FIRE_AFTER, MAX_CAUSES, MAX_OPEN, MAX_REMEDIES, OUTAGE_WAIT, QUIET_PERIOD, RESOLVE_AFTER } from './limits.ts';
+import {
+  FIRE_AFTER,
+  MAX_CAUSES,
+  MAX_OPEN,
+  MAX_REMEDIES,
+  OUTAGE_WAIT,
+  QUIET_PERIOD,
+  RESOLVE_AFTER,
+} from './limits.ts';
 import { shortened } from './text.ts';
 
 /** `KIND/NAMESPACE/NAME` */
