@@ -1,8 +1,8 @@
 /** `belay incidents`, `belay incident` and `belay silence`. */
 import type { Incident } from '../../../api/incidents.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { usage } from '../../../base/error.ts';
-import { formatLimit } from '../../../base/units.ts';
+import { asBelayError, usage } from '../../../base/error.ts';
+import { DAY, formatLimit, formatMoment } from '../../../base/units.ts';
 import { type Context, databaseName, printData, printResult, structured } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { table } from '../../core/output.ts';
@@ -48,6 +48,26 @@ export async function listIncidents(
   terminal.out(table(['ID', 'DATABASE', 'STARTED', 'DURATION', 'STATE', 'IMPACT', 'CAUSE'], rows));
   if (!context.quiet)
     terminal.err(`see a timeline: ${belay(newest.namespace, 'incident', 'show', newest.id)}`);
+}
+
+/** For `belay describe`: the database's silence, and its latest incidents of the last week. */
+export async function incidentFields(context: Context, database: string): Promise<[string, string][]> {
+  const { client, namespace: ns } = context;
+  const query = { database, since: formatMoment(context.now() - 7 * DAY), limit: 3 };
+  const [silences, incidents] = await Promise.all([
+    client.call('GET silences'),
+    client.call('GET namespaces/{ns}/incidents', { params: { ns }, query }),
+    // An earlier control plane has neither route.
+  ]).catch((failure) => (asBelayError(failure).code === 'NotFound' ? [] : Promise.reject(failure)));
+  const fields: [string, string][] = [];
+  const silenced = silences?.items.find((each) => each.namespace === ns && each.database === database);
+  if (silenced) fields.push(['Silenced', `until ${silenced.until}, by ${silenced.by}`]);
+  for (const incident of incidents?.items ?? []) {
+    const { id, impact, startedAt, endedAt } = incident;
+    const time = endedAt ? `for ${durationOf(incident, context.now())} from` : 'since';
+    fields.push(['Incident', `${impact} ${time} ${startedAt}: ${belay(ns, 'incident', 'show', id)}`]);
+  }
+  return fields;
 }
 
 export async function showIncident(context: Context, name: string): Promise<void> {

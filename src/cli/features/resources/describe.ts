@@ -21,6 +21,7 @@ import { hasKind, locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
 import { type AnyStatus, lag, statusOf } from '../../core/display/status.ts';
 import { age, asText, inBlock, inLine, painter, table } from '../../core/output.ts';
+import { incidentFields } from '../incidents/commands.ts';
 import { inMaintenance } from '../maintenance/display.ts';
 import { rehearsalLines } from '../rehearsals/display.ts';
 import { backupFields } from './backupDisplay.ts';
@@ -50,6 +51,7 @@ export async function describe(context: Context, words: readonly string[]): Prom
     await describeText(kind.kind, object, events, context.now(), {
       memberLocks: await memberLocksOf(context, kind.kind, object),
       hostLock: await hostLockOf(context, kind.kind, object),
+      incidents: kind.kind === 'MongoDB' ? await incidentFields(context, name) : [],
       paint: await painter(context.terminal),
     }),
   );
@@ -84,6 +86,7 @@ async function hostLockOf(context: Context, kind: string, { metadata }: ApiObjec
 interface DescribeOptions {
   readonly memberLocks?: ReadonlyMap<string, string>;
   readonly hostLock?: string | null;
+  readonly incidents?: readonly (readonly [string, string])[];
   readonly paint?: (label: string) => string;
 }
 
@@ -93,7 +96,7 @@ export async function describeText(
   object: ApiObject,
   events: readonly ApiObject[],
   now: number,
-  { memberLocks = new Map(), hostLock = null, paint = (label) => label }: DescribeOptions = {},
+  { memberLocks = new Map(), hostLock = null, incidents = [], paint = (label) => label }: DescribeOptions = {},
 ): Promise<string> {
   const status = statusOf(object);
   const summary = kind === 'MongoDB' ? summarize(object) : null;
@@ -113,6 +116,7 @@ export async function describeText(
       ? [...memberLocks].map(([member, text]) => pair('Maintenance', `${member}: ${text}`))
       : []),
     ...(hostLock === null ? [] : [pair('Maintenance', hostLock)]),
+    ...incidents.map(([label, value]) => pair(label, value)),
     ...(urgent ? [] : advice),
     ...eventLines(events, now),
   ];

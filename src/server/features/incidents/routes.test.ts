@@ -63,6 +63,9 @@ test('a silence expires, is replaced and ends', async () => {
   await belay('silence orders --for 5m');
   await belay('silence orders --for 2h --reason rack');
   expect(JSON.parse(await out('silence -o json'))).toMatchObject([{ namespace: 'shop', reason: 'rack' }]);
+  expect(await out('describe mongodb orders')).toMatch(
+    /Silenced +until .*\nIncident +writes stopped since \S+ belay incident show b -n shop\n/,
+  );
   expect(await out('silence orders --end')).toContain('no longer');
   expect((await cli.api.store.list({ kind: SILENCE_KIND })).items).toEqual([]);
 });

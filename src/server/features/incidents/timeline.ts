@@ -12,6 +12,8 @@ const ROWS_READ = 200;
 const MARGIN: Millis = 10 * SECOND;
 /** A change of the spec can take this long to cause a fault. */
 const CHANGE_MARGIN: Millis = 30 * MINUTE;
+/** These events of the phase repeat the event before them. */
+const REPEATS = ['Reconciling', 'Degraded'];
 const OMITTED = {
   source: 'event',
   type: 'Normal',
@@ -45,6 +47,7 @@ export function timelineWith(
   entries: readonly TimelineEntry[],
 ): readonly TimelineEntry[] {
   const added = entries
+    .filter(({ source, reason }) => source !== 'event' || !REPEATS.includes(reason))
     .filter(({ at, reason }) => at >= startedAt - (reason === 'SpecChanged' ? CHANGE_MARGIN : MARGIN))
     .filter(({ at }) => at <= (endedAt ?? Infinity) + MARGIN)
     .map((entry) => ({ ...entry, message: shortened(entry.message, MAX_MESSAGE) }));
