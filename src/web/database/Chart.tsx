@@ -25,6 +25,7 @@ const COLORS = ['#5c7cfa', '#12b886', '#f08c00', '#cc5de8', '#15aabf', '#f06595'
 const TICKS = [1, 2, 5, 10, 15, 30, 60, 120, 240, 360, 720, 1440, 2880, 7200, 14_400].map(
   (minutes) => minutes * MINUTE,
 );
+const LEAST_RANGE: Millis = 5 * MINUTE;
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 }).format;
 const tickLabel = (time: Millis): string =>
   time % DAY === 0 ? utc(time).slice(5, 10) : utc(time).slice(11, 16);
@@ -32,11 +33,13 @@ const tickLabel = (time: Millis): string =>
 interface Props {
   readonly metric: Metric;
   readonly history: MetricHistory;
+  /** The axis starts no earlier, so that the curves of a new database are not squeezed. */
+  readonly firstAt: Millis;
   readonly marks: readonly Mark[];
   readonly onZoom: (since: Millis, until: Millis) => void;
 }
 
-export function Chart({ metric, history, marks, onZoom }: Props): ReactNode {
+export function Chart({ metric, history, firstAt, marks, onZoom }: Props): ReactNode {
   const { ref, width } = useElementSize();
   const [target, setTarget] = useState<HTMLDivElement | null>(null);
   const dark = useComputedColorScheme() === 'dark';
@@ -47,6 +50,7 @@ export function Chart({ metric, history, marks, onZoom }: Props): ReactNode {
     const unit = metric.endsWith('Bytes') ? GIB : 1;
     const curves = members.map(({ values }) => values[metric].map((value) => value && value / unit));
     const times = curves[0]?.map((_, i) => start + i * stepMillis) ?? [];
+    const end = start + times.length * stepMillis;
     const axis = {
       stroke: dark ? '#a0a8ba' : '#596174',
       ticks: { show: false },
@@ -62,12 +66,12 @@ export function Chart({ metric, history, marks, onZoom }: Props): ReactNode {
           sync: { key: 'database', filters: { pub: (type) => type === 'mousemove' } },
         },
         scales: {
-          x: { time: false, range: [start, start + times.length * stepMillis] },
-          y: { range: (_plot, _min, max) => [0, Math.max(1, max * 1.15)] },
+          x: { time: false, range: [Math.max(start, Math.min(firstAt, end - LEAST_RANGE)), end] },
+          y: { range: (_plot, _min, max) => [0, max * 1.15 || 1] },
         },
         axes: [
           { ...axis, size: 26, space: 60, incrs: TICKS, values: (_plot, ticks) => ticks.map(tickLabel) },
-          { ...axis, size: 40, values: (_plot, ticks) => ticks.map(compact) },
+          { ...axis, size: 46, space: 20, values: (_plot, ticks) => ticks.map(compact) },
         ],
         series: [
           { label: 'UTC', value: (_plot, time) => (time === null ? 'latest' : utc(time).slice(5)) },
@@ -87,7 +91,7 @@ export function Chart({ metric, history, marks, onZoom }: Props): ReactNode {
       target,
     );
     return () => plot.destroy();
-  }, [target, width, dark, metric, history, marks]);
+  }, [target, width, dark, metric, history, firstAt, marks]);
   return (
     <div ref={ref}>
       <h3>{TITLES[metric]}</h3>

@@ -37,6 +37,8 @@ export function Charts({ database }: DatabaseProps): ReactNode {
   const marks = useMarks(database.metadata, fixed?.since ?? Date.now() - hours * HOUR, fixed?.until);
   const zoom = (from: number, to: number): void =>
     setParams({ since: String(Math.floor(from)), until: String(Math.ceil(to)) });
+  const firstAt =
+    fixed === null && hours === 1 ? Date.parse(database.metadata.creationTimestamp ?? '') || 0 : 0;
   const custom = fixed && {
     value: '',
     label: `${utc(fixed.since).slice(5, 16)} to ${utc(fixed.until).slice(5, 16)}`,
@@ -77,7 +79,14 @@ export function Charts({ database }: DatabaseProps): ReactNode {
             ) ? (
               <div className="charts">
                 {METRICS.map((metric) => (
-                  <Chart key={metric} metric={metric} history={history} marks={marks} onZoom={zoom} />
+                  <Chart
+                    key={metric}
+                    metric={metric}
+                    history={history}
+                    firstAt={firstAt}
+                    marks={marks}
+                    onZoom={zoom}
+                  />
                 ))}
               </div>
             ) : (

@@ -96,7 +96,12 @@ export async function describeText(
   object: ApiObject,
   events: readonly ApiObject[],
   now: number,
-  { memberLocks = new Map(), hostLock = null, incidents = [], paint = (label) => label }: DescribeOptions = {},
+  {
+    memberLocks = new Map(),
+    hostLock = null,
+    incidents = [],
+    paint = (label) => label,
+  }: DescribeOptions = {},
 ): Promise<string> {
   const status = statusOf(object);
   const summary = kind === 'MongoDB' ? summarize(object) : null;
