@@ -195,6 +195,9 @@ const checkedRanges = {
 };
 export type CheckedRanges = ObjectOf<typeof checkedRanges>;
 
+export const topologyOf = ({ replicaSets }: Pick<PbmBackup, 'replicaSets'>): string =>
+  replicaSets.map(({ name }) => name).sort().join();
+
 /** The `endReason` of a range after which saving stopped. Only the control plane knows whether a restore stopped it. */
 export const OPLOG_NOT_SAVED = 'the oplog has a gap, in which it was not saved';
 
@@ -318,6 +321,8 @@ const storedBackups = object({
   prefix: text,
   backups: list(pbmBackup),
   ...checkedRanges,
+  /** By `topologyOf`: the ranges of the backups that have other shards than the newest. */
+  earlierTopologies: record(object(checkedRanges)).exactOptional(),
 });
 export type StoredBackups = z.output<typeof storedBackups>;
 

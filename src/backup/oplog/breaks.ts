@@ -27,6 +27,8 @@ const schema = z.object({
       reason: z.string(),
       /** The key of a chunk that was not there. */
       missing: z.string().optional(),
+      /** The replica set whose oplog was not saved. It may be a shard that was absent. */
+      gapIn: z.string().optional(),
       /** The restore of a snapshot can cross it. */
       pbmOnly: z.boolean().optional(),
     }),
@@ -92,7 +94,7 @@ export async function checkChunk(
     found.push({ ...lost, from: Math.min(lost.from, ...[...open].map(timeOf)) });
     open.clear();
   };
-  if (previous < start) lose({ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED });
+  if (previous < start) lose({ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED, gapIn: chunk.rs });
   let { sizes } = check;
   const physicalBreaks = [...(check.physicalBreaks ?? [])];
   /** By `pbmOnly`. */
@@ -155,6 +157,27 @@ export function withChangedChunks(
     reason: new DamagedFile(key).message,
   }));
   return { ...check, breaks: [...check.breaks, ...breaks] };
+}
+
+/** The part of the record that concerns a backup of these replica sets. */
+export const checkOfSets = (check: OplogCheck, has: (replicaSet: string) => boolean): OplogCheck => ({
+  ...check,
+  checked: Object.fromEntries(Object.entries(check.checked).filter(([set]) => has(set))),
+  breaks: check.breaks.filter(({ gapIn }) => gapIn === undefined || has(gapIn)),
+});
+
+/** The oplog of a removed shard can end inside a transaction, which must limit only the backups that have the shard. */
+export function checkedClusterRanges({ ranges, removedShards }: CheckedRanges, check: OplogCheck): CheckedRanges {
+  if (removedShards === undefined) return checkedRanges(ranges, check);
+  const gaps = { ...check, breaks: check.breaks.filter(({ gapIn }) => gapIn !== undefined) };
+  const own = Object.entries(removedShards).map(([shard, saved]) => [
+    shard,
+    splitRanges(saved, checkOfSets(gaps, (set) => set === shard)),
+  ]);
+  return {
+    ...checkedRanges(ranges, checkOfSets(check, (set) => !(set in removedShards))),
+    removedShards: Object.fromEntries(own),
+  };
 }
 
 /** Removes the breaks from the ranges, and the time since a transaction was prepared whose outcome is not saved. Every range that can no longer grow gets a reason. */

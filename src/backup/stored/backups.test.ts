@@ -52,11 +52,16 @@ test.each([
     for (const key of ['restic/config', `restic/snapshots/${ID}`]) await files.write(key, 'x');
     await saveOplog(files, 'cfg', 10, ...before, insert(22, 'config.shards', { _id: 's1' }));
     await saveOplog(files, 's0', 10);
+    // An earlier shard of this name.
+    await files.write(
+      'pbmPitr/s1/19700101/19700101000001-1.19700101000005-1.oplog',
+      Buffer.concat([entry(1), entry(5)]),
+    );
     await saveOplog(files, 's1', 30);
     await saveSnapshot(files, 12, ['cfg', 's0']);
     await saveSnapshot(files, 40, ['cfg', 's0', 's1']);
-    const { ranges = [] } = (await listBackups(files))[0] ?? {};
-    expect([ranges[0], ranges.at(-1)]).toEqual([
+    const { ranges = [], earlierTopologies } = (await listBackups(files))[0] ?? {};
+    expect([earlierTopologies?.['cfg,s0']?.ranges[0], ranges.at(-1)]).toEqual([
       { start: 10 * SECOND, end: end * SECOND, endReason },
       { start: 30 * SECOND, end: 59 * SECOND },
     ]);

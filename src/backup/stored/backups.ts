@@ -1,18 +1,19 @@
 /** Lists and deletes the backups on a storage. */
 
-import { type Bytes, MIB, type Millis, SECOND } from '../../base/units.ts';
-import type { PbmBackup, PbmRange, StoredBackups } from '../../protocol/pbm.ts';
+import { type Bytes, MIB, SECOND } from '../../base/units.ts';
+import { type CheckedRanges, type PbmBackup, type PbmRange, type StoredBackups, topologyOf } from '../../protocol/pbm.ts';
 import { archiveRanges } from '../archive/chains.ts';
 import { ARCHIVE_FILE, segmentsAmong } from '../archive/layout.ts';
 import {
   checkChunk,
   checkedRanges,
+  checkOfSets,
   OPLOG_CHECK_FILE,
   type OplogCheck,
   readOplogCheck,
   withChangedChunks,
 } from '../oplog/breaks.ts';
-import { type BackupMetadata, backupOf, rangesOf, removedShardRanges } from '../pbmMetadata.ts';
+import { type BackupMetadata, backupOf, mergeChunks, rangesOf } from '../pbmMetadata.ts';
 import { Redactor } from '../redact.ts';
 import { REPOSITORY } from '../restic/cli.ts';
 import { resticIdsOf, SNAPSHOT_FILE } from '../restic/metadata.ts';
@@ -102,19 +103,10 @@ export async function listBackups(
       sizes.get(directory + key),
     );
     const oplog = sharded ? await withLastChunks(files, recorded, chunks, sizes) : recorded;
-    const succeeded = backups.filter(({ state }) => state === 'succeeded');
-    const ranges = rangesOf(chunks, succeeded[0], sharded ? addedShards(succeeded, oplog) : undefined);
-    const [current = [], ...earlier] = succeeded.map(({ replicaSets }) =>
-      replicaSets.map(({ name }) => name),
-    );
     found.push({
       prefix,
       backups,
-      ...removedShardRanges(
-        chunks,
-        earlier.flat().filter((name) => !current.includes(name)),
-      ),
-      ...checkedRanges(ranges, await withArchivedChunks(files, oplog, matching(CHUNK))),
+      ...rangesOfChunks(backups, chunks, await withArchivedChunks(files, oplog, matching(CHUNK))),
       ...(backups.some(({ snapshot }) => snapshot?.source.continuous) && {
         archiveRanges: await rangesOfArchive(files, matching(ARCHIVE_FILE)),
       }),
@@ -169,21 +161,24 @@ async function withLastChunks(
   return check;
 }
 
-/**
- * For each shard that earlier backups lack, the time at which their ranges end. That break may have another reason than the
- * new shard, because a chunk records only its first. `backups` are newest first.
- */
-function addedShards(backups: readonly PbmBackup[], { breaks }: OplogCheck): ReadonlyMap<string, Millis> {
-  const ends = breaks.flatMap(({ from, pbmOnly }) => (pbmOnly ? [] : from)).sort((a, b) => a - b);
-  return new Map(
-    (backups[0]?.replicaSets ?? []).flatMap(({ name }) => {
-      const index = backups.findLastIndex(({ replicaSets }) => replicaSets.some((set) => set.name === name));
-      const [first, earlier] = backups.slice(index);
-      const at =
-        first && earlier && ends.find((time) => time >= earlier.restoreTo && time <= first.startedAt);
-      return at === undefined ? [] : [[name, at] as const];
-    }),
-  );
+/** A backup needs the oplog of its own replica sets only. `backups` are newest first. */
+function rangesOfChunks(
+  backups: readonly PbmBackup[],
+  chunks: readonly OplogFile[],
+  check: OplogCheck,
+): Omit<StoredBackups, 'prefix' | 'backups'> {
+  const merged = mergeChunks(chunks);
+  const rangesAfter = (base: PbmBackup | undefined): CheckedRanges =>
+    checkedRanges(
+      rangesOf(merged, base),
+      base ? checkOfSets(check, (set) => base.replicaSets.some(({ name }) => name === set)) : check,
+    );
+  const succeeded = backups.filter(({ state }) => state === 'succeeded');
+  const earlier = [...Map.groupBy(succeeded, topologyOf)].slice(1).map(([topology, [base]]) => [topology, rangesAfter(base)]);
+  return {
+    ...rangesAfter(succeeded[0]),
+    ...(earlier.length > 0 && { earlierTopologies: Object.fromEntries(earlier) }),
+  };
 }
 
 async function describeBackup(

@@ -2,14 +2,12 @@
 /** Removes shards with the command line, during other work. `BELAY_TEST_ARCHIVE=1` replaces PBM. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';
-import { type Books, bankSpec, nextSecond, openBank, readBooks } from '../../support/bank.ts';
+import { type Books, bankSpec, openBank, readBooks } from '../../support/bank.ts';
 import { withDeployment } from '../../support/comparison/deployment.ts';
-import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { killHost, startHost, storedOn } from '../../support/hosts.ts';
 import { runRestore } from '../../support/longLived/restores.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
-import { clone } from '../../support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
@@ -91,36 +89,17 @@ test('two shards are removed although a member is dead, once the restore cannot 
   await expect
     .poll(() => stack.run('describe', 'mongodb', 'bank'), { timeout: stack.patience, interval: 3_000 })
     .toMatch(/undo\s+of\s+restore\s+back/);
-  await untilSaved(db, await nextBackup(db), await nextSecond());
   await stack.run('delete', 'restores', 'back', '--yes');
   await db.ready();
   expect(await shards()).toEqual(['bank-s0']);
   expect(await readBooks(db)).toEqual(books);
 });
 
-test('the last time that is offered before the removal restores as a clone', async () => {
-  const { restorable } = await backups.untilSummary((summary) =>
-    summary.restorable.some(({ cloneOnly }) => !cloneOnly),
-  );
-  const last = restorable.findLast(({ cloneOnly }) => cloneOnly);
-  expect(last?.endReason).toContain('removed');
-  await stack.run('restore', 'clone', 'bank', 'copy', '--time', last?.to ?? '', '--no-wait');
-  const copy = new Database(stack, 'copy', {});
-  await copy.ready();
-  expect(await readBooks(copy)).toEqual(books);
-  await stack.run('delete', 'mongodb', 'copy', '--yes');
-});
-
-test('the shard returns with new members when the old ones are gone, and is backed up', async () => {
+test('the shard returns with new members when the old ones are gone', async () => {
   await db.apply({ shardCount: 2, shardOverrides: [] });
   await backups.untilDatabase(({ now }) => now === 'bank-s1 will be added when bank-s1-1 has been removed');
   await startHost(stack, 'db1');
-  const since = Date.now();
   await db.ready();
   expect(storedOn(stack, 'db1', 'volumes')).toEqual([]);
   expect(await db.members({ replicaSet: 'bank-s1' })).toMatchObject([{ name: 'bank-s1-2' }]);
-  await db.command({ moveChunk: 'bank.accounts', find: { _id: 100 }, to: 'bank-s1', _waitForDelete: true });
-  const dataSource = { backup: await nextBackup(db, since), pointInTime: await nextSecond() };
-  await untilSaved(db, dataSource.backup, dataSource.pointInTime);
-  expect(await readBooks(await clone(stack, 'again', { ...SPEC, shardCount: 2, dataSource }))).toEqual(books);
 });

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   checkChunk,
-  checkedRanges,
+  checkedClusterRanges,
   OPLOG_CHECK_FILE,
   type OplogCheck,
   readOplogCheck,
@@ -58,7 +58,7 @@ export class RangeCheck {
     const shown = ranges
       .filter(({ start }) => start <= limit)
       .map(({ start, end }) => ({ start, end: Math.min(end, limit) }));
-    const pitr = this.#check === null ? { unchecked: true } : checkedRanges(shown, this.#check);
+    const pitr = this.#check === null ? { unchecked: true } : checkedClusterRanges({ ...inventory.pitr, ranges: shown }, this.#check);
     return { ...inventory, pitr: { ...inventory.pitr, ...pitr } };
   }
 

@@ -1,7 +1,7 @@
 import { Long, Timestamp } from 'mongodb';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Scratch, scratch } from '../../../../test/support/agent/scratch.ts';
-import { checkChunk, checkedRanges, splitRanges, UNCHECKED } from '../../../backup/oplog/breaks.ts';
+import { checkChunk, checkedClusterRanges, checkedRanges, splitRanges, UNCHECKED } from '../../../backup/oplog/breaks.ts';
 import { rangesOf } from '../../../backup/pbmMetadata.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
 import { directoryFiles, type StorageFiles } from '../../../backup/storage/files.ts';
@@ -156,6 +156,16 @@ test.each([
   expect(await ranges()).toEqual([[10, 12]]);
   await save(next);
   expect(await ranges()).toEqual(expected);
+});
+
+test('an open transaction of a removed shard limits only its own range', async () => {
+  await save([entry(10), prepare(12), entry(14)]);
+  const chunks = await oplogFiles(files, 'pbmPitr/');
+  const saved = { ranges: [{ start: 0, end: 40 * SECOND }], removedShards: { s0: rangesOf(chunks) } };
+  expect(checkedClusterRanges(saved, await checkChunk(files, UNCHECKED, chunks[0]!))).toEqual({
+    ranges: saved.ranges,
+    removedShards: { s0: [{ start: 10 * SECOND, end: 12 * SECOND }] },
+  });
 });
 
 test('a shard needs oplog from the time at which it was added', async () => {

@@ -155,11 +155,12 @@ test.each([5_000, 0])('a failed replay ends the range after %i ms, and its backu
 });
 
 test('the saved oplog of a removed shard limits only the backups that have it', () => {
-  const folder = { ranges: [{ start: 0, end: DAY }], removedShards: { s1: [{ start: 0, end: HOUR }] } };
-  const range = (time: number, name: string) =>
-    listedRangeOf(folder, { ...listed(time), replicaSets: [{ name } as PbmBackup['replicaSets'][number]] });
-  const rangeEndReason = 'a shard was removed';
-  expect(range(MINUTE, 's1')).toEqual({ restorableUntil: timeText(HOUR), rangeEndReason });
-  expect(range(2 * HOUR, 's1')).toEqual({ rangeEndReason });
-  expect(range(2 * HOUR, 's0')).toEqual({ restorableUntil: timeText(DAY) });
+  const earlierTopologies = { 'cfg,s0,s1': { ranges: [{ start: 0, end: HOUR }] } };
+  const range = (...names: string[]) =>
+    listedRangeOf(
+      { ranges: [{ start: 0, end: DAY }], earlierTopologies },
+      { ...listed(MINUTE), replicaSets: names.map((name) => ({ name, configServer: name === 'cfg' })) },
+    );
+  expect(range('s1', 's0', 'cfg')).toEqual({ restorableUntil: timeText(HOUR), rangeEndReason: 'a shard was removed' });
+  expect(range('s0', 'cfg')).toEqual({ restorableUntil: timeText(DAY) });
 });

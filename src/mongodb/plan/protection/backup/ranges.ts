@@ -9,6 +9,8 @@ import {
   type PbmBackup,
   type PbmInventory,
   type PbmRange,
+  type StoredBackups,
+  topologyOf,
 } from '../../../../protocol/pbm.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { reportedArchive } from './archive.ts';
@@ -88,11 +90,14 @@ function withRemovedShards(
 }
 
 /** Of a backup in the listing of a storage. An older agent does not list the archive. */
-export function listedRangeOf(folder: CheckedRanges, backup: PbmBackup): RangeEnd {
+export function listedRangeOf(folder: Omit<StoredBackups, 'prefix' | 'backups'>, backup: PbmBackup): RangeEnd {
   const sets = backup.replicaSets.map(({ name }) => name);
   if (!backup.snapshot?.source.continuous) {
-    const removed = sets.filter((set) => folder.removedShards?.[set]);
-    return withRemovedShards(rangeOf(folder, backup), folder, removed, backup.restoreTo);
+    const earlier = folder.earlierTopologies?.[topologyOf(backup)];
+    const range = rangeOf(earlier ?? folder, backup);
+    // The oplog of the config servers records an addition. That of a removed shard just ends.
+    const ended = earlier && range.restorableUntil && sets.length > 1;
+    return ended ? { rangeEndReason: SHARD_REMOVED, ...range } : range;
   }
   return folder.archiveRanges === undefined ? {} : archiveRange(folder, sets, backup.restoreTo);
 }
@@ -151,6 +156,8 @@ export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd
   if (range.restorableUntil && !range.rangeEndReason && removedShardsOf(input, backup).length > 0)
     return { ...range, rangeEndReason: SHARD_REMOVED };
   if (range.rangeEndReason !== OPLOG_NOT_SAVED) return range;
+  // A shard that was added again has a gap since its removal.
+  if (backup.status.rangeEndReason === SHARD_REMOVED) return { ...range, rangeEndReason: SHARD_REMOVED };
   const end = timeOf(range.restorableUntil ?? backup.status.restoreTo);
   const restore = backupState(input.state).restores?.find((time) => time >= end);
   // A backup between the two began another range, and that is the one which the restore ended.
@@ -176,16 +183,28 @@ function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd 
   ];
   const range = rangeOf(pitr, { type: spec.type, restoreTo, settings: status.settings });
   const reported = withRemovedShards(range, pitr, removed, restoreTo);
-  // The agent cannot tell since when a shard needs oplog once it has been removed or added again. The listing can.
-  const onlyListed =
-    status.snapshot?.parts !== undefined &&
-    reported.restorableUntil === undefined &&
-    listed?.rangeEndReason !== undefined &&
-    timeOf(status.restoreTo) >= backupState(input.state).oplogPrunedTo;
-  if (onlyListed) return withListedRange({}, listed);
+  const earlier = rangeBeforeNewShard(input, backup, reported, listed);
+  if (timeOf(earlier.restorableUntil) > timeOf(reported.restorableUntil)) return earlier;
   return timeOf(listed?.restorableUntil) > timeOf(reported.restorableUntil)
     ? reported
     : withListedRange(reported, listed);
+}
+
+/** PBM's inventory omits the periods in which a current shard was absent. The status has them until the storage is listed. */
+function rangeBeforeNewShard(
+  { state }: PlannerInput,
+  { status }: BackupRequest,
+  reported: RangeEnd,
+  listed: RangeEnd = {},
+): RangeEnd {
+  const sets = status.replicaSets ?? [];
+  if (sets.length < 2 || timeOf(status.restoreTo) < backupState(state).oplogPrunedTo) return {};
+  // The inventory can show the shard before the state does.
+  const added = state.replicaSets.some(
+    ({ name, role, registered }) => role === 'shardServer' && (registered || !reported.restorableUntil) && !sets.includes(name),
+  );
+  if (listed.rangeEndReason && (added || !reported.restorableUntil)) return withListedRange({}, listed);
+  return added ? { rangeEndReason: 'a shard was added', ...withListedRange(status) } : {};
 }
 
 function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: RangeEnd = {}): RangeEnd {
