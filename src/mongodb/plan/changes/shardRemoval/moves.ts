@@ -3,9 +3,11 @@
 import { backoff } from '../../../../base/backoff.ts';
 import { type Bytes, DAY, formatDuration, HOUR, MIB, type Millis, SECOND } from '../../../../base/units.ts';
 import { compareSeries } from '../../../../model/index.ts';
-import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
+import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { DrainFacts, Move, UnshardedCollection } from '../../../../protocol/shardRemoval.ts';
 import { leavingShards } from '../../core/activity/shardRemoval.ts';
+import { type Cluster, viewsOfSet } from '../../core/cluster.ts';
+import { primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 
@@ -45,22 +47,32 @@ type Failure = NonNullable<DrainFacts['failure']>;
 /** An election or a restart explains this many failures. */
 const QUICK_RETRIES = 2;
 
-export const isPersistent = ({ count }: Failure): boolean => count > QUICK_RETRIES;
+/** `moveCollection` applies the writes to different documents in parallel, and so out of order. */
+const isKeyConflict = ({ move, message }: Failure): boolean =>
+  move.command === 'moveCollection' && message.includes('E11000');
+const APPLIER_TASKS = 'spec.shard.additionalMongodConfig.setParameter.reshardingOplogBatchTaskCount';
+
+export const isPersistent = (failure: Failure): boolean => failure.count > QUICK_RETRIES || isKeyConflict(failure);
 
 /** Even a failed `moveCollection` ends the restorable range. */
 export const retryDelay = (failure: Failure): Millis =>
-  isPersistent(failure) ? backoff(failure.count - QUICK_RETRIES, HOUR, DAY) : failure.count * 15 * SECOND;
+  isPersistent(failure) ? backoff(Math.max(1, failure.count - QUICK_RETRIES), HOUR, DAY) : failure.count * 15 * SECOND;
 
-export function moveRemedy(failure: Failure): Remedy {
-  const { move, message } = failure;
-  // moveCollection applies the writes to different documents out of order.
-  const fix = message.includes('E11000')
-    ? 'pause the writes that give a unique key to another document'
-    : 'correct the cause';
-  return manual(
-    `${fix}, then run ${move.command} yourself or wait up to ${formatDuration(retryDelay(failure))} for the next attempt`,
-  );
+export const failureText = (failure: Failure): string =>
+  `the move of ${moveText(failure.move)} failed${isKeyConflict(failure) ? ', because applications pass a unique key from one document to another' : ''}: ${failure.message}`;
+
+export function moveRemedies(failure: Failure): readonly [Remedy, ...Remedy[]] {
+  const retry = `then run ${failure.move.command} yourself or wait up to ${formatDuration(retryDelay(failure))} for the next attempt`;
+  return isKeyConflict(failure)
+    ? [
+        editSpec(`set ${APPLIER_TASKS} to 1, which repeats the move with the writes in order`, APPLIER_TASKS),
+        manual(`pause those writes, ${retry}`),
+      ]
+    : [manual(`correct the cause, ${retry}`)];
 }
+
+export const primariesOf = (cluster: Cluster, shards: readonly { readonly name: string }[]): readonly string[] =>
+  shards.flatMap(({ name }) => primaryOf(viewsOfSet(cluster, name))?.member.name ?? []);
 
 export const isEmpty = ({ chunks, collectionCount, databaseCount }: DrainFacts): boolean =>
   chunks + collectionCount + databaseCount === 0;

@@ -27,14 +27,14 @@ export const leavingText = (input: PlannerInput): string =>
       .toReversed(),
   );
 
-export function cannotRemove(input: PlannerInput, cause: string, remedy: Remedy): Block {
+export function cannotRemove(input: PlannerInput, cause: string, ...remedies: readonly [Remedy, ...Remedy[]]): Block {
   const reversible = input.state.drainingShards === undefined || hasDrainCommands(input.state);
   const revert = reversible ? [editSpec('raise spec.shardCount again', 'spec.shardCount')] : [];
   return blocked(
     'CannotRemoveShard',
     'person',
     `${leavingText(input)} cannot be removed: ${cause}`,
-    remedy,
+    ...remedies,
     ...revert,
   );
 }

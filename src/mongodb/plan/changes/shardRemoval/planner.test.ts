@@ -10,7 +10,8 @@ import type { Desired } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
 import { detailedPreview } from '../../preview/preview.ts';
 import { status } from '../../status/status.ts';
-import { guard, startStep } from '../../steps.ts';
+import { disruptionsOf, guard, startStep, underWay } from '../../steps.ts';
+import { updateShardRemoval } from './state.ts';
 
 const three = sharded({}, { shards: 3 });
 const hosts = [host('db1', { executables: { mongod: [three.version], mongos: [three.version] } })];
@@ -31,7 +32,8 @@ interface Case {
 
 function clusterOf({ keep = 2, draining = [S2], fcv = '8.0', facts, spec }: Case = {}): Cluster {
   const replicaSets = created.state.replicaSets.map((set) => ({ ...set, fcv }));
-  const state = { ...created.state, replicaSets, ...(draining.length > 0 && { drainingShards: draining }) };
+  const lastMove = { at: 0, generation: three.generation, locked: [] };
+  const state = { ...created.state, replicaSets, lastMove, ...(draining.length > 0 && { drainingShards: draining }) };
   const shards = [S0, S1, S2].map((name) => ({ name, draining: draining.includes(name) }));
   const volume = { id: 'v', totalBytes: 100 * GIB, freeBytes: 60 * GIB };
   const members = created.observed.members.map((m) => ({ ...m, facts: m.facts && { ...m.facts, volume } }));
@@ -180,7 +182,24 @@ test('a drain stalls an hour after its last migration', () => {
   expect(reasons).toEqual([undefined, 'Stalled']);
 });
 
-test('a move that keeps failing on a unique key names the writes to pause', () => {
-  const facts = { ...SHOP, failure: { ...failure, count: 3, message: 'E11000 duplicate key error' } };
-  expect(planOf(clusterOf({ facts })).blocks[0]?.fix).toContain('give a unique key to another document');
+test('a unique key blocks a move at once, and a new spec repeats it', () => {
+  const move = { command: 'moveCollection', name: small.name } as const;
+  const facts = { collections: [small], collectionCount: 1, failure: { ...failure, move, message: 'E11000' } };
+  expect(planOf(clusterOf({ facts })).blocks[0]?.fix).toContain('reshardingOplogBatchTaskCount');
+  const spec = { generation: three.generation + 1 };
+  expect(planOf(clusterOf({ facts, spec })).act?.steps).toMatchObject([{ move }]);
+});
+
+test('movePrimary locks both primaries until it is seen to have ended', () => {
+  const cluster = clusterOf({ facts: SHOP });
+  const { observed, desired, state } = cluster;
+  const step = planOf(cluster).act!.steps[0]!;
+  const primaries = [`${S2}-0`, `${S0}-0`];
+  expect(disruptionsOf(step, state, observed, desired).map(({ member }) => member)).toEqual(primaries);
+  const held = [
+    clusterOf({ facts: { moving: move } }).observed,
+    { ...observed, drain: { problem: 'timeout' } },
+    observed,
+  ].map((next) => underWay(updateShardRemoval(startStep(state, step, 'id', HOUR), next), desired));
+  expect(held).toEqual([primaries, primaries, []]);
 });

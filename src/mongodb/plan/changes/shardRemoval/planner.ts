@@ -14,12 +14,14 @@ import { groupsOf } from '../../core/topology.ts';
 import { closedWindow } from '../../core/windows.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import {
+  failureText,
   hasDrainCommands,
   isEmpty,
   isPersistent,
-  moveRemedy,
+  moveRemedies,
   moveText,
   nextMove,
+  primariesOf,
   recipients,
   retryDelay,
 } from './moves.ts';
@@ -95,13 +97,14 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
   }
   if (facts.chunks > 0) return [chunkWait(input, facts)];
   const move = nextMove(state, facts);
+  const primaries = primariesOf(input, [...leaving, to]);
   if (move !== null)
     return [
       spaceBlock(input, moveText(move), move.bytes, [to]) ??
-        moveWait(input, facts, move) ??
+        moveWait(input, facts, move, [...leaving, to]) ??
         act(
           'ShardRemoval',
-          [{ kind: 'moveData', via, move, to: to.name }],
+          [{ kind: 'moveData', via, move, to: to.name, primaries, generation: desired.generation }],
           `move ${moveText(move)} to ${to.name}`,
         ),
     ];
@@ -150,12 +153,14 @@ function disruptionWait(input: PlannerInput, what: string): Decision | null {
       );
 }
 
-function moveWait(input: PlannerInput, { failure }: DrainFacts, move: Move): Decision | null {
+function moveWait(input: PlannerInput, { failure }: DrainFacts, move: Move, shards: readonly { readonly name: string }[]): Decision | null {
   const what = `the move of ${moveText(move)}`;
-  if (failure?.move.name === move.name && failure.ageMillis < retryDelay(failure)) {
-    const cause = `${what} failed: ${failure.message}`;
+  // A new spec may correct the cause.
+  const sameSpec = input.state.lastMove?.generation === input.desired.generation;
+  if (sameSpec && failure?.move.name === move.name && failure.ageMillis < retryDelay(failure)) {
+    const cause = failureText(failure);
     return isPersistent(failure)
-      ? cannotRemove(input, cause, moveRemedy(failure))
+      ? cannotRemove(input, cause, ...moveRemedies(failure))
       : wait('Backoff', soon(input), cause);
   }
   // A move can lose an index that is being built.
@@ -164,6 +169,9 @@ function moveWait(input: PlannerInput, { failure }: DrainFacts, move: Move): Dec
     .find(({ namespace }) => namespace.split('.')[0] === move.name.split('.')[0]);
   if (build !== undefined)
     return wait('MovingData', soon(input), `${what} waits for an index build on ${build.namespace}`);
+  const unknown = shards.find((shard) => primariesOf(input, [shard]).length === 0);
+  if (unknown !== undefined)
+    return wait('ShardDraining', soon(input), `${what} waits for a report from the primary of ${unknown.name}`);
   return disruptionWait(input, what) ?? backingOff(input, 'moveData', 'cluster');
 }
 

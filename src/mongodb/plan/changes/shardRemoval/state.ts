@@ -1,5 +1,5 @@
 import { isOnLostHost } from '../../core/damage.ts';
-import { views } from '../../core/interpret.ts';
+import { hasEnded, views } from '../../core/interpret.ts';
 import { retire } from '../../core/state.ts';
 import type { Observed, State } from '../../core/types.ts';
 
@@ -26,6 +26,18 @@ export const withoutShard = (state: State, shard: string): State => ({
   replicaSets: state.replicaSets.filter(({ name }) => name !== shard),
 });
 
+/** Without a report on the move, its locks stay while the members may still be primary. */
+function updateMoveLocks(state: State, observed: Observed): State {
+  const { lastMove } = state;
+  if (!lastMove?.locked.length) return state;
+  const { facts, problem } = observed.drain ?? {};
+  const interrupted = views(state, observed).some(
+    (view) => lastMove.locked.includes(view.member.name) && (hasEnded(view) || view.database?.writablePrimary === false),
+  );
+  const running = problem === undefined ? facts?.moving !== undefined : !interrupted;
+  return running ? state : { ...state, lastMove: { ...lastMove, locked: [] } };
+}
+
 /** A removal has ended when the shard's files are gone, and no router's report can be mistaken for its successor. */
 export function updateShardRemoval(state: State, observed: Observed): State {
   const remains = (shard: string): boolean =>
@@ -34,5 +46,5 @@ export function updateShardRemoval(state: State, observed: Observed): State {
     views(state, observed).some(({ database }) =>
       database?.router?.shards?.some(({ name }) => name === shard),
     );
-  return (state.drainingShards ?? []).filter((shard) => !remains(shard)).reduce(withoutDraining, state);
+  return (state.drainingShards ?? []).filter((shard) => !remains(shard)).reduce(withoutDraining, updateMoveLocks(state, observed));
 }

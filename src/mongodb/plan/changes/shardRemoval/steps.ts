@@ -1,4 +1,4 @@
-import { formatList } from '../../../../base/units.ts';
+import { DAY, formatList } from '../../../../base/units.ts';
 import type { DrainFacts } from '../../../../protocol/shardRemoval.ts';
 import { withLeavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Cluster } from '../../core/cluster.ts';
@@ -10,6 +10,7 @@ import {
   CONFLICTS_WITH_BACKUPS,
   clusterTarget,
   type Description,
+  type Disruption,
   NO_CONFLICTS,
   NO_STATE_UPDATES,
   noImpact,
@@ -18,7 +19,7 @@ import {
   type StepTable,
 } from '../../core/stepDefinition.ts';
 import { updateRouters } from '../../lifecycle/sharding/steps.ts';
-import { hasDrainCommands, onlineMoves } from './moves.ts';
+import { hasDrainCommands, moveText, onlineMoves, primariesOf } from './moves.ts';
 import { removalDecisions } from './planner.ts';
 import { withDraining, withoutDraining, withoutShard } from './state.ts';
 import type { ShardRemovalStep } from './types.ts';
@@ -39,6 +40,10 @@ function guard(step: ShardRemovalStep, input: GuardInput): Refusal | null {
     ? guardRouter(step, input)
     : refuse('Stale', 'the shards or the spec have changed');
 }
+
+/** The members keep running, so one that is down elsewhere in the shard does not prevent the step. */
+const locksOn = (members: readonly string[], why: string): readonly Disruption[] =>
+  members.map((member) => ({ member, why, mode: 'weak', stallsWrites: true, duration: DAY }));
 
 const COMMON = {
   guard,
@@ -69,7 +74,13 @@ export const SHARD_REMOVAL_STEPS: StepTable<ShardRemovalStep> = {
   moveData: {
     ...COMMON,
     target: clusterTarget,
-    onIntent: (state, _, { now }) => ({ ...state, lastMoveAt: now }),
+    disruptions: ({ primaries, move }) => locksOn(primaries, `move ${moveText(move)}`),
+    conflicts: { ...CONFLICTS_WITH_BACKUPS, locksHeld: ({ lastMove }) => lastMove?.locked ?? [] },
+    // An election aborts movePrimary. moveCollection survives one, and can take days.
+    onIntent: (state, { move, primaries, generation }, { now }) => ({
+      ...state,
+      lastMove: { at: now, generation, locked: move.command === 'movePrimary' ? primaries : [] },
+    }),
     // A preview shows all moves of a kind as one step.
     predict: (model, { move }) =>
       withDrainFacts(model, (facts) =>
@@ -85,6 +96,7 @@ export const SHARD_REMOVAL_STEPS: StepTable<ShardRemovalStep> = {
   },
   removeShard: {
     ...ON_SHARD,
+    disruptions: ({ replicaSet: name }, cluster) => locksOn(primariesOf(cluster, [{ name }]), `remove shard ${name}`),
     onSuccess: (state, { replicaSet }) => withoutShard(withDraining(state, replicaSet), replicaSet),
     predict: (model, { replicaSet }) => ({
       ...updateRouters(model, ({ shards }) => ({

@@ -83,7 +83,7 @@ export function otherWork(input: QueueInput, plan: Plan): string | null {
   if (member !== undefined) return `a rollout: ${busyText(member)}`;
   const { problem, facts: { failure } = {} } = observed.drain ?? {};
   const retries = failure && !isPersistent(failure) && failure.ageMillis < retryDelay(failure);
-  const betweenMoves = state.lastMoveAt !== undefined && (problem !== undefined || retries);
+  const betweenMoves = state.lastMove !== undefined && (problem !== undefined || retries);
   if (betweenMoves || plan.act?.because === 'ShardRemoval') return 'the removal of a shard';
   if (plan.act?.steps.some((step) => conflicts(input, step))) return `a rollout: ${plan.act.detail}`;
   const between = plan.waits.find(({ on }) => on === 'ClientsLookAgain' || on === 'BalancerFinishing');

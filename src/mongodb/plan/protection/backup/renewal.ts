@@ -20,7 +20,7 @@ export function renewalReason(input: PlannerInput): string | null {
 export function nextRenewal(state: State): Millis {
   const { renewal } = backupState(state);
   // The moves of a shard's removal do not recur, and a queued backup lets them go first.
-  return renewal === undefined || renewal.at < (state.lastMoveAt ?? 0) ? 0 : renewal.at + renewal.delay;
+  return renewal === undefined || renewal.at < (state.lastMove?.at ?? 0) ? 0 : renewal.at + renewal.delay;
 }
 
 export function withRenewal(state: State, now: Millis): State {
