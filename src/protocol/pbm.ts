@@ -196,7 +196,10 @@ const checkedRanges = {
 export type CheckedRanges = ObjectOf<typeof checkedRanges>;
 
 export const topologyOf = ({ replicaSets }: Pick<PbmBackup, 'replicaSets'>): string =>
-  replicaSets.map(({ name }) => name).sort().join();
+  replicaSets
+    .map(({ name }) => name)
+    .sort()
+    .join();
 
 /** The `endReason` of a range after which saving stopped. Only the control plane knows whether a restore stopped it. */
 export const OPLOG_NOT_SAVED = 'the oplog has a gap, in which it was not saved';

@@ -94,7 +94,8 @@ export async function checkChunk(
     found.push({ ...lost, from: Math.min(lost.from, ...[...open].map(timeOf)) });
     open.clear();
   };
-  if (previous < start) lose({ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED, gapIn: chunk.rs });
+  if (previous < start)
+    lose({ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED, gapIn: chunk.rs });
   let { sizes } = check;
   const physicalBreaks = [...(check.physicalBreaks ?? [])];
   /** By `pbmOnly`. */
@@ -167,15 +168,24 @@ export const checkOfSets = (check: OplogCheck, has: (replicaSet: string) => bool
 });
 
 /** The oplog of a removed shard can end inside a transaction, which must limit only the backups that have the shard. */
-export function checkedClusterRanges({ ranges, removedShards }: CheckedRanges, check: OplogCheck): CheckedRanges {
+export function checkedClusterRanges(
+  { ranges, removedShards }: CheckedRanges,
+  check: OplogCheck,
+): CheckedRanges {
   if (removedShards === undefined) return checkedRanges(ranges, check);
   const gaps = { ...check, breaks: check.breaks.filter(({ gapIn }) => gapIn !== undefined) };
   const own = Object.entries(removedShards).map(([shard, saved]) => [
     shard,
-    splitRanges(saved, checkOfSets(gaps, (set) => set === shard)),
+    splitRanges(
+      saved,
+      checkOfSets(gaps, (set) => set === shard),
+    ),
   ]);
   return {
-    ...checkedRanges(ranges, checkOfSets(check, (set) => !(set in removedShards))),
+    ...checkedRanges(
+      ranges,
+      checkOfSets(check, (set) => !(set in removedShards)),
+    ),
     removedShards: Object.fromEntries(own),
   };
 }

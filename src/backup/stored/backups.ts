@@ -1,7 +1,13 @@
 /** Lists and deletes the backups on a storage. */
 
 import { type Bytes, MIB, SECOND } from '../../base/units.ts';
-import { type CheckedRanges, type PbmBackup, type PbmRange, type StoredBackups, topologyOf } from '../../protocol/pbm.ts';
+import {
+  type CheckedRanges,
+  type PbmBackup,
+  type PbmRange,
+  type StoredBackups,
+  topologyOf,
+} from '../../protocol/pbm.ts';
 import { archiveRanges } from '../archive/chains.ts';
 import { ARCHIVE_FILE, segmentsAmong } from '../archive/layout.ts';
 import {
@@ -174,7 +180,9 @@ function rangesOfChunks(
       base ? checkOfSets(check, (set) => base.replicaSets.some(({ name }) => name === set)) : check,
     );
   const succeeded = backups.filter(({ state }) => state === 'succeeded');
-  const earlier = [...Map.groupBy(succeeded, topologyOf)].slice(1).map(([topology, [base]]) => [topology, rangesAfter(base)]);
+  const earlier = [...Map.groupBy(succeeded, topologyOf)]
+    .slice(1)
+    .map(([topology, [base]]) => [topology, rangesAfter(base)]);
   return {
     ...rangesAfter(succeeded[0]),
     ...(earlier.length > 0 && { earlierTopologies: Object.fromEntries(earlier) }),

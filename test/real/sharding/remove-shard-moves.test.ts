@@ -28,7 +28,9 @@ test('a move waits for its locks, explains a key conflict, and succeeds with the
     await db.apply({ shardCount: 1 });
     await new Backups(db).untilDatabase(({ now = '' }) => /move.*kernel|kernel.*move/.test(now));
     await stack.run('maintenance', 'drop', 'kernel');
-    expect(await db.blocked('CannotRemoveShard')).toMatch(/pass a unique key.*seat_1.*reshardingOplogBatchTaskCount/);
+    expect(await db.blocked('CannotRemoveShard')).toMatch(
+      /pass a unique key.*seat_1.*reshardingOplogBatchTaskCount/,
+    );
     await db.change({ shard: withParameters({ reshardingOplogBatchTaskCount: 1 }) });
   }
 
@@ -42,7 +44,12 @@ test('a move waits for its locks, explains a key conflict, and succeeds with the
         await bookings.insertOne({ _id: ++last, seat: 1 });
       }
     }
-    await Promise.all([rebook(), remove().finally(() => { running = false; })]);
+    await Promise.all([
+      rebook(),
+      remove().finally(() => {
+        running = false;
+      }),
+    ]);
     expect(await bookings.find().toArray()).toEqual([{ _id: last, seat: 1 }]);
   }, 'databaseAdmin');
   expect((await db.command({ listShards: 1 }))['shards']).toHaveLength(1);

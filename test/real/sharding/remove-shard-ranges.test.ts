@@ -65,7 +65,17 @@ test('a new base follows the addition, and the earlier ranges stay', async () =>
 test.each(['before', 'during', 'after'])('the last time offered %s the absence restores', async (period) => {
   const { backup, books } = periods.get(period)!;
   const { restorableUntil = '' } = await backups.finished(backup);
-  await stack.run('restore', 'clone', 'bank', period, '--backup', backup, '--time', restorableUntil, '--no-wait');
+  await stack.run(
+    'restore',
+    'clone',
+    'bank',
+    period,
+    '--backup',
+    backup,
+    '--time',
+    restorableUntil,
+    '--no-wait',
+  );
   const copy = new Database(stack, period, {});
   await copy.ready();
   expect(await readBooks(copy)).toEqual(books);

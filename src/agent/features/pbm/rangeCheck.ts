@@ -58,7 +58,10 @@ export class RangeCheck {
     const shown = ranges
       .filter(({ start }) => start <= limit)
       .map(({ start, end }) => ({ start, end: Math.min(end, limit) }));
-    const pitr = this.#check === null ? { unchecked: true } : checkedClusterRanges({ ...inventory.pitr, ranges: shown }, this.#check);
+    const pitr =
+      this.#check === null
+        ? { unchecked: true }
+        : checkedClusterRanges({ ...inventory.pitr, ranges: shown }, this.#check);
     return { ...inventory, pitr: { ...inventory.pitr, ...pitr } };
   }
 

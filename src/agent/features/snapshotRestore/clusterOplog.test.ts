@@ -1,7 +1,13 @@
 import { Long, Timestamp } from 'mongodb';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Scratch, scratch } from '../../../../test/support/agent/scratch.ts';
-import { checkChunk, checkedClusterRanges, checkedRanges, splitRanges, UNCHECKED } from '../../../backup/oplog/breaks.ts';
+import {
+  checkChunk,
+  checkedClusterRanges,
+  checkedRanges,
+  splitRanges,
+  UNCHECKED,
+} from '../../../backup/oplog/breaks.ts';
 import { rangesOf } from '../../../backup/pbmMetadata.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
 import { directoryFiles, type StorageFiles } from '../../../backup/storage/files.ts';

@@ -372,7 +372,11 @@ export interface State extends ExposureState {
   /** The shards that were told to drain, until that is cancelled or nothing of them is left. */
   readonly drainingShards?: readonly string[];
   /** The last move of a collection or database off such a shard. `locked` has the primaries of a running `movePrimary`. */
-  readonly lastMove?: { readonly at: Millis; readonly generation: number; readonly locked: readonly string[] };
+  readonly lastMove?: {
+    readonly at: Millis;
+    readonly generation?: number;
+    readonly locked: readonly string[];
+  };
   /** The last balancer change that a router confirmed. Other routers report it with a delay. */
   readonly balancerSet?: { readonly on: boolean; readonly at: Millis; readonly autoMerge?: boolean };
   /**

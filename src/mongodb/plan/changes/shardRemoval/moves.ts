@@ -52,11 +52,14 @@ const isKeyConflict = ({ move, message }: Failure): boolean =>
   move.command === 'moveCollection' && message.includes('E11000');
 const APPLIER_TASKS = 'spec.shard.additionalMongodConfig.setParameter.reshardingOplogBatchTaskCount';
 
-export const isPersistent = (failure: Failure): boolean => failure.count > QUICK_RETRIES || isKeyConflict(failure);
+export const isPersistent = (failure: Failure): boolean =>
+  failure.count > QUICK_RETRIES || isKeyConflict(failure);
 
 /** Even a failed `moveCollection` ends the restorable range. */
 export const retryDelay = (failure: Failure): Millis =>
-  isPersistent(failure) ? backoff(Math.max(1, failure.count - QUICK_RETRIES), HOUR, DAY) : failure.count * 15 * SECOND;
+  isPersistent(failure)
+    ? backoff(Math.max(1, failure.count - QUICK_RETRIES), HOUR, DAY)
+    : failure.count * 15 * SECOND;
 
 export const failureText = (failure: Failure): string =>
   `the move of ${moveText(failure.move)} failed${isKeyConflict(failure) ? ', because applications pass a unique key from one document to another' : ''}: ${failure.message}`;
@@ -71,8 +74,10 @@ export function moveRemedies(failure: Failure): readonly [Remedy, ...Remedy[]] {
     : [manual(`correct the cause, ${retry}`)];
 }
 
-export const primariesOf = (cluster: Cluster, shards: readonly { readonly name: string }[]): readonly string[] =>
-  shards.flatMap(({ name }) => primaryOf(viewsOfSet(cluster, name))?.member.name ?? []);
+export const primariesOf = (
+  cluster: Cluster,
+  shards: readonly { readonly name: string }[],
+): readonly string[] => shards.flatMap(({ name }) => primaryOf(viewsOfSet(cluster, name))?.member.name ?? []);
 
 export const isEmpty = ({ chunks, collectionCount, databaseCount }: DrainFacts): boolean =>
   chunks + collectionCount + databaseCount === 0;

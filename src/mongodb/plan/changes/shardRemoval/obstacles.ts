@@ -27,7 +27,11 @@ export const leavingText = (input: PlannerInput): string =>
       .toReversed(),
   );
 
-export function cannotRemove(input: PlannerInput, cause: string, ...remedies: readonly [Remedy, ...Remedy[]]): Block {
+export function cannotRemove(
+  input: PlannerInput,
+  cause: string,
+  ...remedies: readonly [Remedy, ...Remedy[]]
+): Block {
   const reversible = input.state.drainingShards === undefined || hasDrainCommands(input.state);
   const revert = reversible ? [editSpec('raise spec.shardCount again', 'spec.shardCount')] : [];
   return blocked(

@@ -33,7 +33,12 @@ interface Case {
 function clusterOf({ keep = 2, draining = [S2], fcv = '8.0', facts, spec }: Case = {}): Cluster {
   const replicaSets = created.state.replicaSets.map((set) => ({ ...set, fcv }));
   const lastMove = { at: 0, generation: three.generation, locked: [] };
-  const state = { ...created.state, replicaSets, lastMove, ...(draining.length > 0 && { drainingShards: draining }) };
+  const state = {
+    ...created.state,
+    replicaSets,
+    lastMove,
+    ...(draining.length > 0 && { drainingShards: draining }),
+  };
   const shards = [S0, S1, S2].map((name) => ({ name, draining: draining.includes(name) }));
   const volume = { id: 'v', totalBytes: 100 * GIB, freeBytes: 60 * GIB };
   const members = created.observed.members.map((m) => ({ ...m, facts: m.facts && { ...m.facts, volume } }));
@@ -184,10 +189,17 @@ test('a drain stalls an hour after its last migration', () => {
 
 test('a unique key blocks a move at once, and a new spec repeats it', () => {
   const move = { command: 'moveCollection', name: small.name } as const;
-  const facts = { collections: [small], collectionCount: 1, failure: { ...failure, move, message: 'E11000' } };
+  const facts = {
+    collections: [small],
+    collectionCount: 1,
+    failure: { ...failure, move, message: 'E11000' },
+  };
   expect(planOf(clusterOf({ facts })).blocks[0]?.fix).toContain('reshardingOplogBatchTaskCount');
   const spec = { generation: three.generation + 1 };
-  expect(planOf(clusterOf({ facts, spec })).act?.steps).toMatchObject([{ move }]);
+  const { observed, desired, state } = clusterOf({ facts, spec });
+  const step = planOf({ observed, desired, state }).act!.steps[0]!;
+  expect(step).toMatchObject({ move });
+  expect(guard(step, observed, desired, startStep(state, step, 'id', HOUR), HOUR)).toBeNull();
 });
 
 test('movePrimary locks both primaries until it is seen to have ended', () => {

@@ -13,6 +13,7 @@ import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { groupsOf } from '../../core/topology.ts';
 import { closedWindow } from '../../core/windows.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
+import { needsSettings } from '../rollout/settingsNeed.ts';
 import {
   failureText,
   hasDrainCommands,
@@ -153,7 +154,12 @@ function disruptionWait(input: PlannerInput, what: string): Decision | null {
       );
 }
 
-function moveWait(input: PlannerInput, { failure }: DrainFacts, move: Move, shards: readonly { readonly name: string }[]): Decision | null {
+function moveWait(
+  input: PlannerInput,
+  { failure }: DrainFacts,
+  move: Move,
+  shards: readonly { readonly name: string }[],
+): Decision | null {
   const what = `the move of ${moveText(move)}`;
   // A new spec may correct the cause.
   const sameSpec = input.state.lastMove?.generation === input.desired.generation;
@@ -171,7 +177,13 @@ function moveWait(input: PlannerInput, { failure }: DrainFacts, move: Move, shar
     return wait('MovingData', soon(input), `${what} waits for an index build on ${build.namespace}`);
   const unknown = shards.find((shard) => primariesOf(input, [shard]).length === 0);
   if (unknown !== undefined)
-    return wait('ShardDraining', soon(input), `${what} waits for a report from the primary of ${unknown.name}`);
+    return wait(
+      'ShardDraining',
+      soon(input),
+      `${what} waits for a report from the primary of ${unknown.name}`,
+    );
+  if (input.all.some((view) => view.database?.writablePrimary && needsSettings(input, view)))
+    return wait('ShardDraining', soon(input), `${what} waits for the new settings`);
   return disruptionWait(input, what) ?? backingOff(input, 'moveData', 'cluster');
 }
 

@@ -32,7 +32,9 @@ function updateMoveLocks(state: State, observed: Observed): State {
   if (!lastMove?.locked.length) return state;
   const { facts, problem } = observed.drain ?? {};
   const interrupted = views(state, observed).some(
-    (view) => lastMove.locked.includes(view.member.name) && (hasEnded(view) || view.database?.writablePrimary === false),
+    (view) =>
+      lastMove.locked.includes(view.member.name) &&
+      (hasEnded(view) || view.database?.writablePrimary === false),
   );
   const running = problem === undefined ? facts?.moving !== undefined : !interrupted;
   return running ? state : { ...state, lastMove: { ...lastMove, locked: [] } };
@@ -46,5 +48,7 @@ export function updateShardRemoval(state: State, observed: Observed): State {
     views(state, observed).some(({ database }) =>
       database?.router?.shards?.some(({ name }) => name === shard),
     );
-  return (state.drainingShards ?? []).filter((shard) => !remains(shard)).reduce(withoutDraining, updateMoveLocks(state, observed));
+  return (state.drainingShards ?? [])
+    .filter((shard) => !remains(shard))
+    .reduce(withoutDraining, updateMoveLocks(state, observed));
 }

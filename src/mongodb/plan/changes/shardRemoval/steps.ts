@@ -77,10 +77,12 @@ export const SHARD_REMOVAL_STEPS: StepTable<ShardRemovalStep> = {
     disruptions: ({ primaries, move }) => locksOn(primaries, `move ${moveText(move)}`),
     conflicts: { ...CONFLICTS_WITH_BACKUPS, locksHeld: ({ lastMove }) => lastMove?.locked ?? [] },
     // An election aborts movePrimary. moveCollection survives one, and can take days.
-    onIntent: (state, { move, primaries, generation }, { now }) => ({
+    onIntent: (state, { move, primaries }, { now }) => ({
       ...state,
-      lastMove: { at: now, generation, locked: move.command === 'movePrimary' ? primaries : [] },
+      lastMove: { ...state.lastMove, at: now, locked: move.command === 'movePrimary' ? primaries : [] },
     }),
+    onSuccess: (state, { generation }) =>
+      state.lastMove ? { ...state, lastMove: { ...state.lastMove, generation } } : state,
     // A preview shows all moves of a kind as one step.
     predict: (model, { move }) =>
       withDrainFacts(model, (facts) =>
@@ -96,7 +98,8 @@ export const SHARD_REMOVAL_STEPS: StepTable<ShardRemovalStep> = {
   },
   removeShard: {
     ...ON_SHARD,
-    disruptions: ({ replicaSet: name }, cluster) => locksOn(primariesOf(cluster, [{ name }]), `remove shard ${name}`),
+    disruptions: ({ replicaSet: name }, cluster) =>
+      locksOn(primariesOf(cluster, [{ name }]), `remove shard ${name}`),
     onSuccess: (state, { replicaSet }) => withoutShard(withDraining(state, replicaSet), replicaSet),
     predict: (model, { replicaSet }) => ({
       ...updateRouters(model, ({ shards }) => ({

@@ -8,7 +8,14 @@ interface OnShard {
 export type ShardRemovalStep =
   | ({ readonly kind: 'drainShard' } & OnShard)
   | ({ readonly kind: 'stopDraining' } & OnShard)
-  | { readonly kind: 'moveData'; readonly via: string; readonly move: Move; readonly to: string; readonly primaries: readonly string[]; readonly generation: number }
+  | {
+      readonly kind: 'moveData';
+      readonly via: string;
+      readonly move: Move;
+      readonly to: string;
+      readonly primaries: readonly string[];
+      readonly generation: number;
+    }
   /** Succeeds when a majority of the config servers no longer list the shard. */
   | ({ readonly kind: 'removeShard' } & OnShard);
 

@@ -161,6 +161,9 @@ test('the saved oplog of a removed shard limits only the backups that have it', 
       { ranges: [{ start: 0, end: DAY }], earlierTopologies },
       { ...listed(MINUTE), replicaSets: names.map((name) => ({ name, configServer: name === 'cfg' })) },
     );
-  expect(range('s1', 's0', 'cfg')).toEqual({ restorableUntil: timeText(HOUR), rangeEndReason: 'a shard was removed' });
+  expect(range('s1', 's0', 'cfg')).toEqual({
+    restorableUntil: timeText(HOUR),
+    rangeEndReason: 'a shard was removed',
+  });
   expect(range('s0', 'cfg')).toEqual({ restorableUntil: timeText(DAY) });
 });

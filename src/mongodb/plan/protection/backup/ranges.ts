@@ -90,7 +90,10 @@ function withRemovedShards(
 }
 
 /** Of a backup in the listing of a storage. An older agent does not list the archive. */
-export function listedRangeOf(folder: Omit<StoredBackups, 'prefix' | 'backups'>, backup: PbmBackup): RangeEnd {
+export function listedRangeOf(
+  folder: Omit<StoredBackups, 'prefix' | 'backups'>,
+  backup: PbmBackup,
+): RangeEnd {
   const sets = backup.replicaSets.map(({ name }) => name);
   if (!backup.snapshot?.source.continuous) {
     const earlier = folder.earlierTopologies?.[topologyOf(backup)];
@@ -192,16 +195,18 @@ function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd 
 
 /** PBM's inventory omits the periods in which a current shard was absent. The status has them until the storage is listed. */
 function rangeBeforeNewShard(
-  { state }: PlannerInput,
+  { state, desired }: PlannerInput,
   { status }: BackupRequest,
   reported: RangeEnd,
   listed: RangeEnd = {},
 ): RangeEnd {
-  const sets = status.replicaSets ?? [];
-  if (sets.length < 2 || timeOf(status.restoreTo) < backupState(state).oplogPrunedTo) return {};
+  if (desired.sharded === null || timeOf(status.restoreTo) < backupState(state).oplogPrunedTo) return {};
   // The inventory can show the shard before the state does.
   const added = state.replicaSets.some(
-    ({ name, role, registered }) => role === 'shardServer' && (registered || !reported.restorableUntil) && !sets.includes(name),
+    ({ name, role, registered }) =>
+      role === 'shardServer' &&
+      (registered || !reported.restorableUntil) &&
+      status.replicaSets?.includes(name) === false,
   );
   if (listed.rangeEndReason && (added || !reported.restorableUntil)) return withListedRange({}, listed);
   return added ? { rangeEndReason: 'a shard was added', ...withListedRange(status) } : {};
