@@ -282,6 +282,8 @@ export const memberFacts = object({
   features: list(text).exactOptional(),
   /** Absent if it is unknown. */
   memory: memoryFacts.exactOptional(),
+  /** `buildInfo.debug` of the last process that responded. */
+  debugBuild: flag.exactOptional(),
   /** Superseded by `features`. */
   commands: list(text).exactOptional(),
   /** How the previous process ended, if it was killed. */

@@ -106,7 +106,7 @@ test('A6.7 surplus members that were never deployed are retired with their servi
 
 test('A1.6 a series resolves to the Percona pin, and a plan changes nothing', async () => {
   await apply('series', { version: '7.0', paused: true });
-  expect((await stored('series'))?.spec).toMatchObject({ version: '7.0.43-23' });
+  expect((await stored('series'))?.spec).toMatchObject({ version: '7.0.48-25' });
   const plan = await admin.request('POST', '/api/v1/apply', {
     query: { dryRun: 'plan' },
     body: orders({ platform: 'zerops' }),

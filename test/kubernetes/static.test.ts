@@ -63,7 +63,7 @@ describe.runIf(ownCluster())('B2.15', () => {
     const after = (await belay.phase('mdb/other', 'Running')).status;
     expect([after?.['runningVersions'], after?.['warnings']]).toEqual([
       undefined,
-      [expect.stringContaining('TLS disabled')],
+      [expect.stringContaining('TLS disabled'), expect.stringContaining('debug build')],
     ]);
     const hosts = listAt(JSON.parse(await belay.cli('get', 'hosts', '-o', 'json')), 'items');
     expect(hosts.find((host) => JSON.stringify(host).includes('other-0.'))).toMatchObject({

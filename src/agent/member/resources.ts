@@ -1,4 +1,4 @@
-/** The memory, the enforced limits and the startup warnings of a member's process. */
+/** The memory, the enforced limits, the kind of build and the startup warnings of a member's process. */
 import type { MongoClient } from 'mongodb';
 import type { Log } from '../../base/log.ts';
 import type { MemberFacts, MemoryFacts } from '../../protocol/facts.ts';
@@ -13,6 +13,7 @@ interface Options {
   readonly paths: ServicePaths;
   readonly log: Log;
   readonly pid: () => number | null;
+  readonly changed: () => void;
   readonly warningsChanged?: () => void;
 }
 
@@ -21,14 +22,16 @@ export class ProcessResources {
   readonly #options: Options;
   #enforced: MemberFacts['enforced'];
   #memory: MemoryFacts | null = null;
+  #debugBuild = false;
   #inspectedPid: number | null = null;
 
   constructor(options: Options) {
     this.#options = options;
   }
 
-  get facts(): Pick<MemberFacts, 'memory' | 'enforced'> {
+  get facts(): Pick<MemberFacts, 'memory' | 'enforced' | 'debugBuild'> {
     return {
+      ...(this.#debugBuild && { debugBuild: true }),
       ...(this.#memory && { memory: this.#memory }),
       ...(this.#enforced && { enforced: this.#enforced }),
     };
@@ -46,8 +49,10 @@ export class ProcessResources {
     if (pid === null || pid === this.#inspectedPid || !client || !config) return;
     this.#inspectedPid = pid;
     this.#enforced &&= { ...this.#enforced, resourceLimits: hasLimits(pid, config.limits) };
-    readStartupWarnings(client).then(
-      (warnings) => {
+    Promise.all([readStartupWarnings(client), client.db('admin').command({ buildInfo: 1 })]).then(
+      ([warnings, { debug }]) => {
+        this.#debugBuild = debug === true;
+        this.#options.changed();
         this.startupWarnings = warnings;
         this.#options.warningsChanged?.();
       },

@@ -1,3 +1,6 @@
+import { CATALOG_READ_ON, catalogAgeWarning } from './catalog.ts';
+import { advisoriesFor } from './advisories.ts';
+import { DAY } from '../../base/units.ts';
 import { expect, test } from 'vitest';
 import {
   CATALOG,
@@ -11,8 +14,10 @@ import {
 
 test('A1.1 the catalog pins these builds, names the default and the deprecated one, and where they were read', () => {
   expect(CATALOG.map(({ version }) => version)).toEqual([
+    '8.0.38-16',
     '8.0.32-14',
     '8.0.29-13',
+    '7.0.48-25',
     '7.0.43-23',
     '7.0.40-22',
     '6.0.29-23',
@@ -22,9 +27,7 @@ test('A1.1 the catalog pins these builds, names the default and the deprecated o
   ]);
   expect(CATALOG.filter(({ deprecated }) => deprecated).map(({ version }) => version)).toEqual(['6.0.29-23']);
   expect(SUPPORTED_SERIES).toEqual(['8.3', '8.0', '7.0', '6.0']);
-  expect(new Set(CATALOG.map(({ source }) => source.index))).toEqual(
-    new Set(['psmdb-80', 'psmdb-70', 'psmdb-60'].map((name) => `${name} noble amd64 package index`)),
-  );
+  for (const { source, repository } of CATALOG) expect(source.index).toContain(repository);
   for (const { source } of CATALOG) expect(source.readOn).toMatch(/^\d{4}-\d{2}-\d{2}$/);
 });
 
@@ -67,3 +70,15 @@ test.each(['8.0.5-ent', '5.0', '10.0.1', '8.1.2', 'latest', '', '8', '8.0.x', '8
     });
   },
 );
+
+test('the catalog is old after 90 days', () => {
+  expect(catalogAgeWarning(Date.parse(CATALOG_READ_ON) + 90 * DAY)).toBeNull();
+  expect(catalogAgeWarning(Date.parse(CATALOG_READ_ON) + 91 * DAY)).toContain(CATALOG_READ_ON);
+});
+
+test('the rename advisory covers sharded clusters up to its fix', () => {
+  const affected = ['7.0.0', '7.0.44', '8.0.9', '8.0.32-14', '8.0.33', '8.3.12'];
+  const all = [...affected, '6.0.16', '7.0.45', '8.0.34', '8.0.34-15', '8.3.13', DEFAULT_VERSION];
+  expect(all.filter((version) => advisoriesFor(version, true).length > 0)).toEqual(affected);
+  expect(all.flatMap((version) => advisoriesFor(version, false))).toEqual([]);
+});

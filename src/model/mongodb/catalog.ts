@@ -1,3 +1,4 @@
+import { DAY, type Millis } from '../../base/units.ts';
 import {
   DEFAULT_SERIES,
   type Distribution,
@@ -40,36 +41,48 @@ export const PBM_VERSION = '2.16.0';
 export const PBM_PACKAGE_VERSION = `${PBM_VERSION}-1${PACKAGE_SUFFIX}`;
 /** Set while installing packages and when running the executables. */
 export const TELEMETRY_ENV: Readonly<Record<string, string>> = { PERCONA_TELEMETRY_DISABLE: '1' };
-/** When the package indexes behind the pins were read. */
-export const CATALOG_READ_ON = '2026-11-29';
+/** When the pins and the advisories were last compared with the vendors' publications. */
+export const CATALOG_READ_ON = '2026-12-28';
+/** Percona publishes a patch release about once a month. */
+const CATALOG_LIFETIME: Millis = 90 * DAY;
+/** The Percona pin of the default series. */
+export const DEFAULT_VERSION = '8.0.38-16';
 /** The vendor's package that sets up its repositories; not checked from here, so it stands in one place. */
 const RELEASE_PACKAGE_URL = 'https://repo.percona.com/apt/percona-release_latest.generic_all.deb';
 const RELEASE_PACKAGE_FILE = '/tmp/percona-release.deb';
 
-const build = (version: string, flags: { isDefault?: boolean } = {}): CatalogBuild => {
+const PACKAGE_INDEX: CatalogSource = { index: 'noble amd64 package index', readOn: '2026-11-29' };
+const RELEASE_NOTES: CatalogSource = { index: 'release notes', readOn: CATALOG_READ_ON };
+
+const build = (version: string, { index, readOn }: CatalogSource = PACKAGE_INDEX): CatalogBuild => {
   const series = seriesOf(version) ?? '';
   const repository = `psmdb-${series.replace('.', '')}`;
   return {
     version,
     series,
     repository,
-    isDefault: flags.isDefault ?? false,
+    isDefault: version === DEFAULT_VERSION,
     deprecated: findSeries(series)?.deprecated ?? false,
-    source: { index: `${repository} noble amd64 package index`, readOn: CATALOG_READ_ON },
+    source: { index: `${repository} ${index}`, readOn },
   };
 };
 
 /** All builds on offer, newest first. */
 export const CATALOG: readonly CatalogBuild[] = [
-  build('8.0.32-14', { isDefault: true }),
+  build('8.0.38-16', RELEASE_NOTES),
+  build('8.0.32-14'),
   build('8.0.29-13'),
+  build('7.0.48-25', RELEASE_NOTES),
   build('7.0.43-23'),
   build('7.0.40-22'),
   build('6.0.29-23'),
 ];
 
-/** The Percona pin of the default series. */
-export const DEFAULT_VERSION = '8.0.32-14';
+/** Null while the catalog is recent. */
+export const catalogAgeWarning = (now: Millis): string | null =>
+  now - Date.parse(CATALOG_READ_ON) > CATALOG_LIFETIME
+    ? `the catalog of builds and advisories dates from ${CATALOG_READ_ON} and may lack newer ones; upgrade Belay, or set spec.version to the vendor's latest patch release`
+    : null;
 
 /** The catalog's entry for an exact version. */
 export function findBuild(version: string): CatalogBuild | undefined {

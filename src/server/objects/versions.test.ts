@@ -6,12 +6,12 @@ import { withExactVersion } from './versions.ts';
 const host = (installed: string[], installable: string[] | null = []) => ({ installed, installable });
 
 test.each([
-  ['the Percona pin first', [host(['8.0.40', '8.0.35-17'], ['8.0.32-14'])], '8.0.32-14'],
+  ['the Percona pin first', [host(['8.0.40', '8.0.35-17'], ['8.0.38-16'])], '8.0.38-16'],
   ['then any Percona build', [host(['8.0.40', '8.0.29-13'])], '8.0.29-13'],
   ['then an installed build', [host(['8.0.9'], ['8.0.23'])], '8.0.9'],
   ['then the newest', [host(['8.0.9', '8.0.23', '7.0.99', '8.0.99-rc1'])], '8.0.23'],
-  ['a build of all hosts before a better one', [host(['8.0.32-14', '8.0.9']), host([], ['8.0.9'])], '8.0.9'],
-  ['the installed pin without waiting for a probe', [host(['8.0.32-14'], null)], '8.0.32-14'],
+  ['a build of all hosts before a better one', [host(['8.0.38-16', '8.0.9']), host([], ['8.0.9'])], '8.0.9'],
+  ['the installed pin without waiting for a probe', [host(['8.0.38-16'], null)], '8.0.38-16'],
 ])('A1.6 a series resolves to %s', (_, hosts, version) => {
   expect(chooseBuild({ series: '8.0' }, hosts)).toEqual({ kind: 'chosen', version });
 });
@@ -39,7 +39,7 @@ test('A1.6 the resolved build is recorded, and re-applying keeps it when a bette
   const builds = ['7.0.34', '8.0.23'];
   const apply = await withBuilds(builds);
   expect((await apply('7.0')).stored).toBe('7.0.34');
-  builds.push('7.0.43-23', '8.0.32-14');
+  builds.push('7.0.43-23', '8.0.38-16');
   for (const version of ['7.0', undefined])
     expect(await apply(version)).toMatchObject({ outcome: 'unchanged', stored: '7.0.34' });
   expect((await apply('8.0')).stored).toBe('8.0.23');
@@ -62,7 +62,7 @@ test('A1.6 B1.3 a mongodb.com/v1 document runs on an available build until its v
     stored: '8.0.23',
     text: expect.stringContaining('8.0.5-ent runs as 8.0.23'),
   });
-  builds.push('8.0.5', '8.0.25', '8.0.32-14');
+  builds.push('8.0.5', '8.0.25', '8.0.38-16');
   expect(await apply('8.0.5-ent', 'mongodb.com/v1')).toMatchObject({
     outcome: 'unchanged',
     stored: '8.0.23',
@@ -72,9 +72,9 @@ test('A1.6 B1.3 a mongodb.com/v1 document runs on an available build until its v
 });
 
 test('A1.6 a mongodb.com/v1 document that was stored with the Percona pin keeps it', async () => {
-  const apply = await withBuilds(['8.0.23', '8.0.32-14']);
-  await apply('8.0.32-14');
-  expect((await apply('8.0.23', 'mongodb.com/v1')).stored).toBe('8.0.32-14');
+  const apply = await withBuilds(['8.0.23', '8.0.38-16']);
+  await apply('8.0.38-16');
+  expect((await apply('8.0.23', 'mongodb.com/v1')).stored).toBe('8.0.38-16');
 });
 
 test('A15.1 the version and the disk warning come from the hosts that the selector matches', async () => {

@@ -1,4 +1,6 @@
 /** The subcommands that need no control plane: explain, catalog and convert. */
+import { advisoriesFor } from '../../../model/mongodb/advisories.ts';
+import { catalogAgeWarning } from '../../../model/mongodb/catalog.ts';
 import { type Problem, usage } from '../../../base/error.ts';
 import { withOptionalCertificates } from '../../../model/convert/optionalCertificates.ts';
 import {
@@ -53,6 +55,8 @@ export async function explainKind(context: Context, what: string | undefined): P
 
 /** `belay catalog`. */
 export async function catalog(context: Context): Promise<void> {
+  const old = catalogAgeWarning(Date.now());
+  if (old !== null && !context.quiet) context.terminal.err(`warning: ${old}`);
   if (structured(context)) return printData(context, CATALOG);
   if (context.output === 'name') {
     for (const build of CATALOG) context.terminal.out(build.version);
@@ -64,8 +68,9 @@ export async function catalog(context: Context): Promise<void> {
     b.isDefault ? 'default' : b.deprecated ? 'deprecated' : '–',
     b.source.index,
     b.source.readOn,
+    advisoriesFor(b.version, true).map(({ id }) => `${id} (sharded)`).join(', ') || '–',
   ]);
-  context.terminal.out(table(['VERSION', 'SERIES', 'NOTE', 'SOURCE', 'READ ON'], rows));
+  context.terminal.out(table(['VERSION', 'SERIES', 'NOTE', 'SOURCE', 'READ ON', 'ADVISORY'], rows));
   context.terminal.err(
     `These are the preferred builds. Any release of ${SERIES.map(({ name, supported }) => `${name} (${supported.join(', ') || 'untested'})`).join(', ')} is accepted: belay install VERSION`,
   );

@@ -1,5 +1,6 @@
 /** The warnings of a database's status. */
 
+import { buildWarnings } from './buildWarnings.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/report.ts';
 import { shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
@@ -44,6 +45,7 @@ export function statusWarnings(input: PlannerInput): readonly StatusWarning[] {
     ...expiryWarnings(input),
     ...pbmVersionWarnings(input),
     ...dataAccessWarnings(state),
+    ...buildWarnings(input),
   ];
 }
 
