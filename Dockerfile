@@ -48,8 +48,11 @@ RUN directory=$(BELAY_RCLONE_DIR=/tmp/rclone BELAY_INSTALL_SOURCES=conda HOME=/t
 
 FROM installer AS mongodb
 # Pods download any other version when they first need it, unless they are static.
-ARG MONGODB_VERSIONS="8.0.23 7.0.34"
-RUN mkdir /opt/mongodb && for version in $MONGODB_VERSIONS; do \
+# A series gets the pinned Percona release, or conda-forge's build if the vendors cannot be reached. Existing members run the
+# two exact versions, which must stay conda-forge's: the vendor's 7.0 cannot open their collations.
+ARG MONGODB_VERSIONS="8.0 7.0 8.0.23 7.0.34"
+RUN export BELAY_INSTALL_SOURCES="${BELAY_INSTALL_SOURCES:-mirror,conda,vendor}" \
+ && mkdir /opt/mongodb && for version in $MONGODB_VERSIONS; do \
       BELAY_INSTALL_DIR=/opt/mongodb node /opt/installer/main.mjs "$version" || exit; \
     done && chmod -R a+rX /opt/mongodb
 

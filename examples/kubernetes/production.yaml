@@ -6,7 +6,7 @@ metadata:
 spec:
   type: ReplicaSet
   members: 3
-  version: 8.0.23
+  version: "8.0"
   opsManager:
     configMapRef:
       name: belay-project

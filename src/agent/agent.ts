@@ -17,6 +17,7 @@ import { type Installer, UNUSABLE_FIX } from '../install/installer.ts';
 import { obtainPbm, type PbmBuild } from '../install/pbm.ts';
 import { useRclone } from '../install/rclone.ts';
 import { obtainRestic, type ResticBuild } from '../install/restic.ts';
+import { UNKNOWN_ICU } from '../model/mongodb/collation.ts';
 import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
 import { FEATURES, type Feature } from '../protocol/features.ts';
 import { systemClock } from '../system/clock.ts';
@@ -25,6 +26,7 @@ import { keepReserve } from '../system/reserve.ts';
 import { containerMemory } from './core/config/containerMemory.ts';
 import { Preflights } from './core/config/preflight.ts';
 import { Tunnels } from './core/database/tunnels.ts';
+import { readBuilds } from './core/host/builds.ts';
 import { type Executables, openExecutables } from './core/host/executables.ts';
 import { fenceFiles } from './core/host/fenceFiles.ts';
 import { readHostFacts } from './core/host/hostFacts.ts';
@@ -271,7 +273,12 @@ class Agent implements LocalAgent {
   #handlers(): AgentHandlers {
     const preflights = new Preflights({
       executables: this.#executables,
-      install: (inputs, progress) => this.#install(inputs, progress),
+      install: async (inputs, progress) => {
+        const own = this.#inventory.services().find(({ owner }) => owner.clusterUid === inputs.clusterUid);
+        await this.#install({ ...inputs, icu: own?.icu ?? UNKNOWN_ICU }, progress);
+        // The rollout waits for the report of a build that was installed by hand.
+        this.#refreshHost();
+      },
       scratch: this.#layout.trash,
       clock: this.#clock,
     });
@@ -325,17 +332,20 @@ class Agent implements LocalAgent {
   }
 
   #openMember(serviceId: string): Member {
+    const icu = (): number => this.#inventory.service(serviceId)?.icu ?? UNKNOWN_ICU;
     const member = new Member({
       serviceId,
       paths: this.#layout.service(serviceId),
       inventory: this.#inventory,
       executables: {
         ...this.#executables,
-        find: (product, version) => this.#findOrRestore(product, version),
+        find: (product, version) => this.#findOrRestore(product, version, icu()),
       },
       installPbm: (mongodVersion, progress) => this.#installPbm(mongodVersion, progress),
       installMongod: (version) =>
-        this.#install({ product: 'mongod', version }).then(() => this.#executables.find('mongod', version)),
+        this.#install({ product: 'mongod', version, icu: icu() }).then(() =>
+          this.#executables.find('mongod', version),
+        ),
       restic: () => this.#restic(),
       features: this.#features,
       bindIp: this.#options.bindIp ?? null,
@@ -375,12 +385,12 @@ class Agent implements LocalAgent {
   // ── binaries ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   async #install(
-    { product, version }: { readonly product: string; readonly version: string },
+    { product, version, icu }: { readonly product: string; readonly version: string; readonly icu?: number },
     progress?: (message: string) => void,
   ): Promise<void> {
     const { installer } = this.#options;
     if (!installer?.sources.length || (await this.#executables.found())[product]?.includes(version)) return;
-    const directory = await installer.install(version, progress).finally(() => this.#readHost());
+    const directory = await installer.install(version, progress, icu).finally(() => this.#readHost());
     this.#log.info('installed', { version, directory });
   }
 
@@ -411,11 +421,11 @@ class Agent implements LocalAgent {
   }
 
   /** If the cache was deleted, this start fails and a later one finds the binary installed again. */
-  async #findOrRestore(product: string, version: string): Promise<string> {
+  async #findOrRestore(product: string, version: string, icu: number): Promise<string> {
     try {
       return await this.#executables.find(product, version);
     } catch (failure) {
-      this.#install({ product, version }).catch((error) =>
+      this.#install({ product, version, icu }).catch((error) =>
         this.#log.warn('install', { error: String(error) }),
       );
       throw failure;
@@ -461,6 +471,12 @@ class Agent implements LocalAgent {
   async #readHost(): Promise<void> {
     const { name, address, labels = {}, installer } = this.#options;
     const executables = await this.#executables.found();
+    const builds = await readBuilds(
+      this.#executables,
+      executables['mongod'] ?? [],
+      installer?.offeredBy('conda') ?? [],
+    );
+    this.#inventory.noteIcu(builds.icu);
     const read = readHostFacts(
       {
         name,
@@ -476,6 +492,7 @@ class Agent implements LocalAgent {
     const unusable = [...(installer?.unusable ?? [])];
     const host: HostFacts = {
       ...read,
+      ...builds,
       features: this.#features,
       // For a control plane that does not read `features`.
       backups: this.#options.pbmInstaller ? 'supported' : 'simulated',

@@ -5,7 +5,8 @@ import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
 import { checksumLine, releaseArchive, type Site, startSite } from '../../test/support/agent/site.ts';
 import { DEFAULT_VERSION } from '../model/index.ts';
 import { Installer } from './installer.ts';
-import { type InstallFlags, MONGODB, mongodbInstaller } from './mongodb.ts';
+import { type InstallFlags, MONGODB, mongodbInstaller, orderForData } from './mongodb.ts';
+import { preferConda } from './settings.ts';
 import { communitySource, perconaSource } from './vendor.ts';
 
 const NAME = 'mongodb-linux-x86_64-debian12-8.0.5.tgz';
@@ -204,4 +205,40 @@ test('invalid settings and versions are refused', async () => {
   expect(() => installer({ installMirror: '' })).toThrow('none is configured');
   for (const version of ['8.0', '../8.0.5', '5.0.1'])
     await expect(installer().install(version)).rejects.toThrow('not a supported release');
+});
+
+test('a silent vendor gives way to the next source', async () => {
+  site.files.set('/silent', new Promise(() => {}));
+  const url = `${site.url}/silent`;
+  const one = new Installer(
+    MONGODB,
+    [cache],
+    [
+      perconaSource(() => ['noble'], url, 'x64'),
+      communitySource(() => ['debian12'], { cachePath: join(cache, '.list'), versionListUrl: url }),
+      ...installer().sources,
+    ],
+  );
+  const [directory] = await Promise.all([one.install('8.0.5'), one.probe()]);
+  expect(existsSync(directory)).toBe(true);
+  expect(one.problems).toEqual(Array(2).fill(expect.stringContaining('did not respond within 8 s')));
+});
+
+test('vendors come first, except in the demo and for data that conda-forge fits', () => {
+  const env = { BELAY_INSTALL_DIR: cache };
+  const { sources } = mongodbInstaller({}, env);
+  const demo = mongodbInstaller(preferConda({}, env), env).sources;
+  const condaFirst = [
+    demo,
+    orderForData(sources, '7.0.34', 75, false),
+    orderForData(sources, '7.0.34', 0, true),
+  ];
+  const condaLast = [
+    sources,
+    orderForData(demo, '7.0.34', 57, false),
+    orderForData(sources, '8.0.23', 75, true),
+    orderForData(sources, '7.0.34', 0, false),
+  ];
+  for (const order of condaFirst) expect(order[0]?.name).toBe('conda');
+  for (const order of condaLast) expect(order.at(-1)?.name).toBe('conda');
 });

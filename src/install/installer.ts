@@ -44,6 +44,10 @@ export class Installer {
     return [...new Set(offered)].filter((version) => !unusable.has(version)).sort();
   }
 
+  offeredBy(source: string): readonly string[] {
+    return [...this.#offers].flatMap(([{ name }, { versions }]) => (name === source ? versions : []));
+  }
+
   /** Versions that were downloaded and did not run, with the reason. They are neither offered nor downloaded for a while. */
   get unusable(): ReadonlyMap<string, string> {
     for (const [version, { expires }] of this.#unusable)
@@ -89,7 +93,7 @@ export class Installer {
   }
 
   /** Returns the version's directory, installing it if necessary. Throws `InstallFailed` with each source's reason. */
-  install(version: string, progress: Progress = () => {}): Promise<string> {
+  install(version: string, progress: Progress = () => {}, icu?: number): Promise<string> {
     const running = this.#running.get(version);
     running?.listeners.push(progress);
     if (running !== undefined) return running.done;
@@ -100,8 +104,9 @@ export class Installer {
       if (message !== last) for (const listener of listeners) listener(`installing ${subject}: ${message}`);
       last = message;
     };
+    const sources = (icu !== undefined && this.#software.order?.(this.sources, version, icu)) || this.sources;
     const done = this.#within(INSTALL_TIMEOUT, (signal) =>
-      this.#install({ version, signal, progress: report }),
+      this.#install({ version, signal, progress: report }, sources),
     )
       .catch((cause: unknown) => {
         const {
@@ -115,7 +120,7 @@ export class Installer {
     return done;
   }
 
-  async #install(job: Omit<InstallJob, 'target'>): Promise<string> {
+  async #install(job: Omit<InstallJob, 'target'>, sources: readonly Source[]): Promise<string> {
     if (!this.#software.supports(job.version)) throw new Error('this is not a supported release');
     const cached = await this.#cached(job.version);
     if (cached !== null) return cached;
@@ -132,7 +137,7 @@ export class Installer {
       });
     const release = await lockVersion(directory, job);
     try {
-      return (await this.#cached(job.version)) ?? (await this.#fromSources(directory, job));
+      return (await this.#cached(job.version)) ?? (await this.#fromSources(directory, job, sources));
     } finally {
       release();
     }
@@ -150,10 +155,14 @@ export class Installer {
     return path;
   }
 
-  async #fromSources(directory: string, job: Omit<InstallJob, 'target'>): Promise<string> {
+  async #fromSources(
+    directory: string,
+    job: Omit<InstallJob, 'target'>,
+    sources: readonly Source[],
+  ): Promise<string> {
     const problems: string[] = [];
     let unusable = false;
-    for (const source of this.sources) {
+    for (const source of sources) {
       job.signal.throwIfAborted();
       try {
         await addBuild(directory, job.version, async (target) => {

@@ -1,17 +1,19 @@
 /** The installer for MongoDB, configured from flags and the environment. */
+
 import { execFile } from 'node:child_process';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { MINUTE } from '../base/units.ts';
 import { resolveVersion } from '../model/index.ts';
+import { BUNDLED_ICU, condaIcu, UNKNOWN_ICU } from '../model/mongodb/collation.ts';
 import { processEnvironment } from '../system/environment.ts';
 import { isWritable } from './cache.ts';
 import { condaSource } from './conda.ts';
 import { type ArchiveTargets, archiveTargets } from './distributions.ts';
 import { Installer } from './installer.ts';
 import { PRODUCTS, VERSION_LINE } from './products.ts';
-import { cacheDirectory, chooseSources, type InstallFlags } from './settings.ts';
-import { type Software, UnusableBuild } from './source.ts';
+import { cacheDirectory, chooseSources, configuredSources, type InstallFlags } from './settings.ts';
+import { type Software, type Source, UnusableBuild } from './source.ts';
 import { communitySource, perconaSource } from './vendor.ts';
 
 export type { InstallFlags };
@@ -47,13 +49,32 @@ const versionOf = (file: string): string | undefined =>
     file,
   )?.[1];
 
+/** conda-forge has debug builds, and builds with another ICU. */
+const RELEASES_FIRST = 'mirror,vendor,conda';
+
+const moveLast = (sources: readonly Source[], isLast: (name: string) => boolean): readonly Source[] =>
+  sources.toSorted((a, b) => Number(isLast(a.name)) - Number(isLast(b.name)));
+
+/** Data of an unknown build gets the order of earlier releases, under which it was probably written. */
+export function orderForData(
+  sources: readonly Source[],
+  version: string,
+  icu: number,
+  isDefault: boolean,
+): readonly Source[] {
+  if (condaIcu(version) === BUNDLED_ICU) return sources;
+  if (icu === UNKNOWN_ICU) return moveLast(sources, (name) => isDefault && name.startsWith('vendor'));
+  return moveLast(sources, (name) => (name === 'conda') === (icu === BUNDLED_ICU));
+}
+
 /** When the cache is not writable, builds go below `dataDir`. Throws `Usage` for invalid settings. */
 export function mongodbInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dataDir?: string): Installer {
   const cache = resolve(env['BELAY_INSTALL_DIR'] || join(cacheDirectory(env), 'mongodb'));
   const directories = [...new Set([cache, ...(dataDir === undefined ? [] : [resolve(dataDir, 'mongodb')])])];
   const directory = directories.find(isWritable) ?? cache;
   const targets = (): ArchiveTargets => archiveTargets(env['BELAY_INSTALL_OS']);
-  const sources = chooseSources(flags, env, versionOf, {
+  const configured = configuredSources(flags, env);
+  const sources = chooseSources({ ...flags, installSources: configured ?? RELEASES_FIRST }, env, versionOf, {
     conda: [condaSource('mongodb', env, join(directory, '.conda'))],
     vendor: [
       perconaSource(() => targets().percona),
@@ -61,5 +82,9 @@ export function mongodbInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, da
     ],
     go: [],
   });
-  return new Installer(MONGODB, directories, sources);
+  return new Installer(
+    { ...MONGODB, order: (...args) => orderForData(...args, configured === undefined) },
+    directories,
+    sources,
+  );
 }

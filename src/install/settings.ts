@@ -24,6 +24,12 @@ function home(): string {
   }
 }
 
+/** The default, except for the MongoDB of agents and of `belay install`. */
+const CONDA_FIRST = 'mirror,conda,vendor,go,npm';
+
+export const configuredSources = (flags: InstallFlags, env: NodeJS.ProcessEnv): string | undefined =>
+  flags.installSources ?? (env['BELAY_INSTALL_SOURCES'] || undefined);
+
 /** The configured sources, in order. Throws `Usage` for invalid settings. */
 export function chooseSources(
   flags: InstallFlags,
@@ -32,10 +38,7 @@ export function chooseSources(
   named: Partial<Record<'conda' | 'vendor' | 'go' | 'npm', readonly Source[]>>,
 ): readonly Source[] {
   if (flags.archive !== undefined) return [archiveSource(flags.archive, versionOf)];
-  const list = (
-    flags.installSources ??
-    (env['BELAY_INSTALL_SOURCES'] || 'mirror,conda,vendor,go,npm')
-  ).trim();
+  const list = (configuredSources(flags, env) ?? CONDA_FIRST).trim();
   if (list === 'none') return [];
   const mirror = flags.installMirror ?? env['BELAY_INSTALL_MIRROR'];
   if (list === 'mirror' && !mirror)
@@ -52,3 +55,8 @@ export function chooseSources(
     );
   });
 }
+
+export const preferConda = (flags: InstallFlags, env: NodeJS.ProcessEnv): InstallFlags => ({
+  ...flags,
+  installSources: configuredSources(flags, env) ?? CONDA_FIRST,
+});

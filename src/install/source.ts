@@ -19,6 +19,8 @@ export interface Source {
 
 export interface Software {
   readonly name: string;
+  /** The order in which to try the sources for a database whose collations have this ICU. */
+  order?(sources: readonly Source[], version: string, icu: number): readonly Source[];
   supports(version: string): boolean;
   /** Throws unless the directory holds a build of this version that runs on this host. */
   verify(directory: string, version: string): Promise<void>;

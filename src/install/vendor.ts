@@ -1,11 +1,32 @@
 /** The release archives of Percona Server for MongoDB and MongoDB Community, with their published checksums. */
+
 import { once } from 'node:events';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { HOUR, MINUTE } from '../base/units.ts';
+import { HOUR, MINUTE, type Millis, SECOND } from '../base/units.ts';
 import { CATALOG, distributionOf, SERIES, seriesOf } from '../model/index.ts';
+import { proxiedFetch } from '../net/proxy.ts';
 import { installArchive, NotPublished, readChecksums } from './archive.ts';
 import type { Source } from './source.ts';
+
+/** Longer than one lost DNS query takes, and shorter than admission waits for the sources. */
+const ANSWER_WITHIN: Millis = 8 * SECOND;
+
+/** Behind a firewall that drops packets, the next source should not wait for the timeouts of a download. Any status will do. */
+async function reach(site: string, signal: AbortSignal): Promise<void> {
+  const timeout = AbortSignal.timeout(ANSWER_WITHIN);
+  try {
+    await proxiedFetch(site, {
+      method: 'HEAD',
+      redirect: 'manual',
+      signal: AbortSignal.any([signal, timeout]),
+    });
+  } catch {
+    // The next request fails as quickly on any other error, and describes it.
+    if (timeout.aborted)
+      throw new Error(`${new URL(site).host} did not respond within ${ANSWER_WITHIN / SECOND} s`);
+  }
+}
 
 /** Percona publishes no index: the pinned builds are probed, and any other release is found by its URL. */
 export function perconaSource(
@@ -33,6 +54,7 @@ export function perconaSource(
     name: 'vendor (Percona)',
     maxAge: 6 * HOUR,
     versions: async (signal) => {
+      await reach(site, signal);
       const results = await Promise.allSettled(
         CATALOG.map(({ version }) => locate(version, signal).then(() => version)),
       );
@@ -58,6 +80,7 @@ export function communitySource(
     versions: readonly string[],
     signal: AbortSignal,
   ): Promise<readonly { version: string; url: string }[]> => {
+    await reach(options.versionListUrl ?? 'https://downloads.mongodb.org/full.json', signal);
     const script = new URL(`./communityWorker${extname(import.meta.url)}`, import.meta.url);
     const worker = new Worker(script, { workerData: { ...options, versions, targets: targets() } });
     // An error after a timeout must not end the agent.

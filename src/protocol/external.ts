@@ -1,7 +1,9 @@
 /** Requests with which an agent inspects and changes a replica set that has members on other machines. */
+
 import { z } from 'zod';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { AuthMode, TlsMode } from '../model/kinds/security.ts';
+import type { CollationUse } from '../model/mongodb/collation.ts';
 import { type Client, type DirectClient, MOST_CLIENTS } from './clients.ts';
 import type { EffectiveSettings } from './effectiveSettings.ts';
 import { databaseFacts } from './facts.ts';
@@ -53,6 +55,8 @@ export interface SetDetails {
   readonly tlsMode: TlsMode;
   /** The size on disk, without the oplog. */
   readonly dataBytes: Bytes;
+  /** Absent for older agents. */
+  readonly collation?: CollationUse;
   /** For each mechanism that some user has no alternative to, one such user. */
   readonly requiredModes: readonly { readonly mode: AuthMode; readonly user: string }[];
   /** Absent for older agents, and if they could not be read in time. */

@@ -282,7 +282,7 @@ export const memberFacts = object({
   features: list(text).exactOptional(),
   /** Absent if it is unknown. */
   memory: memoryFacts.exactOptional(),
-  /** `buildInfo.debug` of the last process that responded. */
+  /** `buildInfo.debug` of the running process. */
   debugBuild: flag.exactOptional(),
   /** Superseded by `features`. */
   commands: list(text).exactOptional(),
@@ -381,6 +381,10 @@ export const hostFacts = object({
   executables: record(list(text)),
   /** Absent for older agents, which know no PBM or storage commands. */
   backups: z.enum(['supported', 'simulated']).exactOptional(),
+  /** By installed version of mongod: the major version of its ICU library, or 0. Absent for older agents. */
+  icu: record(number).exactOptional(),
+  /** The versions that are installed from conda-forge, and the missing ones that it offers. */
+  conda: list(text).exactOptional(),
   /** Versions that were downloaded and do not run here. */
   unusable: list(text).exactOptional(),
   /** The agent knows `PbmGoal.storagePaths`. */

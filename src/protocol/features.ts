@@ -14,6 +14,8 @@ export const FEATURES = [
   /** Relays connections for data access. */
   'tunnel',
   'resizeOplog',
+  /** Reports the ICU of its builds, and lists a member's collations. */
+  'collations',
   /** Sets the authentication restrictions and other options of a user. */
   'userOptions',
   /** Leaves a user alone that exists with another password than the given one. */

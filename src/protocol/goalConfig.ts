@@ -267,6 +267,8 @@ export const serviceSpec = object({
   volume: object({ sizeBytes: number.nullable(), id: text.nullable(), hasData: unchecked<true>() }),
   resources: object({ cpus: number.nullable(), memoryBytes: number.nullable() }),
   version: text,
+  /** The ICU of the database's data, or 0 if unknown. It orders the installation sources. Absent without data. */
+  icu: number.exactOptional(),
 });
 export type ServiceSpec = z.output<typeof serviceSpec>;
 

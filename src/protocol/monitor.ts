@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
+import { type CollationUse, collationUseSchema } from '../model/mongodb/collation.ts';
 import { diskUsage } from './diskUsage.ts';
 import { login } from './login.ts';
 import { currentOp } from './queries.ts';
@@ -51,6 +52,7 @@ export const monitorQuery = union('kind', {
   slowQueries: { serviceId: text, since: number },
   indexEstimates: { serviceId: text, ids: list(text, MAX_SHAPES) },
   indexes: { serviceId: text, only: list(text).nullable(), after: text.nullable() },
+  collations: { serviceId: text },
   shardKeys: { serviceId: text },
   drain: { serviceId: text, shards: list(text) },
   currentOps: { serviceId: text, internal: flag },
@@ -114,6 +116,8 @@ const resultSchemas = {
   slowQueries: slowShapes,
   indexEstimates: list(indexEstimate, MAX_SHAPES),
   indexes: indexPage,
+  /** Null while the agent is still reading. */
+  collations: z.object({ use: (collationUseSchema as z.ZodType<CollationUse>).nullable() }),
   shardKeys,
   currentOps: list(currentOp, MAX_CURRENT_OPS),
   killOp: currentOp,

@@ -20,9 +20,10 @@ export async function installMongodb(...versions: readonly string[]): Promise<vo
   for (const version of versions) {
     if (isInstalled(version)) continue;
     const { mongodbInstaller } = await import('../../src/install/mongodb.ts');
-    await mongodbInstaller({}, { ...process.env, BELAY_INSTALL_DIR: MONGODB_DIR }).install(
-      version,
-      (message) => process.stderr.write(`${message}\n`),
-    );
+    const { preferConda } = await import('../../src/install/settings.ts');
+    await mongodbInstaller(preferConda({}, process.env), {
+      ...process.env,
+      BELAY_INSTALL_DIR: MONGODB_DIR,
+    }).install(version, (message) => process.stderr.write(`${message}\n`));
   }
 }

@@ -106,7 +106,11 @@ export class Member {
       ownsPort: (config) => this.#ownsPort(config),
       refused: () => this.reload(false),
     });
-    this.#resources = new ProcessResources({ ...options, pid: () => this.pid, changed: () => this.#report() });
+    this.#resources = new ProcessResources({
+      ...options,
+      pid: () => this.pid,
+      changed: () => this.#report(),
+    });
     this.#certificate = new MemberCertificate({
       paths,
       config: () => this.#config,

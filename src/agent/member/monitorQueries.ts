@@ -34,6 +34,8 @@ export async function answerMonitor(
       return diagnostics.estimates.of(query.ids);
     case 'indexes':
       return diagnostics.indexes(query.only, query.after);
+    case 'collations':
+      return { use: await diagnostics.collations() };
     case 'shardKeys':
       return diagnostics.shardKeys();
     case 'drain':

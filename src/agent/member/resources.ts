@@ -40,6 +40,7 @@ export class ProcessResources {
   /** A process has started or ended. */
   processChanged(): void {
     const { paths, pid } = this.#options;
+    this.#debugBuild = false;
     this.#enforced = pid() === null ? undefined : readEnforced(paths.config, serviceManager() !== null);
   }
 

@@ -319,7 +319,7 @@ test.each(TEXTS)('B1.1 the documented rule about %s keeps its text', (_, spec, w
 
 test('A1.3 an unsupported series is refused with the list, at the path of the given document', () => {
   expect(problems(set(BASE.replace('8.0.12', '4.4.0')))).toEqual([
-    'spec.version: series 4.4 is not supported; use a supported series ("8.3", "8.0", "7.0", "6.0") or one of its releases, such as 8.0.32-14 (Percona) or 8.0.23 (Community)',
+    'spec.version: series 4.4 is not supported; use a supported series ("8.3", "8.0", "7.0", "6.0") or one of its releases, such as 8.0.38-16 (Percona) or 8.0.23 (Community)',
   ]);
   expect(problems(set(BASE.replace('8.0.12-ent', '8.0')))).toEqual([
     'spec.version: must be a quoted string such as "8.0.12"',

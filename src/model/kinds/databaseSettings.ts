@@ -1,5 +1,7 @@
 /** The settings of a database: what defines it beside its documents. A backup records them, and a restore sets them again. */
+
 import { z } from 'zod';
+import { collationUseSchema } from '../mongodb/collation.ts';
 import type { DeepReadonly } from '../schema/fields.ts';
 
 /** The most users, and the most TTL collections, that the settings list by name. */
@@ -48,6 +50,9 @@ export const databaseSettingsSchema = z.object({
   userCount: z.int().describe('Number of those users.'),
   ttlCollections: z.array(z.string()).describe(`Up to ${LISTED_NAMES} collections whose documents expire.`),
   ttlCollectionCount: z.int().describe('Number of those collections.'),
+  collation: collationUseSchema
+    .optional()
+    .describe('The collations, which only a build with the same ICU can open.'),
 });
 
 export type DatabaseSettings = DeepReadonly<z.output<typeof databaseSettingsSchema>>;

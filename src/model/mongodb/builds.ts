@@ -1,5 +1,7 @@
 /** Chooses the exact build for a document that names a release series, no version, or a build that no host offers. */
+
 import { distributionOf, isSupported, newestOfSeries } from './catalog.ts';
+import { BUNDLED_ICU, condaIcu } from './collation.ts';
 import { compareVersions, seriesOf } from './series.ts';
 
 /** The builds that one host can run. */
@@ -8,6 +10,9 @@ export interface HostBuilds {
   /** Null while the agent is still querying its installation sources. */
   readonly installable: readonly string[] | null;
   readonly unusable?: readonly string[] | undefined;
+  /** These two are as in `HostFacts`. */
+  readonly icu?: Readonly<Record<string, number>> | undefined;
+  readonly conda?: readonly string[] | undefined;
 }
 
 export interface BuildRequest {
@@ -16,6 +21,8 @@ export interface BuildRequest {
   readonly preferred?: string | undefined;
   /** The build that the database runs now. An upgrade stays with its distribution if it can. */
   readonly current?: string | undefined;
+  /** The ICU of the data that a new database gets. */
+  readonly icu?: number | undefined;
 }
 
 export type BuildChoice =
@@ -23,8 +30,8 @@ export type BuildChoice =
   | { readonly kind: 'probing' | 'none' };
 
 /**
- * Ranks the builds of a series: not known to fail on a host, offered by the most hosts, preferred, same distribution as now,
- * the Percona pin, any Percona build, already installed, newest.
+ * Ranks the builds of a series: not known to fail on a host, offered by the most hosts, preferred, same ICU as the data,
+ * same distribution as now, the Percona pin, any Percona build, not conda-forge's, already installed, newest.
  * Waits for hosts that are probing their sources, unless that cannot change the result.
  */
 export function chooseBuild(request: BuildRequest, hosts: readonly HostBuilds[]): BuildChoice {
@@ -32,14 +39,23 @@ export function chooseBuild(request: BuildRequest, hosts: readonly HostBuilds[])
   const offers = hosts.map(({ installed, installable }) => [...installed, ...(installable ?? [])]);
   const sameDistribution = (version: string): boolean =>
     distributionOf(version) === distributionOf(request.current ?? '');
+  const wanted =
+    request.icu || hosts.map(({ icu }) => icu?.[request.current ?? '']).find(Boolean) || BUNDLED_ICU;
+  const fits = (version: string): boolean =>
+    hosts.every(
+      ({ icu, conda }) =>
+        wanted === (icu?.[version] || (conda?.includes(version) ? condaIcu(version) : BUNDLED_ICU)),
+    );
   const rank = (version: string): readonly number[] =>
     [
       !hosts.some(({ unusable }) => unusable?.includes(version)),
       offers.filter((offer) => offer.includes(version)).length,
       version === request.preferred,
+      fits(version),
       sameDistribution(version),
       version === pin,
       distributionOf(version) === 'percona',
+      !hosts.some(({ conda }) => conda?.includes(version)),
       hosts.filter(({ installed }) => installed.includes(version)).length,
     ].map(Number);
   const [best] = [...new Set(offers.flat())]
@@ -48,7 +64,10 @@ export function chooseBuild(request: BuildRequest, hosts: readonly HostBuilds[])
     .filter((version) => isSupported(version) || !isSupported(request.series) || sameDistribution(version))
     .map((version) => ({ version, rank: rank(version) }))
     .sort((a, b) => compareRanks(b.rank, a.rank) || compareVersions(b.version, a.version));
-  const isFinal = best?.version === (request.preferred ?? pin) && best?.rank[1] === hosts.length;
+  const isFinal =
+    best?.version === (request.preferred ?? pin) &&
+    best?.rank[1] === hosts.length &&
+    (request.preferred !== undefined || fits(best.version));
   if (!isFinal && hosts.some(({ installable }) => installable === null)) return { kind: 'probing' };
   return best === undefined ? { kind: 'none' } : { kind: 'chosen', version: best.version };
 }

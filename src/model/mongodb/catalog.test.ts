@@ -1,7 +1,5 @@
-import { CATALOG_READ_ON, catalogAgeWarning } from './catalog.ts';
-import { advisoriesFor } from './advisories.ts';
-import { DAY } from '../../base/units.ts';
 import { expect, test } from 'vitest';
+import { DAY } from '../../base/units.ts';
 import {
   CATALOG,
   DEFAULT_VERSION,
@@ -11,6 +9,8 @@ import {
   resolveVersion,
   SUPPORTED_SERIES,
 } from '../index.ts';
+import { advisoriesFor } from './advisories.ts';
+import { CATALOG_READ_ON, catalogAgeWarning } from './catalog.ts';
 
 test('A1.1 the catalog pins these builds, names the default and the deprecated one, and where they were read', () => {
   expect(CATALOG.map(({ version }) => version)).toEqual([

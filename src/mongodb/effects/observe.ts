@@ -35,6 +35,7 @@ import {
   type UserSecrets,
   userObjects,
 } from './changes/users/userObjects.ts';
+import { observeCollations } from './core/collation.ts';
 import { needsServices, observePlatform, type PlatformDeps } from './core/observePlatform.ts';
 import { hasEnded, type OperationIndex, requestOf } from './core/operationObjects.ts';
 import type { ReconnectGrace } from './core/reconnectGrace.ts';
@@ -96,8 +97,10 @@ export async function observe(
     observePlatform(deps, cluster, { fresh, mayPlace }),
     userObjects(deps.userIndex, deps.userSecrets, object, state, fresh),
   ]);
+  const candidates = everywhere ? platform.hosts.map(({ name }) => name) : [];
   return {
     at,
+    ...(await observeCollations(deps, cluster, viewOf, candidates, adoption ? adoption.adoption : undefined)),
     ...(usesBackups(deps, cluster) ? await observeBackups(deps, cluster) : {}),
     ...(await deps.certificates.observe(cluster, everywhere)),
     members: reports(),

@@ -21,6 +21,7 @@ const NEEDS: Readonly<Record<MonitorQuery['kind'], readonly [Feature, string]>> 
   indexEstimates: ['indexAdvice', 'index suggestions'],
   indexes: ['queries', 'index statistics'],
   shardKeys: ['queries', 'index statistics'],
+  collations: ['collations', 'collations'],
   drain: ['shardRemoval', 'the contents of shards'],
   currentOps: ['queries', 'current operations'],
   killOp: ['queries', 'current operations'],

@@ -28,6 +28,7 @@ import {
 import { kubernetesSchema } from '../../model/kinds/kubernetes.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
+import { cloneIcu } from '../../mongodb/effects/core/collation.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import { podHosts } from '../../platforms/kubernetes/platform.ts';
 import { matchesSelector } from './hostSelector.ts';
@@ -70,7 +71,10 @@ export async function withExactVersion(
   const request = requestOf(document, current);
   if (request === null) return { document };
   const { series, preferred } = request;
-  const choice = keepsBuild(request, current) ? null : await choose(deps, request, spec, current);
+  const namespace = textAt(document, 'metadata', 'namespace') ?? 'default';
+  const icu =
+    request.current === undefined ? cloneIcu(deps.informer, namespace, spec['dataSource']) : undefined;
+  const choice = keepsBuild(request, current) ? null : await choose(deps, { ...request, icu }, spec, current);
   const chosen = choice?.kind === 'chosen' ? choice.version : undefined;
   const sameSeries = seriesOf(request.current ?? '') === series;
   // A substitute never replaces a running build of the same series.
@@ -176,12 +180,14 @@ function hostBuilds(
     .hosts()
     .filter(({ connected, facts }) => connected && counts(facts.name))
     .filter(({ facts }) => used.length > 0 || matchesSelector(informer, spec, facts.name))
-    .map(({ facts: { executables, installable = [], unusable } }) => ({
+    .map(({ facts: { executables, installable = [], unusable, icu, conda } }) => ({
       installed: (executables['mongod'] ?? []).filter(
         (version) => spec['type'] !== 'ShardedCluster' || executables['mongos']?.includes(version),
       ),
       installable,
       unusable,
+      icu,
+      conda,
     }));
 }
 
@@ -244,7 +250,11 @@ async function record(
   const { version } = spec;
   const isExact = resolveVersion(version).kind === 'exact';
   if (isExact && !failed.has(version)) return true;
-  const request = { series: seriesOf(version) ?? version, preferred: annotations[REQUESTED_VERSION] };
+  const request = {
+    series: seriesOf(version) ?? version,
+    preferred: annotations[REQUESTED_VERSION],
+    icu: cloneIcu(deps.informer, object.metadata.namespace, spec.dataSource),
+  };
   const { type, platform, placement, kubernetes } = spec;
   // A choice scans every host, so databases with the same constraints share one. An untried build depends on the members' hosts.
   const constraints = JSON.stringify([

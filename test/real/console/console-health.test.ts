@@ -103,7 +103,7 @@ test('a damaged secondary is Degraded', async () => {
   kill(pid, 'SIGSTOP');
   writeFileSync(path.join(dataDirectoryOf(pid), 'WiredTiger.wt'), 'damaged');
   kill(pid);
-  await expect.poll(async () => (await stored()).status, { timeout: 120_000 }).toHaveProperty('remedies');
+  await expect.poll(async () => (await stored()).status, { timeout: 120_000 }).toHaveProperty('blocks');
   await expectCauseAndAction('Degraded');
 });
 

@@ -93,6 +93,7 @@ export async function scene(
     userObjects: [],
     authority: ca.authority,
     services: [],
+    hosts: [],
   } as unknown as Observation;
   await credentials.ensure(object.metadata.uid);
   const run = (

@@ -21,6 +21,8 @@ export interface ServiceRecord {
   readonly version: string | null;
   readonly resources: { readonly cpus: number | null; readonly memoryBytes: Bytes | null };
   readonly environment: Readonly<Record<string, string>>;
+  /** The ICU of its build, to install the same kind again. */
+  readonly icu?: number;
   /** The last switch of data directories. */
   readonly dataEpoch?: number;
 }
@@ -76,6 +78,18 @@ export class Inventory {
     makeFolder(this.#layout.service(record.id).folder);
     writeJson(this.#layout.service(record.id).record, record);
     this.#services.set(record.id, record);
+  }
+
+  /** `builds` is as `HostFacts.icu`. */
+  noteIcu(builds: Readonly<Record<string, number>>): void {
+    for (const record of this.services()) {
+      const icu = builds[record.version ?? ''];
+      try {
+        if (icu && icu !== record.icu) this.putService({ ...record, icu });
+      } catch {
+        // A full disk must not stop the host's report. The next one tries again.
+      }
+    }
   }
 
   /** Removes a service with its config and log; never a volume. */

@@ -14,6 +14,8 @@ export const EXIT_PORT = 48;
 const BAD_OPTION = /\bInvalidOptions\b|unknown storage engine|\b_*(wt_)?config_(check|err)\w*/;
 /** Log id of the advice to run `--repair`. */
 const REPAIR_NEEDED = 50944;
+/** Log id of an incompatible default collation, which is logged as information before the abort. */
+const OTHER_COLLATION = 20288;
 const DATA_FILE = /[\w-]+\.(wt|turtle)\b/;
 
 /** For the errors of mongod and of the operating system. */
@@ -103,7 +105,7 @@ function reasonOf({ code }: Exit, tail: { readonly log: string; readonly output:
   const plain = tail.output.split('\n').find((line) => line.trim() !== '' && !line.startsWith('{'));
   if (code === 2 && plain !== undefined) return plain.trim();
   const errors = [...logLines(tail.log), ...logLines(tail.output)].filter(
-    (line) => line.s === 'E' || line.s === 'F',
+    (line) => line.s === 'E' || line.s === 'F' || line.id === OTHER_COLLATION,
   );
   const last = errors.findLast(namesCause) ?? errors[0];
   // WiredTiger logs a failed write first, and then its panic without the cause.

@@ -1,4 +1,5 @@
 /** Reads the record of a database's settings, which every backup stores, and compares restored data with it. */
+
 import { BSON, type MongoClient, Timestamp } from 'mongodb';
 import { z } from 'zod';
 import {
@@ -6,6 +7,7 @@ import {
   clusterSettingsOf,
   readClusterDocuments,
 } from '../../../backup/settings/cluster.ts';
+import { readCollations } from '../../../backup/settings/collations.ts';
 import { changedSince, contentDifferences, readContents } from '../../../backup/settings/contents.ts';
 import { ask, readOptions, recordedValue } from '../../../backup/settings/options.ts';
 import { codeOf } from '../../../driver/command.ts';
@@ -15,6 +17,7 @@ import {
   type ReplicaSetSettings,
 } from '../../../model/kinds/databaseSettings.ts';
 import { SYSTEM_USERNAMES } from '../../../model/kinds/user.ts';
+import { mergeUses } from '../../../model/mongodb/collation.ts';
 import { managedKey } from '../../../model/mongodb/managedKeys.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
@@ -112,6 +115,8 @@ export async function readRecord({
           since,
           changed,
           series: await readSeries(client),
+          // The backup restores without this.
+          collation: await readCollations(client).catch(() => null),
           own: await readReplicaSet(client),
         };
       }),
@@ -126,6 +131,7 @@ export async function readRecord({
     (name) => name === 'SCRAM-SHA-1' || (name !== 'SCRAM-SHA-256' && hasExternalUsers),
   );
   const ttlCollections = [...new Set(sets.flatMap((set) => set.ttlCollections))].sort();
+  const collations = sets.flatMap(({ collation }) => collation ?? []);
   return recordSchema.parse({
     settings: {
       replicaSets: sets.map(({ own }) => own),
@@ -136,6 +142,7 @@ export async function readRecord({
       userCount: users.length,
       ttlCollections: ttlCollections.slice(0, LISTED_NAMES),
       ttlCollectionCount: ttlCollections.length,
+      ...(collations.length > 0 && { collation: collations.reduce(mergeUses) }),
     },
     documents: BSON.EJSON.stringify(documents, { relaxed: false }),
     contents: Object.fromEntries(

@@ -1,11 +1,13 @@
 /** Inspects and changes a replica set over the network, for an adoption. */
 
 import type { Db, Document } from 'mongodb';
+import { readCollations } from '../../../backup/settings/collations.ts';
 import { readEffectiveSettings } from '../../../backup/settings/effective.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { readClients, readConnected } from '../../../driver/clients.ts';
 import { codeOf } from '../../../driver/command.ts';
+import { readDataSize } from '../../../driver/dataSize.ts';
 import { readExternalMember, servesClients } from '../../../driver/member.ts';
 import { ReplicationMonitor } from '../../../driver/replication.ts';
 import { readHello } from '../../../driver/replies.ts';
@@ -19,6 +21,7 @@ import type {
 } from '../../../protocol/external.ts';
 import type { CommandOutcome } from '../../../protocol/goalConfig.ts';
 import { bounded } from '../../../system/clock.ts';
+import { backgroundReading } from '../../core/database/backgroundReading.ts';
 import { type Connection, unless } from '../../core/database/commandContext.ts';
 import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../../core/database/mongo.ts';
 import { probe } from '../../core/database/peers.ts';
@@ -26,7 +29,6 @@ import { reconfig, stepDown } from '../commands/members.ts';
 import { setDefaultConcerns } from '../commands/restore.ts';
 import { reconcileUsers } from '../commands/users.ts';
 import { returnPbm } from '../pbm/existing.ts';
-import { dataSize } from './dataSizes.ts';
 
 const MEMBER_TIMEOUT: Millis = 6 * SECOND;
 /** Listing the connections of a busy member is expensive. */
@@ -212,6 +214,14 @@ async function explainRejection(anonymous: Db): Promise<Report> {
     : unreachable('it runs without authentication', 'noAuthentication');
 }
 
+const measureData = backgroundReading(
+  async (client): Promise<Pick<SetDetails, 'dataBytes' | 'collation'>> => {
+    // A server before 6.0 refuses, and must still be reported with its version.
+    const collation = await readCollations(client).catch(() => null);
+    return { dataBytes: await readDataSize(client.db('admin')), ...(collation && { collation }) };
+  },
+);
+
 async function readMember(admin: Db, { depth, oplog }: InspectRequest, clock: Clock): Promise<Report> {
   const hello = await admin.command({ hello: 1 });
   const topology = wrongTopology(hello);
@@ -225,9 +235,9 @@ async function readMember(admin: Db, { depth, oplog }: InspectRequest, clock: Cl
   const { parsed } = await admin.command({ getCmdLineOpts: 1 });
   if (parsed?.sharding?.clusterRole !== undefined)
     return unreachable('it belongs to a sharded cluster', 'sharded');
-  const dataBytes = await dataSize(admin, clock);
-  if (dataBytes === null) return { ...report, measuring: true };
-  return { ...report, details: { ...(await readDetails(admin)), dataBytes } };
+  const data = await measureData(admin.client, clock);
+  if (data === null) return { ...report, measuring: true };
+  return { ...report, details: { ...(await readDetails(admin)), ...data } };
 }
 
 async function oplogOf(admin: Db, hello: Document): Promise<Pick<Report, 'oplog'>> {

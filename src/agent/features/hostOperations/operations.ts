@@ -35,7 +35,10 @@ export interface OperationsOptions {
   /** Name of this host. */
   readonly host: string;
   readonly journal: OperationJournal;
-  readonly inventory: Omit<Inventory, 'facts' | 'emptyTrash' | 'noteRun' | 'noteReplicaSet' | 'volumePaths'>;
+  readonly inventory: Omit<
+    Inventory,
+    'facts' | 'emptyTrash' | 'noteIcu' | 'noteRun' | 'noteReplicaSet' | 'volumePaths'
+  >;
   readonly executables: Pick<Executables, 'find'>;
   /** Used instead of random ids. */
   readonly fixedIds?: Pick<Place, 'serviceId' | 'volumeId'> | undefined;

@@ -1,17 +1,20 @@
 /** Answers questions about a member's queries, on connections of its own so that the observer never waits for them. */
 
 import { dirname, join } from 'node:path';
+import { readCollations } from '../../../backup/settings/collations.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { codeOf } from '../../../driver/command.ts';
+import type { CollationUse } from '../../../model/mongodb/collation.ts';
 import type { DiskUsage } from '../../../protocol/diskUsage.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { CurrentOp } from '../../../protocol/queries.ts';
 import type { IndexPage, ShardKeys } from '../../../protocol/queryStatistics.ts';
 import { bounded, pause } from '../../../system/clock.ts';
 import { identify } from '../../../system/procfs.ts';
+import { backgroundReading } from '../../core/database/backgroundReading.ts';
 import { ClientPool, endpointOf, internalLogin, refusal } from '../../core/database/mongo.ts';
 import type { Layout } from '../../core/layout.ts';
 import { killCurrentOp, readCurrentOps, type Server } from './currentOps.ts';
@@ -44,6 +47,8 @@ interface Options {
 const monitorLogins = ({ monitor, nextMonitor }: MemberGoalConfig): readonly Login[] =>
   nextMonitor === null ? [monitor] : [monitor, nextMonitor];
 
+const collationsOf = backgroundReading(readCollations);
+
 export class Diagnostics {
   readonly slowLog: SlowLog;
   readonly estimates: IndexEstimates;
@@ -51,6 +56,7 @@ export class Diagnostics {
   readonly #options: Options;
   readonly #clients: ClientPool;
   #measuring: Promise<DiskUsage> | null = null;
+  #collated: CollationUse | null = null;
   #process = '';
   #closed = false;
 
@@ -118,6 +124,16 @@ export class Diagnostics {
       this.#measuring = null;
     });
     return Promise.race([this.#measuring, pause(this.#options.clock, MEASURE_WAIT).then(() => null)]);
+  }
+
+  /** Null while the catalog is being read. Objects that were found stay in the result until a reading lacks them. */
+  async collations(): Promise<CollationUse | null> {
+    const use = await this.#run(
+      (config) => [internalLogin(config)],
+      ({ client }) => collationsOf(client, this.#options.clock),
+    );
+    if (use !== null) this.#collated = use.count > 0 ? use : null;
+    return use ?? this.#collated;
   }
 
   shardKeys(): Promise<ShardKeys> {

@@ -14,6 +14,7 @@ import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts
 import { pbmInstaller } from '../../../install/pbm.ts';
 import { rcloneInstaller } from '../../../install/rclone.ts';
 import { resticInstaller } from '../../../install/restic.ts';
+import { preferConda } from '../../../install/settings.ts';
 import { distributionOf } from '../../../model/index.ts';
 import { ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import { readProfile, removeProfile, writeProfile } from '../../core/connection/profile.ts';
@@ -86,7 +87,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
   let local: Local | null = null;
   const { stopped, release } = untilSignal();
   try {
-    installer = options.simulate ? null : mongodbInstaller(options, io.env, scratch);
+    installer = options.simulate ? null : mongodbInstaller(preferConda(options, io.env), io.env, scratch);
     local = await startLocal({
       dataDir: scratch,
       listen: '127.0.0.1:0',

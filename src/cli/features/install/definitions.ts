@@ -5,7 +5,7 @@ export const withInstallFlags = (command: CliCommand): CliCommand =>
   command
     .option(
       '--install-sources <list>',
-      'ordered sources for missing software, or none (default: BELAY_INSTALL_SOURCES, or mirror,conda,vendor,go,npm)',
+      'ordered sources for missing software, or none (default: BELAY_INSTALL_SOURCES, or mirror,conda,vendor,go,npm; outside the demo, MongoDB prefers vendor to conda)',
     )
     .option(
       '--install-mirror <url|dir>',

@@ -1,6 +1,5 @@
 /** The subcommands that need no control plane: explain, catalog and convert. */
-import { advisoriesFor } from '../../../model/mongodb/advisories.ts';
-import { catalogAgeWarning } from '../../../model/mongodb/catalog.ts';
+
 import { type Problem, usage } from '../../../base/error.ts';
 import { withOptionalCertificates } from '../../../model/convert/optionalCertificates.ts';
 import {
@@ -15,6 +14,8 @@ import {
   type Validation,
   validate,
 } from '../../../model/index.ts';
+import { advisoriesFor } from '../../../model/mongodb/advisories.ts';
+import { catalogAgeWarning } from '../../../model/mongodb/catalog.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
 import { type Context, kindOf, printData, printResult, structured } from '../../core/context.ts';
 import {
@@ -68,7 +69,9 @@ export async function catalog(context: Context): Promise<void> {
     b.isDefault ? 'default' : b.deprecated ? 'deprecated' : '–',
     b.source.index,
     b.source.readOn,
-    advisoriesFor(b.version, true).map(({ id }) => `${id} (sharded)`).join(', ') || '–',
+    advisoriesFor(b.version, true)
+      .map(({ id }) => `${id} (sharded)`)
+      .join(', ') || '–',
   ]);
   context.terminal.out(table(['VERSION', 'SERIES', 'NOTE', 'SOURCE', 'READ ON', 'ADVISORY'], rows));
   context.terminal.err(

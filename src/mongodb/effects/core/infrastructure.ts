@@ -3,8 +3,11 @@
 import { check } from '../../../base/error.ts';
 import type { Bytes } from '../../../base/units.ts';
 import { TELEMETRY_ENV } from '../../../model/index.ts';
+import { UNKNOWN_ICU } from '../../../model/mongodb/collation.ts';
 import { type Platform, platformOf, type ResourceRef } from '../../../platforms/platform.ts';
+import { icuOf } from '../../plan/core/collation.ts';
 import { componentOf, isRouter, type MemberSpec, type Placement, serviceHostname } from '../../plan/index.ts';
+import { cloneIcu, hasData } from './collation.ts';
 import type { Effect } from './effect.ts';
 import { memberSecrets } from './names.ts';
 import { done, member, notPlaced, primaryPrecondition, type Work } from './work.ts';
@@ -57,11 +60,13 @@ async function memberSpec(work: Work, name: string, version: string): Promise<Me
   const target = member(work, name);
   const hostname = serviceHostname(desired, name);
   const { volumeBytes, cpus, memoryBytes } = componentOf(desired, target) ?? desired;
+  const icu = wantedIcu(work);
   return {
     hostname,
     owner: await credentials.marker(state.installation ?? installation, state.uid, name, hostname),
     product: isRouter(target) ? 'mongos' : 'mongod',
     version,
+    ...(icu !== undefined && { icu }),
     environment: { ...TELEMETRY_ENV },
     volume: {
       sizeBytes: volumeBytes,
@@ -71,4 +76,18 @@ async function memberSpec(work: Work, name: string, version: string): Promise<Me
     resources: { cpus, memoryBytes },
     ...(desired.timing?.shutdownTimeoutSet && { shutdownTimeoutMillis: desired.timing.shutdownTimeout }),
   };
+}
+
+/** The ICU that a member's build should have. Undefined for an empty database whose version no host has yet. */
+function wantedIcu({ agents, informer, state, desired, object, reading }: Work): number | undefined {
+  const own = state.members
+    .filter(hasData)
+    .map((member) => icuOf(reading, member))
+    .find(Boolean);
+  if (own !== undefined || state.phase !== 'creating') return own ?? UNKNOWN_ICU;
+  return (
+    state.adoption?.icu ??
+    cloneIcu(informer, desired.namespace, object.spec.dataSource) ??
+    reading.hosts.map(({ name }) => agents.host(name)?.facts.icu?.[desired.version]).find(Boolean)
+  );
 }

@@ -166,6 +166,7 @@ export type BlockReason =
   | 'DiskFull'
   | 'WouldInterrupt'
   | 'FcvTooOld'
+  | 'IncompatibleCollation'
   | 'ShutdownTimedOut'
   | 'StoreRolledBack'
   | 'ExposureUnavailable'

@@ -8,6 +8,7 @@ import type { KubernetesSpec, PodProcess } from '../../../model/kinds/kubernetes
 import type { DataAccess } from '../../../model/kinds/mongodbParts.ts';
 import type { Capabilities } from '../../../model/kinds/platforms.ts';
 import type { Timing } from '../../../model/kinds/timing.ts';
+import type { CollationUse } from '../../../model/mongodb/collation.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../../../protocol/facts.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
@@ -452,6 +453,10 @@ export interface Observed {
     /** Set if the check covers only this half of a change of both, to find out which can come first. */
     readonly only?: 'binary' | 'config';
   }[];
+  /** `HostFacts.icu` by host. */
+  readonly icu?: Readonly<Record<string, Readonly<Record<string, number>> | undefined>>;
+  /** Of the members whose ICU differs from that of a build about to start. */
+  readonly collations?: readonly CollationReading[];
   readonly users: readonly DesiredUser[];
   /** Absent for a database that has never had a backup or restore. */
   readonly backup?: ObservedBackups;
@@ -489,6 +494,17 @@ export interface Observed {
     },
     members: readonly MemberState[],
   ) => Result<ReadonlyMap<string, Placement>, PlacementError>;
+}
+
+/** Without `use` and `pending`, the member is down. */
+export interface CollationReading {
+  readonly member: string;
+  readonly replicaSet: string;
+  /** Of the build that the member runs. */
+  readonly version: string;
+  readonly use?: CollationUse;
+  /** Why a running member has not answered yet. */
+  readonly pending?: string;
 }
 
 /** A member locked by a maintenance task. Its downtime is not a fault. */

@@ -3,7 +3,9 @@
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Bytes, formatBytes, GIB } from '../../../base/units.ts';
 import { seriesOf } from '../../../model/index.ts';
+import { conflictsWith } from '../../../model/mongodb/collation.ts';
 import { supports } from '../../../protocol/features.ts';
+import { icuOf } from '../core/collation.ts';
 import { setMembers } from '../core/damage.ts';
 import { type MemberView, primaryOf } from '../core/interpret.ts';
 import type { PlannerInput } from '../core/planner.ts';
@@ -41,6 +43,8 @@ function usableBytes(input: PlannerInput, view: MemberView, backup: BackupReques
     return unusable('predates the last restore');
   if (seriesOf(source.version) !== seriesOf(deployedVersion ?? ''))
     return unusable(`was taken with MongoDB ${source.version}`);
+  if (conflictsWith(source.settings?.collation, icuOf(input.observed, view.member)))
+    return unusable('has collations of another ICU version');
   if (source.fcv !== (fcvOf(all, replicaSet) ?? source.fcv))
     return unusable(`has feature compatibility version ${source.fcv}`);
   if (source.restoreTo < (primaryOf(setMembers(input, view.member))?.database?.oplogStart ?? 0))

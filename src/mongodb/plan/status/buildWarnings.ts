@@ -1,13 +1,20 @@
 /** Warnings about the builds that members run. */
+
 import { formatList } from '../../../base/units.ts';
 import { advisoriesFor } from '../../../model/mongodb/advisories.ts';
 import { newestOfSeries } from '../../../model/mongodb/catalog.ts';
+import { UNKNOWN_ICU } from '../../../model/mongodb/collation.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
-import { editSpec } from '../../../model/remedies/remedy.ts';
+import { editSpec, manual } from '../../../model/remedies/remedy.ts';
+import { lacks } from '../../../protocol/features.ts';
+import { isAdopting } from '../core/activity/adoption.ts';
+import { dependsOnSource, icuOf } from '../core/collation.ts';
 import { type Notice, warning } from '../core/notices.ts';
 import type { PlannerInput } from '../core/planner.ts';
 
 export const buildWarnings = (input: PlannerInput): readonly Notice[] => [
+  ...mixedWarnings(input),
+  ...uncheckedWarnings(input),
   ...advisoryWarnings(input),
   ...debugWarnings(input),
 ];
@@ -30,14 +37,59 @@ function advisoryWarnings({ state, desired }: PlannerInput): readonly Notice[] {
   );
 }
 
-function debugWarnings({ all, desired }: PlannerInput): readonly Notice[] {
-  const names = all.filter(({ facts }) => facts?.debugBuild).map(({ member }) => member.name);
+function debugWarnings({ all }: PlannerInput): readonly Notice[] {
+  const versions = new Set(
+    all.flatMap(({ facts, database }) => (facts?.debugBuild && database?.binaryVersion) || []),
+  );
+  return [...versions].map((version) =>
+    warning(
+      'DebugBuild',
+      `members run a debug build of MongoDB ${version}, which is slower than a release build`,
+      editSpec(`for production, set spec.version to a vendor's release${example(version)}`, 'spec.version'),
+    ),
+  );
+}
+
+function mixedWarnings({ state, observed }: PlannerInput): readonly Notice[] {
+  const builds = [
+    ...state.members
+      .filter(({ activated }) => activated !== null)
+      .map((member) => ({ name: member.name, icu: icuOf(observed, member) })),
+    { name: 'the external members', icu: (isAdopting(state) && state.adoption?.icu) || UNKNOWN_ICU },
+  ].filter(({ icu }) => icu !== UNKNOWN_ICU);
+  const groups = [...Map.groupBy(builds, ({ icu }) => icu)].map(
+    ([icu, same]) => `ICU ${icu} on ${formatList(same.map(({ name }) => name))}`,
+  );
+  if (groups.length < 2) return [];
+  return [
+    warning(
+      'MixedCollationVersions',
+      `a new index or collection with a collation would stop members, because their builds differ: ${groups.join('; ')}`,
+      manual('create no collation until all members run the same version from the same source'),
+    ),
+  ];
+}
+
+/** An older agent does not hold up a change of the version. */
+export function uncheckedWarnings({
+  all,
+  desired,
+}: Pick<PlannerInput, 'all' | 'desired'>): readonly Notice[] {
+  const names = all
+    .filter(
+      ({ member: { deployedVersion: from }, facts }) =>
+        from !== null &&
+        from !== desired.version &&
+        [from, desired.version].some(dependsOnSource) &&
+        lacks(facts, 'collations'),
+    )
+    .map(({ member }) => member.name);
   if (names.length === 0) return [];
   return [
     warning(
-      'DebugBuild',
-      `MongoDB is a debug build on ${formatList(names)}, which is slower than a release build`,
-      editSpec(`for production, set spec.version to a vendor's release${example(desired.version)}`, 'spec.version'),
+      'CollationsUnchecked',
+      `the agents of ${formatList(names)} are too old to check whether ${desired.version} can open the collations in the data`,
+      manual('upgrade these agents before changing spec.version'),
     ),
   ];
 }

@@ -1,6 +1,5 @@
 /** The warnings of a database's status. */
 
-import { buildWarnings } from './buildWarnings.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/report.ts';
 import { shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
@@ -17,6 +16,7 @@ import { foreignVolume, removeByHand } from '../lifecycle/provisioning/ownership
 import { pbmVersionWarnings } from '../protection/backup/pbmVersions.ts';
 import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
 import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
+import { buildWarnings } from './buildWarnings.ts';
 import { driftWarnings } from './liveConfig.ts';
 import { memoryStatusWarnings } from './memory.ts';
 import { overcommitWarnings } from './space.ts';

@@ -14,6 +14,7 @@ import {
   views,
 } from '../../../mongodb/plan/index.ts';
 import { withBackupPreview } from '../../../mongodb/plan/preview/backup.ts';
+import { uncheckedWarnings } from '../../../mongodb/plan/status/buildWarnings.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { asAdoptionWarning } from '../../objects/adoption.ts';
 import type { Applied } from '../../objects/objects.ts';
@@ -157,6 +158,10 @@ async function previewOf(
       ...adoptionPlanWarnings({ observed, desired, state }),
       ...shardRemovalPlanWarnings({ observed, desired, state }).map((message) => ({
         path: 'spec.shardCount',
+        message,
+      })),
+      ...uncheckedWarnings({ desired, all: views(state, observed) }).map(({ message }) => ({
+        path: 'spec.version',
         message,
       })),
       ...warnings,

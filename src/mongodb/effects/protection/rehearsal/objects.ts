@@ -16,8 +16,8 @@ export function buildsOf(agents: Agents, { members }: State): RehearsalRequest['
     members.flatMap(({ host }) => {
       const report = agents.host(host ?? '');
       if (!report?.connected) return [];
-      const { name, executables, installable = [], unusable } = report.facts;
-      return [[name, { installed: executables['mongod'] ?? [], installable, unusable }]];
+      const { name, executables, installable = [], unusable, icu, conda } = report.facts;
+      return [[name, { installed: executables['mongod'] ?? [], installable, unusable, icu, conda }]];
     }),
   );
 }

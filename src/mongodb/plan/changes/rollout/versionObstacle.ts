@@ -1,5 +1,6 @@
 import { seriesOf, upgradeStep } from '../../../../model/index.ts';
 import { editSpec } from '../../../../model/remedies/remedy.ts';
+import { upgradeHold } from '../../core/collation.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
@@ -28,12 +29,14 @@ function canRevert(
   return verdict;
 }
 
-/** Upgrades go one release series at a time, from the old series' FCV. Downgrades across series are refused. */
-export function versionObstacle(
+export const versionObstacle = (
   input: PlannerInput,
   set: Group,
   members: readonly MemberView[],
-): Decision | null {
+): Decision | null => seriesObstacle(input, set, members) ?? upgradeHold(input, members);
+
+/** Upgrades go one release series at a time, from the old series' FCV. Downgrades across series are refused. */
+function seriesObstacle(input: PlannerInput, set: Group, members: readonly MemberView[]): Decision | null {
   const { desired, state } = input;
   const from = members.map((v) => v.member.deployedVersion).find((v) => v !== null && v !== desired.version);
   if (from === null || from === undefined) return null;

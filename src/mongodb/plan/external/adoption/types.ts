@@ -17,6 +17,8 @@ export interface AdoptionState {
   /** Belay has sent a configuration without an original arbiter. The member that got its vote may have failed since. */
   readonly arbiterRemoved?: true;
   readonly dataBytes?: Bytes;
+  /** Of the primary's build. */
+  readonly icu?: number;
   /** Of the primary, before the first change. Absent if an earlier release or an older agent inspected it. */
   readonly record?: EffectiveSettings;
   /** The `w` of the default write concern before the first change, and the last one that Belay has sent. */

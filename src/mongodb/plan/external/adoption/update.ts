@@ -57,7 +57,10 @@ function tracked(set: SharedSet, adoption: AdoptionState): AdoptionState {
   const { stage, known, sent } = adoption;
   if (stage === 'Checking') {
     const details = set.observed.adoption?.members.find(({ host }) => host === set.primary)?.details;
-    const size = details && { dataBytes: details.dataBytes };
+    const size = details && {
+      dataBytes: details.dataBytes,
+      ...(details.collation && { icu: details.collation.icu }),
+    };
     const record = details?.settings && { record: details.settings };
     const explicit = set.database.replication?.defaultWriteConcern;
     const writeConcern = {

@@ -4,6 +4,7 @@ import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy
 import type { MemberFacts, ProcessFacts } from '../../../../protocol/facts.ts';
 import { missingCertificate } from '../../core/certificates/missing.ts';
 import { hasExpired } from '../../core/certificates/need.ts';
+import { startHold } from '../../core/collation.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import { failedOnOldData } from '../../core/damage.ts';
 import type { Block, BlockReason, Decision, Reason, Step } from '../../core/decisions.ts';
@@ -162,12 +163,15 @@ export const planOtherPort: Planner = (input) => {
 /** Deploys all provisioned members in parallel, and joining members whose version has changed. */
 export const planDeploy: Planner = (input) => {
   const { desired, state } = input;
-  const older = joiningMembers(input).filter(
+  const unfit = free(input, 'deployed').filter((m) => m.activated === null && startHold(input, m) !== null);
+  const older = [...new Set([...joiningMembers(input), ...unfit])].filter(
     (m) => m.deployedVersion !== desired.version && m.deployedVersion !== firstVersion(desired, state, m),
   );
   const todo = [...free(input, 'imported').filter((m) => mayStart(input, m)), ...older];
   if (todo.length === 0 || !wantsRuntime(input)) return null;
-  const held = todo.map((m) => olderThanData(input, m) ?? backingOff(input, 'deploy', m.name));
+  const held = todo.map(
+    (m) => olderThanData(input, m) ?? redeployHold(input, m) ?? backingOff(input, 'deploy', m.name),
+  );
   const ready = todo.filter((_, i) => held[i] === null);
   const help = todo.map((m) => blockForRetry(input, 'deploy', m.name));
   const steps = ready.map(
@@ -176,6 +180,11 @@ export const planDeploy: Planner = (input) => {
   const go = steps.length > 0 ? act(reasonFor(input, ready), steps, names(ready)) : null;
   return verdict([go, ...held, ...help], false);
 };
+
+/** A member that has a config restarts on the new binary at once. */
+const redeployHold = (input: PlannerInput, member: MemberState): Decision | null =>
+  member.activated &&
+  startHold(input, { ...member, deployedVersion: firstVersion(input.desired, input.state, member) });
 
 /** Even a recreated runtime must not open data files with an older release series. */
 export function olderThanData(input: PlannerInput, { name, newestRun }: MemberState): Decision | null {
@@ -211,7 +220,10 @@ export const planFirstPublish: Planner = (input) => {
   if (todo.length === 0 || !wantsRuntime(input)) return null;
   const held = todo.map(
     (m) =>
-      missingCertificate(input, m) ?? servesAlone(input, m, todo) ?? backingOff(input, 'publish', m.name),
+      (m.activated === null ? startHold(input, m) : null) ??
+      missingCertificate(input, m) ??
+      servesAlone(input, m, todo) ??
+      backingOff(input, 'publish', m.name),
   );
   const ready = todo.filter((_, i) => held[i] === null);
   const steps = ready.map(
@@ -403,6 +415,7 @@ function failureBlock(
     case 'DataDamaged':
       return stopped('ProcessFailing', readLog(`find the damaged file in the log of ${name}`), recover(name));
     case 'ProcessExited':
+      if (OTHER_ICU.test(message)) return stopped('ProcessFailing', ...OTHER_ICU_ADVICE);
       return stopped(
         'ProcessFailing',
         readLog(`find the cause in the log of ${name}, and correct it or revert the change that led to it`),
@@ -410,6 +423,18 @@ function failureBlock(
       );
   }
 }
+
+/** The data could not be checked first, or has changed since. A resync alone would copy the same collation. */
+const OTHER_ICU = /IncompatibleCollationVersion|collation version|collation (which is )?incompatible/i;
+const OTHER_ICU_ADVICE: Block['advice'] = [
+  editSpec(
+    'return to the build that created the collation; an upgrade of running members then names the objects',
+    'spec.version',
+  ),
+  manual(
+    'if another member is primary, drop the indexes, views and collections that have a collation, and then resync this one',
+  ),
+];
 
 const moreMemory = ({ observed }: PlannerInput): Block['advice'] => [
   observed.capabilities.externalRuntimes

@@ -10,7 +10,7 @@ import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { agentProblems, type RestoreProblem, restoreProblems } from '../restore/checks.ts';
+import { agentProblems, collationProblems, type RestoreProblem, restoreProblems } from '../restore/checks.ts';
 import { availableMemory, hasMemory, memoryRemedy, memoryShortage } from '../restore/jobMemory.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { filesBytesOf } from '../restore/source.ts';
@@ -62,7 +62,7 @@ export function collectionProblems(
     },
     input.desired,
     input.state,
-  ).concat(agentProblems(input.all, request));
+  ).concat(agentProblems(input.all, request), collationProblems(input, { source, namespaces: [] }));
   const reporting = input.all.filter(({ facts }) => facts !== null);
   if (problems.length > 0 || reporting.length < input.all.length) return problems;
   const able = reporting.filter((view) => canRun(view, request));

@@ -4,9 +4,12 @@ import { formatPoint } from '../../../../base/oplogPosition.ts';
 import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../../model/index.ts';
 import { shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
+import { conflictsWith, describeConflict } from '../../../../model/mongodb/collation.ts';
 import { compareSeries, upgradeStep } from '../../../../model/mongodb/series.ts';
 import { lacks } from '../../../../protocol/features.ts';
+import { icuOf } from '../../core/collation.ts';
 import type { MemberView } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
 import { groupsOf, isRouter } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
@@ -152,6 +155,29 @@ export function agentProblems(
   if (increment === undefined || outdated === undefined) return [];
   const message = `the agent on ${outdated.member.host} cannot restore to an oplog position; upgrade it, or use pointInTime (--time)`;
   return [{ field: 'oplogPosition', message }];
+}
+
+/** A selective restore passes if the backup names all its collated objects, and none is selected. */
+export function collationProblems(
+  { observed, state }: PlannerInput,
+  { source, namespaces }: Pick<Request, 'source' | 'namespaces'>,
+): readonly RestoreProblem[] {
+  if (source === null || 'unavailable' in source) return [];
+  const use = source.settings?.collation;
+  const unfit = state.members.find((m) => !isRouter(m) && !m.lost && conflictsWith(use, icuOf(observed, m)));
+  if (use === undefined || unfit === undefined) return [];
+  if (
+    use.count === use.objects.length &&
+    !use.objects.some(({ namespace }) => selects(namespaces, namespace))
+  )
+    return [];
+  const conflict = describeConflict(use, `${unfit.deployedVersion} of ${unfit.name}`, icuOf(observed, unfit));
+  return [
+    {
+      field: 'backup',
+      message: `${conflict}; clone backup ${source.name} into a database with version ${source.version}, on hosts whose build has ICU ${use.icu}`,
+    },
+  ];
 }
 
 function replayProblem({ physical, settings }: RestoreSource): string | null {

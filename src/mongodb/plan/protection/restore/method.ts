@@ -13,7 +13,7 @@ import { isRouter } from '../../core/topology.ts';
 import { storageOf } from '../backup/catalog.ts';
 import { restoreObstacle } from '../backup/existingPbm.ts';
 import { runningPbm } from '../backup/pbmVersions.ts';
-import { agentProblems, type RestoreProblem, restoreProblems, selects } from './checks.ts';
+import { agentProblems, collationProblems, type RestoreProblem, restoreProblems, selects } from './checks.ts';
 import { safetySource, safetyType, setWithoutCopy } from './kept.ts';
 import { hasPrimaries } from './members.ts';
 import { snapshotMethod } from './snapshotMethod.ts';
@@ -41,6 +41,7 @@ export function acceptRestore(
   const problems = [
     ...restoreProblems(resolved, input.desired, input.state),
     ...agentProblems(input.all, resolved),
+    ...collationProblems(input, resolved),
   ];
   if (problems.length > 0 || (source !== null && 'unavailable' in source))
     return err(
