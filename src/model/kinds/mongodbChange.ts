@@ -239,9 +239,11 @@ function checkVersionChange(before: Loose, old: Loose, next: Loose, found: Found
 // ever answered with anybody's data. A member of which that is not known may have run it.
 function neverRan(before: Loose, series: string): boolean {
   if (textAt(before, 'status', 'featureCompatibilityVersion') !== series) return false;
+  const neverStarted = (m: Loose): boolean =>
+    textAt(m, 'stage') === 'planned' || (m['configVersion'] === 0 && m['newestRun'] === undefined);
   const listed: unknown = mapAt(before, 'status').members;
   const members = (Array.isArray(listed) ? listed : []).filter(
-    (m: Loose) => textAt(m, 'role') !== 'router' && textAt(m, 'stage') !== 'planned',
+    (m: Loose) => textAt(m, 'role') !== 'router' && !neverStarted(m),
   );
   const isOlder = (m: Loose): boolean =>
     [textAt(m, 'version'), textAt(m, 'newestRun')].every((v) => v === undefined || seriesOf(v) === series) &&
