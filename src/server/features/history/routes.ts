@@ -6,6 +6,7 @@ import { SAMPLE_INTERVAL } from '../../../protocol/monitor.ts';
 import {
   emptyPeaks,
   endOf,
+  floorTo,
   type Grid,
   gridOver,
   METRICS,
@@ -80,11 +81,12 @@ function gridFor(since: Millis, until: Millis, points: number, now: Millis): Gri
   return gridOver(since, until, Math.ceil(least / unit) * unit);
 }
 
-/** Uses the stored minutes for the time before the agent's first sample. */
-function fillBefore({ start, step, count, codes }: Peaks, minutes: Peaks): void {
+/** Uses the stored minutes that ended before the agent's first sample. */
+export function fillBefore({ start, step, count, codes }: Peaks, minutes: Peaks): void {
   const width = METRICS.length;
   const first = codes.findIndex(Boolean);
-  for (let i = 0; i < (first < 0 ? count : Math.floor(first / width)); i++) {
+  const end = first < 0 ? start + count * step : floorTo(start + Math.floor(first / width) * step, MINUTE);
+  for (let i = 0; start + i * step < end; i++) {
     const from = Math.floor((start + i * step - minutes.start) / minutes.step) * width;
     codes.set(minutes.codes.subarray(from, from + width), i * width);
   }
