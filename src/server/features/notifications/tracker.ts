@@ -116,6 +116,14 @@ export const resolvedAlert = (key: string, from: Millis, to: Millis, { exists }:
   resolvedAt: formatMoment(to),
 });
 
+/** The warnings that belong to an outage are noticed at other times than it, and go into its notification. */
+function withOutage(timed: Timed, dueAt: Millis | undefined): Timed {
+  const { type, after } = timed.finding;
+  if (dueAt === undefined || after !== FIRE_AFTER) return timed;
+  const joins = type === 'Blocked' || (type === 'Degraded' && dueAt <= timed.dueAt + OUTAGE_WAIT);
+  return joins ? { ...timed, dueAt } : timed;
+}
+
 /** Holds only subjects with a problem. After a change of control plane its timers start again, which loses no alert. */
 export class Tracker {
   readonly #current = new Map<Subject, { found: readonly Timed[]; undecided: readonly AlertType[] }>();
@@ -252,15 +260,9 @@ export class Tracker {
       else fire(key, timed);
     for (const [subject, { found }] of this.#current) {
       if (found.length === 0 || isSilenced(subject)) continue;
-      // The warnings that belong to an outage are noticed at other times than it, and go into its notification.
       const outage = found.find(({ finding }) => finding.type === 'NotWritable' && finding.cumulative);
-      const outageAt = before[`NotWritable/${subject}`] ? Infinity : (outage?.dueAt ?? Infinity);
-      for (const timed of found) {
-        const { type, after } = timed.finding;
-        const related = type === 'Blocked' || (type === 'Degraded' && outageAt <= timed.dueAt + OUTAGE_WAIT);
-        const joins = related && after === FIRE_AFTER && outageAt < Infinity;
-        fire(`${type}/${subject}`, joins ? { ...timed, dueAt: outageAt } : timed);
-      }
+      const outageAt = before[`NotWritable/${subject}`] ? undefined : outage?.dueAt;
+      for (const timed of found) fire(`${timed.finding.type}/${subject}`, withOutage(timed, outageAt));
     }
 
     // Only a problem that is still seen is repeated, and not one that a maintenance lock now explains.
