@@ -41,6 +41,10 @@ test('a step that ends with its answer lasts so long; failed ones and days of wa
   expect(known.get('import')).toBeUndefined();
 });
 
+test.each(['drainShard', 'moveData', 'createBackup'])('the time to start %s is no estimate', (step) => {
+  expect(durationsOf([entry(step, 0, 'ShardRemoval')]).size).toBe(0);
+});
+
 test('C7.1 a step lasts until the next one waits for a window or a task: what that waited is no part of it', () => {
   const held = (at: number, heldBack: number): JournalEntry => ({
     ...entry('reload', at, 'Rolled'),

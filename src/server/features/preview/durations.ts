@@ -39,6 +39,9 @@ const ASYNC_STEPS: ReadonlySet<string> = new Set([
   'deleteVolume',
 ]);
 
+/** These only start work that grows with the data, and the journal does not record its end. */
+const UNTIMED_STEPS: ReadonlySet<string> = new Set(['drainShard', 'moveData', 'createBackup']);
+
 /** The size of the initial sync that a reconfiguration started, if it is known. */
 function copiedBy({ step, detail }: JournalEntry): Bytes | null {
   const { copies } = (detail ?? {}) as { readonly copies?: unknown };
@@ -97,7 +100,7 @@ function initialSyncOf(known: readonly Copy[], bytes: Bytes | null): Expected | 
 export function durationsOf(journal: readonly JournalEntry[]): ReadonlyMap<string, Expected> {
   const known = new Map<string, number[]>();
   journal.forEach((entry, i) => {
-    if (entry.outcome?.kind !== 'done' || copiedBy(entry) !== null) return;
+    if (entry.outcome?.kind !== 'done' || copiedBy(entry) !== null || UNTIMED_STEPS.has(entry.step)) return;
     const kind = entry.step;
     const took = ASYNC_STEPS.has(kind) ? untilNext(entry, journal.slice(i + 1)) : entry.outcome.at - entry.at;
     if (took === null || took < 0 || took > LONGEST) return;
