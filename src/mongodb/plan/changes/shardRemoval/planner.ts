@@ -98,11 +98,12 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
   }
   if (facts.chunks > 0) return [chunkWait(input, facts)];
   const move = nextMove(state, facts);
-  const primaries = primariesOf(input, [...leaving, to]);
+  const shards = [...leaving, to];
+  const primaries = primariesOf(input, shards);
   if (move !== null)
     return [
       spaceBlock(input, moveText(move), move.bytes, [to]) ??
-        moveWait(input, facts, move, [...leaving, to]) ??
+        moveWait(input, facts, move, shards) ??
         act(
           'ShardRemoval',
           [{ kind: 'moveData', via, move, to: to.name, primaries, generation: desired.generation }],
