@@ -385,7 +385,7 @@ class Agent implements LocalAgent {
   // ── binaries ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   async #install(
-    { product, version, icu }: { readonly product: string; readonly version: string; readonly icu?: number },
+    { product, version, icu }: { product: string; version: string; icu?: number },
     progress?: (message: string) => void,
   ): Promise<void> {
     const { installer } = this.#options;

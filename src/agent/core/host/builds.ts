@@ -1,7 +1,6 @@
 /** What distinguishes two builds of the same MongoDB version. */
 import { createReadStream, existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { MIB } from '../../../base/units.ts';
 import { UNKNOWN_ICU } from '../../../model/mongodb/collation.ts';
 import type { HostFacts } from '../../../protocol/facts.ts';
 import type { Executables } from './executables.ts';
@@ -13,7 +12,7 @@ const OVERLAP = 8;
 /** The symbols are in the first few megabytes. Asking mongod instead would need a server and a data directory. */
 async function readIcu(file: string): Promise<number> {
   let tail = '';
-  for await (const chunk of createReadStream(file, { encoding: 'latin1', highWaterMark: MIB / 16 })) {
+  for await (const chunk of createReadStream(file, 'latin1')) {
     const found = ICU_SYMBOL.exec(tail + chunk);
     if (found !== null) return Number(found[1]);
     tail = chunk.slice(-OVERLAP);
