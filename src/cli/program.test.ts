@@ -148,7 +148,7 @@ test('explain, catalog and convert need no control plane', async () => {
   const field = await belay(['explain', 'mongodb.spec.members'], NOWHERE);
   expect(field.out).toContain('FIELD   spec.members  <whole number>');
   const catalog = await belay(['catalog'], NOWHERE);
-  expect(catalog.out).toMatch(/8\.0\.32-14 +8\.0 +default/);
+  expect(catalog.out).toMatch(/8\.0\.38-16 +8\.0 +default/);
   expect(JSON.parse((await belay(['catalog', '-o', 'json'], NOWHERE)).out)[0]).toHaveProperty('version');
   const file = new URL('../../examples/mongodb-com-replica-set.yaml', import.meta.url).pathname;
   const converted = await belay(['convert', '-f', file], NOWHERE);

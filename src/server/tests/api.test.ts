@@ -362,7 +362,7 @@ test('A1.3 unsupported versions are refused with the list; deprecated ones warn 
   const { call } = await api();
   const no = await call('PUT', ORDERS, { body: orders({ version: '5.0.29-25' }) });
   expect(no.body.errors).toEqual([
-    expect.objectContaining({ path: 'spec.version', message: expect.stringContaining('8.0.32-14') }),
+    expect.objectContaining({ path: 'spec.version', message: expect.stringContaining('8.0.38-16') }),
   ]);
   const old = await call('PUT', ORDERS, { body: orders({ version: '6.0.29-23' }) });
   expect(old.status).toBe(201);
