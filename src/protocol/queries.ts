@@ -1,7 +1,7 @@
 /** The REST API's reports on slow queries, indexes and current operations. None contains a value from a query. */
 
 import { z } from 'zod';
-import { formatDuration } from '../base/units.ts';
+import { formatCount, formatDuration } from '../base/units.ts';
 import type { IndexChange } from '../model/kinds/rehearsal.ts';
 
 const text = z.string();
@@ -25,6 +25,16 @@ const suggestedIndex = z.object({
 });
 export type SuggestedIndex = z.output<typeof suggestedIndex>;
 
+const queryPlan = z.object({
+  plan: text,
+  inMemorySort: z.boolean(),
+  count: number,
+  meanMillis: number,
+  examinedPerResult: number,
+  lastSeen: text,
+});
+type QueryPlan = z.output<typeof queryPlan>;
+
 const slowQuery = z.object({
   id: text,
   namespace: text.describe('DATABASE.COLLECTION'),
@@ -34,10 +44,16 @@ const slowQuery = z.object({
   totalMillis: number,
   p95Millis: number.describe('Accurate to 10 %.'),
   maxMillis: number,
-  examinedPerResult: number.describe('Documents examined per result. An empty result counts as one.'),
+  examinedPerResult: number.describe(
+    'Documents examined per result with the latest plan. An empty result counts as one.',
+  ),
   plan: text.describe('Of the latest slow execution; empty if there is none.'),
   inMemorySort: z.boolean(),
   lastSeen: text,
+  plans: z
+    .array(queryPlan)
+    .optional()
+    .describe('The slow executions by plan, latest first, if there are several plans.'),
   members: z.array(text),
   apps: z.array(text).describe('Application names of recent executions.'),
   trend: z
@@ -119,8 +135,17 @@ export type CurrentOpReport = z.output<typeof currentOpReport>;
 export const killedOp = memberOp;
 
 /** The plan, as tables show it. */
-export const planText = ({ plan, inMemorySort }: SlowQuery): string =>
+export const planText = ({ plan, inMemorySort }: SlowQuery | QueryPlan): string =>
   `${plan}${inMemorySort ? ' + SORT' : ''}` || '–';
+
+/** One line for each plan of a shape that has had several, oldest first. */
+export const planHistory = ({ plans = [] }: SlowQuery): readonly string[] =>
+  plans
+    .map(
+      (each, at) =>
+        `${at === 0 ? 'now' : 'before'}: ${planText(each)}, ${Math.round(each.examinedPerResult)} examined per result, ${formatDuration(each.meanMillis)} on average in ${formatCount(each.count, 'slow execution')}`,
+    )
+    .reverse();
 
 export function stateOf({ internal, killPending, waitingForLock, transaction }: CurrentOp): string {
   if (killPending) return 'killing';

@@ -26,6 +26,8 @@ export const queryShape = z.object({
   collation: collation.nullable(),
   /** Why there are no patterns, if there is a particular reason. */
   obstacle: text.optional(),
+  /** It examines buckets, and returns measurements. */
+  timeSeries: flag.optional(),
 });
 export type QueryShape = z.output<typeof queryShape>;
 
@@ -43,14 +45,19 @@ export type QueryTotals = z.output<typeof queryTotals>;
 export const execution = z.object({ at: number, plan: text, inMemorySort: flag });
 export type Execution = z.output<typeof execution>;
 
+/** The executions of a shape with one plan. `at` is the latest. */
+const planTotals = execution.extend({ totals: queryTotals });
+export type PlanTotals = z.output<typeof planTotals>;
+
 const slowShape = z.object({
   id: text,
   query: queryShape,
   latest: execution,
   totals: queryTotals,
-  /** Older agents leave out both. */
+  /** Older agents leave out these. */
   hours: list(z.object({ at: number, count: number, totalMillis: number })).optional(),
   apps: list(text).optional(),
+  plans: list(planTotals).optional(),
 });
 
 export const slowShapes = z.object({
@@ -105,6 +112,14 @@ const index = z.object({
       usedAt: number.nullable(),
       /** A slow query has named it in a hint. */
       hinted: flag,
+    })
+    .optional(),
+  timeSeries: z
+    .object({
+      /** The key on the buckets, as plans and shard keys have it. */
+      key: indexKey,
+      /** Inserts use it to find their bucket. */
+      findsBuckets: flag,
     })
     .optional(),
 });

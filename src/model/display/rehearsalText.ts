@@ -1,7 +1,7 @@
 /** The wording of a rehearsal, which the API, the CLI and the console share. */
 import { formatBytes, formatCount, formatDuration, SECOND } from '../../base/units.ts';
 import type { MeasuredIndex, RehearsalSpec, RehearsalStatus } from '../kinds/rehearsal.ts';
-import { FINDING_TEXT, type Finding, type Measurement } from '../kinds/rehearsalReport.ts';
+import { FINDING_TEXT, type Finding, type Measurement, UNCOMPARED_TEXT } from '../kinds/rehearsalReport.ts';
 
 type Status = Partial<RehearsalStatus> | null | undefined;
 
@@ -20,20 +20,32 @@ export function changeText(
   return `upgrade${from} to ${toVersion}${toFCV === undefined ? '' : `, then FCV ${toFCV}`}`;
 }
 
+/** A sample was not fully compared, or a warning limits the result. */
+export const isIncomplete = (status: Status): boolean =>
+  Boolean(status?.report?.uncompared.length || status?.warnings?.length);
+
+export function regressionCount(status: Status): string {
+  const { coverage, effects = [] } = status?.report ?? {};
+  return String((coverage?.regressedShapes ?? 0) + effects.filter(({ regression }) => regression).length);
+}
+
 /** The state, or the verdict once there is one. */
 export function outcomeOf(status: Status): string {
   if (status?.state !== 'Succeeded') return status?.state ?? 'Waiting';
-  return status.report?.verdict === 'Regressions' ? 'Regressions' : 'No regressions';
+  if (status.report?.verdict === 'Regressions') return 'Regressions';
+  return isIncomplete(status) ? 'No regressions, incomplete' : 'No regressions';
 }
 
-/** Equal counts would otherwise look like no difference, because a report has no values. */
-export const findingText = ({ kind, before, after }: Finding): string =>
-  FINDING_TEXT[kind] +
-  (kind === 'ResultChanged' && before.documents === after.documents
-    ? ' with the same number of documents'
-    : '');
+export function findingText({ kind, before, after }: Finding): string {
+  if (after.unfinished !== undefined) return 'no longer completes';
+  // Equal counts would otherwise look like no difference, because a report has no values.
+  const isSubtle = kind === 'ResultChanged' && before.documents === after.documents;
+  return FINDING_TEXT[kind] + (isSubtle ? ' with the same number of documents' : '');
+}
 
-export function measurementText({ error, documents, docsExamined, keysExamined, plan }: Measurement): string {
+export function measurementText(measurement: Measurement): string {
+  const { unfinished, error, documents, docsExamined, keysExamined, plan } = measurement;
+  if (unfinished !== undefined) return UNCOMPARED_TEXT[unfinished];
   if (error !== undefined) return `error ${error.code} (${error.codeName})`;
   const examined = [
     docsExamined !== undefined && formatCount(docsExamined, 'document'),
@@ -73,6 +85,17 @@ export function rehearsalFacts({
     Compared:
       coverage &&
       `${coverage.comparedShapes} of ${formatCount(coverage.shapes, 'query shape')}; ${formatCount(coverage.comparedSamples, 'sample')}${empty}`,
+    'Not tested':
+      report &&
+      [
+        !spec.sampling.secondaries && 'reads on secondaries',
+        // Older agents report no effects.
+        report.effects === undefined && 'inserts, uniqueness, expiry',
+        spec.version !== undefined && 'drivers, change streams, administrative commands',
+        'bulkWrite, durations, concurrency',
+      ]
+        .filter(Boolean)
+        .join(', '),
     Index: indexes?.map(indexText).join('; '),
   };
   return Object.entries(facts).flatMap(([label, value]) => (value ? [[label, value] as const] : []));

@@ -42,11 +42,13 @@ export const UNCOMPARED_REASONS = [
   'TooLarge',
   'TimeLimit',
   'WorkNotCounted',
+  'NoMatch',
+  'KeyTaken',
 ] as const;
 export type UncomparedReason = (typeof UNCOMPARED_REASONS)[number];
 
 export const UNCOMPARED_TEXT: Readonly<Record<UncomparedReason, string>> = {
-  Truncated: 'the profiler truncated the command',
+  Truncated: 'the command is too large to sample',
   NotReplayable: 'it depends on the live server, or cannot run in a transaction',
   FailsBefore: 'it fails with and without the change',
   Nondeterministic: 'its result varies between runs, so it was not compared',
@@ -54,6 +56,8 @@ export const UNCOMPARED_TEXT: Readonly<Record<UncomparedReason, string>> = {
   TimeLimit: 'it did not finish in time',
   WorkNotCounted:
     'MongoDB does not count what it examines, as for $graphLookup, so only results were compared',
+  NoMatch: 'it matches nothing in the copy, where later writes can have changed or deleted its documents',
+  KeyTaken: 'another document in the copy has its unique key, so it fails if both exist at the same time',
 };
 
 const measurement = z.object({
@@ -65,6 +69,7 @@ const measurement = z.object({
     .object({ code: count('Error code.'), codeName: z.string().describe('Name of the code.') })
     .optional()
     .describe('The error. Its message is omitted, because it can quote values.'),
+  unfinished: z.enum(UNCOMPARED_REASONS).optional().describe('Why it did not complete on the copy.'),
 });
 export type Measurement = DeepReadonly<z.output<typeof measurement>>;
 
@@ -80,6 +85,17 @@ const finding = z.object({
 });
 export type Finding = DeepReadonly<z.output<typeof finding>>;
 
+const effect = z.object({
+  kind: z
+    .enum(['UniqueAdded', 'UniqueRemoved', 'ExpiryAdded', 'ExpiryRemoved', 'WriteCost'])
+    .describe('What changes.'),
+  regression: z
+    .boolean()
+    .describe('True if documents would be deleted at once, or uniqueness or expiry ends.'),
+  message: z.string().describe('The effect in one sentence.'),
+});
+export type Effect = DeepReadonly<z.output<typeof effect>>;
+
 const samplingSummary = z.object({
   seconds: count('How long Belay sampled.'),
   samples: count('Distinct commands kept.'),
@@ -90,7 +106,9 @@ export type SamplingSummary = DeepReadonly<z.output<typeof samplingSummary>>;
 export const rehearsalReport = z.object({
   verdict: z
     .enum(['NoChange', 'Regressions', 'Failed'])
-    .describe('NoChange means no regression. Failed means that no relevant sample could be compared.'),
+    .describe(
+      'NoChange means no regression in what was compared. Failed means that too little could be compared.',
+    ),
   message: z.string().describe('The verdict in one sentence.'),
   sampling: samplingSummary.describe('What was sampled.'),
   coverage: z
@@ -105,6 +123,7 @@ export const rehearsalReport = z.object({
     .describe('How much of the workload the verdict covers.'),
   findings: z.array(finding).max(MAX_FINDINGS).describe('Differences by query shape, regressions first.'),
   omittedFindings: count(`Findings beyond the first ${MAX_FINDINGS}.`),
+  effects: z.array(effect).optional().describe('What an index change does to writes and stored documents.'),
   uncompared: z
     .array(
       z.object({

@@ -28,7 +28,7 @@ import { deletionOf } from './operationDocuments.ts';
 import { pbmProblems } from './pbmVersions.ts';
 import { presentObject } from './present.ts';
 import { windowProblems, withBackupType } from './recoveryWindow.ts';
-import { newRehearsalProblems } from './rehearsals.ts';
+import { newRehearsalProblems, upgradeWarnings } from './rehearsals.ts';
 import { restoreSettingsWarnings } from './restoreSettings.ts';
 import { hasNewSource, newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { deletedByChange, deletionWarnings } from './retention.ts';
@@ -233,6 +233,7 @@ async function applyOver(
         ...ungrantable,
         ...missing,
         ...unrestored,
+        ...upgradeWarnings(deps, current, applied.object),
         ...deletionWarnings(deletes),
         ...oplogWindowWarnings(object, current),
         ...(noCertificates ? missingCertificateWarnings(admitted) : []),

@@ -25,6 +25,7 @@ import {
 import { configSecret, type Published, readPublished } from '../features/projects/published.ts';
 import { admit } from '../objects/admission.ts';
 import { applyDocument } from '../objects/objects.ts';
+import { upgradeWarnings } from '../objects/rehearsals.ts';
 import { deletionWarnings } from '../objects/retention.ts';
 import { databaseName, readDeployment } from './deployment.ts';
 import { databaseOf, managerFor, ownObject, referenceProblems } from './objects.ts';
@@ -75,8 +76,8 @@ export async function publish(
         message: `${protectedText(project.database ?? '')}; first set belay.spec.deletionProtection to false, in a request of its own`,
       });
     if (problems.length > 0) throw invalidConfig(problems);
-    const deletions = translation === null ? [] : await checkAdmission(deps, project, translation, requests);
-    const goal = { ...nextGoal(project, translation, next, deletions), requests };
+    const risks = translation === null ? [] : await checkAdmission(deps, project, translation, requests);
+    const goal = { ...nextGoal(project, translation, next, risks), requests };
     await deps.secrets.put(configSecret(id, goal), secret(JSON.stringify(next)));
     return { goal, database: translation?.name ?? project.database };
   });
@@ -112,7 +113,7 @@ function nextGoal(
   { goal, status }: Project,
   translation: Translation | null,
   { resources }: Published,
-  deletions: readonly Problem[],
+  risks: readonly Problem[],
 ): Goal {
   const { processes = [], warnings = [], featureCompatibilityVersion = null } = translation ?? {};
   const former = [...goal.processes, ...(status.achieved.version === goal.version ? [] : goal.removed)];
@@ -127,13 +128,13 @@ function nextGoal(
     featureCompatibilityVersion,
     ...(translation !== null && { deployment: translation.deployment }),
     warnings: [
-      ...[...warnings, ...deletions].map(problemText),
+      ...[...warnings, ...risks].map(problemText),
       ...rotations.map((name) => `${name}: has no effect: ${LOG_ROTATION}`),
     ],
   };
 }
 
-/** Returns the warnings about backups that the config deletes. */
+/** Returns the warnings about backups that the config deletes, and about an upgrade whose rehearsal did not pass. */
 async function checkAdmission(
   deps: ApiDeps,
   project: Project,
@@ -147,14 +148,14 @@ async function checkAdmission(
   // Admission would describe another tenant's backup, so references come first.
   const references = await referenceProblems(deps.store, project, document['spec'], current);
   let admitted: StoredObject<'MongoDB'> | null = null;
-  let deletions: readonly Problem[] = [];
+  let risks: readonly Problem[] = [];
   const refused =
     references.length > 0
       ? references
       : await problemsOf(async () => {
           const { object, deletes } = await applyDocument(deps, document, project.namespace, conditions);
           if (isKind(object, 'MongoDB')) admitted = object;
-          deletions = deletionWarnings(deletes);
+          risks = [...deletionWarnings(deletes), ...upgradeWarnings(deps, current, object)];
         });
   const problems = [
     ...(await operationProblems(deps, project, admitted, translation.processes, requests)),
@@ -174,7 +175,7 @@ async function checkAdmission(
       message: `the removed database ${name} was retained and would be resumed; for a new one, choose another name, or discard the old one with Belay's CLI, for example in the control plane's pod: ${belay(project.namespace, 'delete', 'mongodb', name, '--keep-backups', '--yes')}`,
     });
   if (problems.length > 0) throw invalidConfig(problems);
-  return deletions;
+  return risks;
 }
 
 /** The reconciler carries out only the latest version, so a removal must be applied before another deployment follows. */

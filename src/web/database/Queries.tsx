@@ -7,6 +7,7 @@ import {
   estimateText,
   type MemberOp,
   type MissingMember,
+  planHistory,
   planText,
   type SlowQuery,
   stateOf,
@@ -139,6 +140,11 @@ function SlowQueries({ database }: DatabaseProps): ReactNode {
                     {row.apps.length > 0 && (
                       <div className="muted small shape">From {row.apps.join(', ')}</div>
                     )}
+                    {planHistory(row).map((line) => (
+                      <div key={line} className="muted small shape">
+                        {capitalize(line)}
+                      </div>
+                    ))}
                     {row.suggestions.map((command) => (
                       <Copyable key={command} text={command} />
                     ))}

@@ -20,6 +20,7 @@ import './rehearsals.css';
 
 const TONES: Readonly<Record<string, Tone>> = {
   'No regressions': 'good',
+  'No regressions, incomplete': 'warn',
   Regressions: 'warn',
   Failed: 'bad',
   Running: 'info',
@@ -141,6 +142,15 @@ const More = ({ count }: { count: number }): ReactNode =>
 
 const Report = ({ report }: { report: RehearsalReport }): ReactNode => (
   <>
+    {report.effects !== undefined && report.effects.length > 0 && (
+      <Card title="Effects on writes and data">
+        {report.effects.map(({ message, regression }) => (
+          <div key={message} className="shape">
+            {regression && <Pill tone="warn">Regression</Pill>} {capitalize(message)}
+          </div>
+        ))}
+      </Card>
+    )}
     {report.findings.length > 0 && (
       <Card title="Differences">
         <Table

@@ -67,6 +67,25 @@ test('the Queries tab suggests indexes, lists unused ones and kills an operation
   expect(await ended).toBe('Interrupted');
 });
 
+test('the console and the CLI show a query before and after the index suggested for a time series', async () => {
+  const timeseries = { timeField: 'at', metaField: 'm' };
+  const readings = await client.db('shop').createCollection('readings', { timeseries });
+  await readings.insertMany(Array.from({ length: 200 }, (_, id) => ({ at: new Date(), m: { id } })));
+  const slow = {
+    $function: { body: 'function (at) { sleep(3000); return at; }', args: ['$at'], lang: 'js' },
+  };
+  const query = (): Promise<unknown> =>
+    readings.aggregate([{ $match: { 'm.id': 1 } }, { $set: { slow } }]).toArray();
+  const printed = (): Promise<string> => stack.run('queries', 'orders', '--collection', 'shop.readings');
+  await query();
+  expect(await printed()).toContain('getCollection("readings").createIndex({"m.id": 1})');
+  await readings.createIndex({ 'm.id': 1 });
+  await query();
+  expect(await printed()).toMatch(/#1 before: COLLSCAN, 200 examined.*\n +#1 now: IXSCAN .*, 1 examined/);
+  await sees('Before: COLLSCAN, 200 examined', region('Slow queries'));
+  await check('queries-plans');
+});
+
 test('the log is searched within a time range, and a line opens to all its attributes', async () => {
   await link('Logs').click();
   const log = page.getByRole('log');

@@ -88,6 +88,18 @@ test('Verify measures a suggested index', async () => {
   );
 });
 
+test('the documents that a TTL index would delete are a regression', async () => {
+  const args =
+    'rehearse orders --sample-for 2s --collection shop.orders --create-index {at:1} --index-options {"expireAfterSeconds":60}';
+  const { code } = await underQueries(client.db('shop'), () => stack.belay(args.split(' ')));
+  expect(code).toBe(10);
+  await page
+    .getByRole('region', { name: 'Effects on writes and data' })
+    .getByText('would delete 5000 documents')
+    .waitFor();
+  await check('rehearsal-effects');
+});
+
 test('a rehearsal is cancelled, and another ends with its database', async () => {
   await button('Rehearse a change').click();
   await start('30m', 'sampling commands');

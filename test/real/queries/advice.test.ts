@@ -185,6 +185,108 @@ test('misleading queries get the index that helps, or the reason for none', asyn
   expect(await examined([byContact])).toBeLessThan(5);
 });
 
+test.for([{}, { clusteredIndex: { key: { _id: 1 }, unique: true } }])(
+  'advice follows the current plan, in a collection with %j',
+  async (options) => {
+    const name = `sessions${Object.keys(options)}`;
+    const sessions = await shop.createCollection(name, options);
+    await sessions.insertMany(Array.from({ length: 900 }, (_, token) => ({ token })));
+    const afterQuery = async (): Promise<SlowQuery | undefined> => {
+      await logged([{ find: name, filter: { token: 5 } }]);
+      return (await report(name))[0];
+    };
+    expect((await afterQuery())?.indexes).toMatchObject([{ name: 'token_1' }]);
+    await sessions.createIndex({ token: 1 });
+    server.restartAgent();
+    const indexed = await afterQuery();
+    expect(indexed).toMatchObject({
+      count: 2,
+      examinedPerResult: 1,
+      suggestions: [],
+      plans: [
+        { plan: 'IXSCAN { token: 1 }', examinedPerResult: 1 },
+        { plan: 'COLLSCAN', examinedPerResult: 900 },
+      ],
+    });
+    expect(indexed?.note).toBeUndefined();
+    await sessions.dropIndex('token_1');
+    expect(await afterQuery()).toMatchObject({ examinedPerResult: 900, indexes: [{ name: 'token_1' }] });
+  },
+);
+
+test('advice for a regular expression agrees with the keys that the server reads', async () => {
+  const regex = (pattern: string, options = ''): BSON.BSONRegExp => new BSON.BSONRegExp(pattern, options);
+  const patterns = String.raw`^\Qt.12\E \A\Qt.12\E ^t\Q.1\E2 ^\Qt.123\E? ^\Qt\E* \Qt.12\E ^\Q\E
+    ^\Qt.12\E\\E\Qx\E ^t\.12\| ^t\.12\\|x ^\Qt.12|\E ^\\Qt ^\Qt.12(é\E.*x$`.split(/\s+/);
+  const conditions = [
+    ...patterns.map(($regex) => ({ $regex })),
+    ...['^', '\\A'].flatMap((anchor) => [...'ims'].map((option) => regex(`${anchor}\\Qt.12\\E`, option))),
+    { $in: [regex('^\\Qt.12\\E'), /^t\.13/] },
+    { $in: [/^t\.12/, /13/] },
+    { $all: [regex('^\\Qt.12\\E')] },
+  ];
+  const titles = shop.collection('titles');
+  await titles.insertMany(Array.from({ length: 900 }, (_, n) => ({ title: `t.${n}` })));
+  // The second field gives each its own shape.
+  const commands = conditions.map((title, at) => ({
+    find: 'titles',
+    filter: { title, [`f${at}`]: { $ne: 1 } },
+  }));
+  await logged(commands);
+  const queries = await report('titles');
+  await titles.createIndex({ title: 1 });
+  for (const [at, explain] of commands.entries()) {
+    const { executionStats } = await shop.command({ explain, verbosity: 'executionStats' });
+    const query = queries.find(({ shape }) => shape.includes(`f${at}:`));
+    expect
+      .soft(query?.suggestions.length, JSON.stringify([explain, query?.note]))
+      .toBe(executionStats.totalKeysExamined < 100 ? 1 : 0);
+  }
+});
+
+test('a time series gets advice, and its unused indexes are listed', async () => {
+  const readings = await shop.createCollection('readings', {
+    timeseries: { timeField: 'at', metaField: 'm' },
+  });
+  await readings.insertMany(
+    Array.from({ length: 1600 }, (_, n) => ({
+      at: new Date(n),
+      m: { id: n % 400 },
+      v: n % 400,
+      everywhere: Math.floor(n / 400),
+    })),
+  );
+  await shop.createCollection('renamed', { viewOn: 'readings', pipeline: [{ $set: { w: '$v' } }] });
+  const find = (filter: Document): Document => ({ find: 'readings', filter });
+  const cases: readonly [Document, string | undefined][] = [
+    [find({ 'm.id': 7, at: { $gte: new Date(5) } }), 'm.id_1_at_1'],
+    [find({ 'm.id': { $lt: 80 } }), 'm.id_1_at_1'],
+    [
+      { aggregate: 'readings', pipeline: [{ $match: { v: { $gt: 390 } } }, { $count: 'n' }], cursor: {} },
+      'v_-1',
+    ],
+    [{ count: 'readings', query: { v: { $lt: 9 } } }, 'v_1'],
+    [find({ v: 3 }), 'v_1'],
+    [find({ everywhere: 1.5 }), undefined],
+  ];
+  await logged([...cases.map(([command]) => command), { find: 'renamed', filter: { w: 1 } }]);
+  const queries = [...(await report('readings')), ...(await report('renamed'))];
+  expect.soft(queries.find(({ shape }) => shape === '{w: ?}')?.note).toBe('it reads a view');
+  for (const [command, name] of cases) {
+    const { indexes, note } =
+      queries.find((each) => `${each.operation} ${each.shape}` === shapeText(command)) ?? {};
+    expect.soft(indexes?.[0]?.name ?? note, shapeText(command)).toContain(name ?? 'might not halve');
+    if (indexes) expect.soft(await examinedWith('readings', indexes, [command]), name).toBeLessThan(100);
+  }
+  await readings.createIndexes([{ key: { v: 1 } }, { key: { 'm.place': 1, idle: -1 } }]);
+  await logged([find({ v: 3 })]);
+  expect
+    .soft((await report('readings')).find(({ shape }) => shape === '{v: ?}'))
+    .toMatchObject({ suggestions: [], plans: { length: 2 } });
+  const { indexes, missing } = await server.reports.unusedIndexes(server.topology, HOUR, 'shop.readings');
+  expect([missing, indexes.map(({ key }) => key)]).toEqual([[], ['{"m.place": 1, "idle": -1}']]);
+});
+
 test("the fast queries that a profiler's filter logs are not counted", async () => {
   await shop.collection('sampled').insertOne({});
   await shop.command({ profile: 0, slowms: 200 });

@@ -55,12 +55,20 @@ test('no value of a query reaches the control plane', () => expectNoLiterals(db)
 test('the index of a shard key is never unused', async () => {
   await db.command({ shardCollection: 'shop.stock', key: { depot: 1 } });
   await shop.collection('stock').createIndex({ idle: 1 });
+  const timeseries = { timeField: 'at', metaField: 'm' };
+  await db.command({ shardCollection: 'shop.readings', key: { 'm.id': 'hashed', at: 1 }, timeseries });
+  const readings = shop.collection('readings');
+  await readings.createIndexes([{ key: { idle: 1 } }, { key: { v: 1 } }]);
+  await readings.findOne({ v: 1 });
   await setTimeout(1000);
   const { indexes } = await completeReport<UnusedIndexReport>(db, 'unused-indexes?periodSeconds=1');
   expect(indexes.filter(({ namespace }) => namespace === 'shop.stock')).toMatchObject([
     { name: 'idle_1', usage: 'unused' },
   ]);
   expect(indexes.map(({ name }) => name)).not.toContain('_id_hashed');
+  expect(indexes.filter(({ namespace }) => namespace === 'shop.readings')).toMatchObject([
+    { name: 'idle_1' },
+  ]);
 });
 
 test.each(['router', 'shard'] as const)('an operation is killed on the %s', async (role) => {

@@ -297,6 +297,7 @@ describe('with a snapshot', () => {
     expect(await untilRestore(stack, 'back')).toMatchObject({ state: 'Succeeded' });
     await db.ready();
     expect(await planUpgrade()).toMatch(/A rehearsal failed .* ago .*restore back/);
+    expect(await planUpgrade()).toContain('its rehearsal failed');
     // The members' oplog no longer continues the snapshot.
     const { code, out, err } = await rehearse(...ORDERS, '--hide-index', 'status_1', '--secondaries');
     expect(code, out + err).toBe(10);

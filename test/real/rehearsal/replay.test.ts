@@ -33,17 +33,18 @@ class Rehearsal {
   }
 
   /** Samples the commands on a new server, and copies its data. */
-  async sample(version: string, commands: readonly Document[]): Promise<void> {
+  async sample(version: string, commands: readonly Document[], load = fill): Promise<void> {
     const live = path.join(this.root, 'live');
     await withBareServer(live, version, 'live', async ({ agent, app }) => {
       const db = app.db('shop');
-      await fill(db);
+      await load(db);
       let ended = false;
       const sampling = sampleWorkload({
         members: [{ name: 'live', client: agent }],
         directory: this.directory,
         durationMillis: 300_000,
-        maxSamples: commands.length,
+        // Upserts and $merge add inserts.
+        maxSamples: commands.length + 100,
         perSecond: 100_000,
         signal,
       }).finally(() => {
@@ -65,8 +66,8 @@ class Rehearsal {
     return withBareServer(path.join(this.root, 'copy'), version, 'copy', work);
   }
 
-  replay({ agent }: Pick<BareServer, 'agent'>, run: string): Promise<void> {
-    return replaySamples(agent, { directory: this.directory, run, signal });
+  replay({ agent }: Pick<BareServer, 'agent'>, run: string, limitMillis = 30_000): Promise<void> {
+    return replaySamples(agent, { directory: this.directory, run, signal, limitMillis });
   }
 
   report(runs: readonly string[], namespace?: string): RehearsalReport {
@@ -167,7 +168,12 @@ test('no change reports nothing, and each index change reports its queries', asy
   expect.soft(unchanged.coverage.comparedSamples).toBeGreaterThan(0.9 * UNAFFECTED);
   expect.soft(unchanged.coverage.matchedNothing).toBeGreaterThan(0);
   expect
-    .soft(unchanged.uncompared.map(({ reason, namespace }) => `${reason} ${namespace}`).sort())
+    .soft(
+      unchanged.uncompared
+        .filter(({ reason }) => reason !== 'NoMatch')
+        .map(({ reason, namespace }) => `${reason} ${namespace}`)
+        .sort(),
+    )
     .toEqual([
       'FailsBefore shop.customers',
       'FailsBefore shop.events',
@@ -193,4 +199,33 @@ test('no change reports nothing, and each index change reports its queries', asy
   expect
     .soft(created.filter((line) => line.includes('shop.items')))
     .toEqual(['LessWork shop.items find 1000 -> 20 (created)', 'UnspecifiedOrder shop.items find (created)']);
+});
+
+test('a query that no longer completes, and a random one that scans, are regressions', async () => {
+  const rehearsal = new Rehearsal();
+  const commands = [
+    { find: 'files', filter: {}, hint: 'some' },
+    { count: 'files', query: { $where: 'sleep(100) || true' }, hint: 'some' },
+    { aggregate: 'files', pipeline: [{ $match: { n: 1 } }, { $sample: { size: 1 } }], cursor: {} },
+    { find: 'files', filter: { _id: 1 } },
+  ];
+  await rehearsal.sample(MONGODB_7, commands, async (db) => {
+    const files = db.collection<{ _id: number }>('files');
+    await files.insertMany(Array.from({ length: 600 }, (_, n) => ({ _id: n, n, text: 'x'.repeat(100_000) })));
+    await files.createIndex({ n: 1 }, { name: 'some', partialFilterExpression: { n: { $lt: 15 } } });
+  });
+  await rehearsal.withCopy(MONGODB_7, async (copy) => {
+    await rehearsal.replay(copy, 'before');
+    const files = copy.agent.db('shop').collection('files');
+    await files.dropIndex('some');
+    await files.createIndex({ other: 1 }, { name: 'some' });
+    await rehearsal.replay(copy, 'after', 6_000);
+  });
+  const { verdict, findings } = rehearsal.report(['after'], 'shop.files');
+  expect(verdict).toBe('Regressions');
+  expect(findings.map(({ operation, kind, after }) => [operation, kind, after.unfinished]).sort()).toEqual([
+    ['aggregate', 'MoreWork', undefined],
+    ['count', 'MoreWork', 'TimeLimit'],
+    ['find', 'ResultChanged', 'TooLarge'],
+  ]);
 });

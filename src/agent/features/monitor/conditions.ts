@@ -76,9 +76,11 @@ function operatorsOf(value: unknown): readonly Loose[] {
   ];
 }
 
+const isRegex = (value: unknown): boolean => isMap(value) && '$regularExpression' in value;
+
 /** A value that is one key of an index. */
 const isKey = (value: unknown): boolean =>
-  !Array.isArray(value) && !(isMap(value) && ('$regularExpression' in value || '$elemMatch' in value));
+  !Array.isArray(value) && !isRegex(value) && !(isMap(value) && '$elemMatch' in value);
 
 function conditionOf(field: string, operator: Loose, data: DataTraits): Condition {
   const filter = { [field]: operator };
@@ -87,12 +89,13 @@ function conditionOf(field: string, operator: Loose, data: DataTraits): Conditio
   const exact = { ...none, bounds: filter, multikey: name === '$all' || isMultikey(field, data) };
   if (name === '$elemMatch') return elementCondition(field, mapAt(operand), data);
   if (RANGE.includes(name)) return isKey(operand) ? { ...exact, range: [field] } : none;
-  if (name === '$regex') {
-    const prefix = data.collated ? '' : prefixOf(operator);
-    return prefix === '' ? none : { ...exact, range: [field], bounds: { [field]: { $regex: `^${prefix}` } } };
-  }
   const isList = (name === '$in' || name === '$all') && Array.isArray(operand);
   const values: readonly unknown[] = isList ? operand : name === '$eq' ? [operand] : [];
+  if (name === '$regex' || (isList && values.length > 0 && values.every(isRegex))) {
+    const prefixes = (isList ? values.map(($regex) => ({ $regex })) : [operator]).map(prefixOf);
+    if (data.collated || prefixes.includes('')) return none;
+    return { ...exact, range: [field], bounds: { [field]: { $regex: `^(?:${prefixes.join('|')})` } } };
+  }
   // A scan for null also reads the key of an empty array.
   if (values.length === 0 || !values.every(isKey) || (exact.multikey && values.includes(null))) return none;
   // The scan looks up any one of the values.
@@ -106,8 +109,14 @@ function prefixOf(operator: Loose): string {
   const typed = mapAt(operator, '$regex', '$regularExpression');
   const pattern = textAt(operator, '$regex') ?? textAt(typed, 'pattern') ?? '';
   const options = `${textAt(operator, '$options') ?? ''}${textAt(typed, 'options') ?? ''}`;
-  if (/[^s]/.test(options) || pattern.includes('|')) return '';
-  return /^\^((?:(?:[^\\^$.[\]()*+?{}]|\\[^a-zA-Z0-9])(?![*?{]))*)/u.exec(pattern)?.[1] ?? '';
+  // With the option m, only \A is the start of the string.
+  if ((pattern.startsWith('\\A') ? /[^sm]/ : /[^s]/).test(options)) return '';
+  // The server takes a bar for an alternative even between \Q and \E.
+  if (/(?<![^\\]\\)\|/.test(pattern)) return '';
+  const unquoted = pattern.replace(/\\Q(.*?)(?:\\E|$)|\\./gs, (whole, quoted?: string) =>
+    quoted === undefined ? whole : quoted.replace(/[\\^$.[\]()*+?{}|]/g, '\\$&'),
+  );
+  return /^(?:\^|\\A)((?:(?:[^\\^$.[\]()*+?{}]|\\[^a-zA-Z0-9])(?![*?{]))*)/u.exec(unquoted)?.[1] ?? '';
 }
 
 /** An index combines the conditions on one element, unless they lie in a further array. */

@@ -33,7 +33,8 @@ const END_WITHIN: Millis = 2 * SECOND;
 const FINAL_READ: Millis = 2 * SECOND;
 /** How long one request waits for the measurement of the volume. */
 const MEASURE_WAIT: Millis = 3 * SECOND;
-const AUTHENTICATION_FAILED = 18;
+/** Unauthorized, AuthenticationFailed. */
+const LOGIN_REFUSED: readonly unknown[] = [13, 18];
 
 interface Options {
   readonly logPath: string;
@@ -48,6 +49,12 @@ const monitorLogins = ({ monitor, nextMonitor }: MemberGoalConfig): readonly Log
   nextMonitor === null ? [monitor] : [monitor, nextMonitor];
 
 const collationsOf = backgroundReading(readCollations);
+
+/** The monitoring user may not read the buckets of a time series. */
+const collectionLogins = (config: MemberGoalConfig): readonly Login[] => [
+  ...monitorLogins(config),
+  internalLogin(config),
+];
 
 export class Diagnostics {
   readonly slowLog: SlowLog;
@@ -77,7 +84,7 @@ export class Diagnostics {
       clock,
       shape: (id) => this.slowLog.shape(id),
       estimate: (entries) =>
-        this.#run(monitorLogins, ({ client }) => estimateBenefit(client, entries), {
+        this.#run(collectionLogins, ({ client }) => estimateBenefit(client, entries), {
           within: 2 * SAMPLE_TIME,
         }),
     });
@@ -109,7 +116,7 @@ export class Diagnostics {
   }
 
   indexes(only: readonly string[] | null, after: string | null): Promise<IndexPage> {
-    return this.#run(monitorLogins, async ({ client, process }) => {
+    return this.#run(collectionLogins, async ({ client, process }) => {
       const page = await readIndexes(client, this.#options.clock, only, after);
       if (only !== null || process !== this.#process || this.#closed) return page;
       const indexes = this.history.record(page.indexes);
@@ -185,7 +192,7 @@ export class Diagnostics {
     const attempt = ([login, ...others]: readonly Login[]): Promise<T> =>
       work({ client: this.#clients.get(endpointOf(config), login ?? null), process, isRouter }).catch(
         (failure) =>
-          codeOf(failure) === AUTHENTICATION_FAILED && others.length > 0
+          LOGIN_REFUSED.includes(codeOf(failure)) && others.length > 0
             ? attempt(others)
             : Promise.reject(failure),
       );

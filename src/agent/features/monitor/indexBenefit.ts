@@ -11,6 +11,7 @@ import { conditionsOf, type DataTraits, prefixesOf } from './conditions.ts';
 import { partsOf, type QueryParts } from './queryParts.ts';
 import { collationOf, sortKeys } from './queryShape.ts';
 import type { SlowEntry } from './slowEntries.ts';
+import { bucketOptions, bucketProjection, bucketsOf, type TimeSeries } from './timeSeries.ts';
 
 const SAMPLE_SIZE = 1_000;
 /** `$sample` reads at random only if it takes less than a twentieth of the collection. Otherwise it sorts all of it. */
@@ -32,6 +33,8 @@ interface Collection {
   readonly name: string;
   readonly size: number;
   readonly collation: Loose | null;
+  /** If set, the name and the size are those of its buckets. */
+  readonly timeSeries: TimeSeries | undefined;
 }
 
 /** `entries` are executions of one shape, the latest first. */
@@ -44,26 +47,29 @@ export async function estimateBenefit(client: MongoClient, entries: readonly Slo
   const [db, name] = [client.db(namespace.slice(0, dot)), namespace.slice(dot + 1)];
   const [info] = await db.listCollections({ name }, { nameOnly: false, maxTimeMS: SAMPLE_TIME }).toArray();
   if (info === undefined) return noEstimate('the collection no longer exists');
-  if (info.type !== 'collection') return noEstimate('it reads a view or a time series');
+  if (info.type === 'view') return noEstimate('it reads a view');
   const byDefault = collationOf(info.options?.['collation']);
   if (byDefault !== null && collation === null && 'collation' in latest.command)
     return noEstimate("it overrides the collection's collation");
-  const size = await db.collection(name).estimatedDocumentCount({ maxTimeMS: SAMPLE_TIME });
-  const collection = { db, name, size, collation };
+  const timeSeries: TimeSeries | undefined = info.options?.['timeseries'];
+  if (timeSeries && collation) return noEstimate('it reads a time series with a collation of its own');
+  const stored = timeSeries ? bucketsOf(name) : name;
+  const size = await db.collection(stored).estimatedDocumentCount({ maxTimeMS: SAMPLE_TIME });
+  const collection = { db, name: stored, size, collation, timeSeries };
 
   // Arrays change which indexes are possible, and so the filters to count. Each round can only find more of them.
   let data: DataTraits = { arrays: new Set(), collated: (collation ?? byDefault) !== null };
   for (;;) {
     const filters: Loose[] = [];
     const traits = data;
-    const paths = compare(entries, traits, size, (filter) => filters.push(filter))
+    const paths = compare(entries, traits, collection, (filter) => filters.push(filter))
       .flatMap(({ patterns }) => patterns.flatMap(fieldsIn))
       .flatMap(prefixesOf)
       .filter((path) => !traits.arrays.has(path));
     const isArray = (path: string): Loose => ({ [path]: { $type: 'array' } });
     const { found, atMost } = await sample(collection, [...filters, ...paths.map(isArray)]);
     const arrays = paths.filter((path) => found(isArray(path)) > 0);
-    if (arrays.length === 0) return choose(compare(entries, traits, size, atMost));
+    if (arrays.length === 0) return choose(compare(entries, traits, collection, atMost));
     data = { ...traits, arrays: new Set([...traits.arrays, ...arrays]) };
   }
 }
@@ -85,17 +91,20 @@ const patternsOf = ({ scans }: IndexOption): readonly AccessPattern[] => scans.m
 function compare(
   entries: readonly SlowEntry[],
   data: DataTraits,
-  size: number,
+  { size, timeSeries }: Collection,
   count: Count,
 ): readonly Estimate[] {
   const executions = entries.map((entry) => {
     const parts = partsOf(entry.attr['type'], entry.command);
-    const options = indexOptions(parts, sortKeys(parts.sort), data, entry.plan !== 'COLLSCAN').map(
-      (option) => ({
-        patterns: patternsOf(option),
-        after: examinedWith(option, entry, parts, data, count),
-      }),
-    );
+    const possible = timeSeries
+      ? bucketOptions(parts, data, timeSeries)
+      : indexOptions(parts, sortKeys(parts.sort), data, entry.plan !== 'COLLSCAN');
+    const options = possible.map((option) => ({
+      patterns: patternsOf(option),
+      after: timeSeries
+        ? count(option.scans[0]?.bounds ?? {})
+        : examinedWith(option, entry, parts, data, count),
+    }));
     // An entry may be one batch of a cursor, or an interrupted operation.
     const isWhole = entry.attr['cursorid'] === undefined && entry.results > 0;
     const scansAll = !isWhole && entry.plan === 'COLLSCAN' && parts.limit === undefined;
@@ -157,7 +166,7 @@ function matchesOf({ attr, command }: SlowEntry, parts: QueryParts): number {
 
 /** Counts the matches of all filters in one sample. */
 async function sample(
-  { db, name, size, collation }: Collection,
+  { db, name, size, collation, timeSeries }: Collection,
   filters: readonly Loose[],
 ): Promise<{ found: Count; atMost: Count }> {
   const distinct = [...new Set([{}, ...filters].map((filter) => JSON.stringify(filter)))];
@@ -177,7 +186,7 @@ async function sample(
         ];
   const [counts = {}]: Document[] = await db
     .collection(name)
-    .aggregate([...source, { $facet }], {
+    .aggregate([...source, ...(timeSeries ? [bucketProjection(timeSeries)] : []), { $facet }], {
       maxTimeMS: SAMPLE_TIME,
       ...(collation && { collation: collation as { locale: string } }),
     })

@@ -1,5 +1,6 @@
 /** Reads the definitions and access counters of a member's indexes. */
-import type { Document, MongoClient } from 'mongodb';
+import type { Collection, Document, MongoClient } from 'mongodb';
+import { publicName, splitNamespace } from '../../../backup/oplog/operation.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { codeOf } from '../../../driver/command.ts';
@@ -7,6 +8,7 @@ import { readDatabaseNames } from '../../../driver/statistics.ts';
 import type { IndexPage, IndexUsage, ShardKeys } from '../../../protocol/queryStatistics.ts';
 import { OBSERVE_TIMEOUT } from '../../../system/clock.ts';
 import { collationOf } from './queryShape.ts';
+import { bucketsOf, publicIndex, publicNamespace } from './timeSeries.ts';
 
 const PAGE_TIME: Millis = SECOND;
 const PAGE_INDEXES = 2_000;
@@ -46,22 +48,50 @@ async function* collections(client: MongoClient, after: string): AsyncGenerator<
       .db(prefix.slice(0, -1))
       .listCollections({ type: 'collection' }, { nameOnly: true, ...LIMIT })
       .toArray();
-    yield* listed.flatMap(({ name }) => (name.startsWith('system.') ? [] : prefix + name)).sort();
+    yield* listed
+      .map(({ name }) => publicName(name))
+      .flatMap((name) => (name.startsWith('system.') ? [] : prefix + name))
+      .sort();
   }
 }
 
 async function indexesOf(client: MongoClient, namespace: string): Promise<readonly IndexUsage[]> {
-  const dot = namespace.indexOf('.');
+  const [database, name] = splitNamespace(namespace);
+  const db = client.db(database);
+  const own = await statsOf(db.collection(name));
+  if (own.some((index) => index.name === '_id_')) return own;
+  // Only the primary shard has the view of a time series, so its buckets are read.
+  const filter = { type: 'collection', name: { $in: [name, bucketsOf(name)] } };
+  const [info] = await db.listCollections(filter, { nameOnly: false, ...LIMIT }).toArray();
+  if (info === undefined) return own;
+  const { timeseries, collation } = info.options ?? {};
+  const indexes = timeseries
+    ? (await statsOf(db.collection(info.name))).map((index) => publicIndex(index, timeseries))
+    : own;
+  // A clustered collection is its own _id index, which $indexStats omits.
+  const since = new Date(indexes.length === 0 ? 0 : Math.min(...indexes.map((index) => index.since)));
+  const clustered = {
+    name: '_id_',
+    key: [{ k: '_id', v: 1 }],
+    spec: { collation },
+    accesses: { ops: 0, since },
+  };
+  return [usageOf(namespace, clustered), ...indexes];
+}
+
+async function statsOf(collection: Collection): Promise<readonly IndexUsage[]> {
   // As an array, the key keeps the order of fields whose names are integers.
   const pipeline = [{ $indexStats: {} }, { $set: { key: { $objectToArray: '$key' } } }];
-  const stats = await client
-    .db(namespace.slice(0, dot))
-    .collection(namespace.slice(dot + 1))
+  const stats = await collection
     .aggregate(pipeline, LIMIT)
     .toArray()
     .catch((failure) => (NO_COLLECTION.includes(codeOf(failure) ?? 0) ? [] : Promise.reject(failure)));
-  // The expression of a partial index contains values, so it stays here.
-  return stats.map(({ name, key, spec = {}, accesses, building }) => ({
+  return stats.map((each) => usageOf(publicNamespace(collection.namespace), each));
+}
+
+/** The expression of a partial index contains values, so it stays here. */
+function usageOf(namespace: string, { name, key, spec = {}, accesses, building }: Document): IndexUsage {
+  return {
     namespace,
     name,
     key: key.map(({ k, v }: Document) => [k, typeof v === 'string' ? v : Number(v) < 0 ? -1 : 1]),
@@ -73,7 +103,7 @@ async function indexesOf(client: MongoClient, namespace: string): Promise<readon
     building: Boolean(building),
     accesses: Number(accesses.ops),
     since: accesses.since.getTime(),
-  }));
+  };
 }
 
 /** On a router or a config server. */

@@ -3,6 +3,8 @@
 import { isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../../../model/schema/paths.ts';
 
 const COMMAND_NAME = /^[a-zA-Z_]{1,60}$/;
+/** Begins the pipeline that the server makes of a query on a time series, as a later batch logs it. */
+export const UNPACK = '$_internalUnpackBucket';
 
 export interface QueryParts {
   readonly operation: string;
@@ -57,7 +59,7 @@ function pipelineParts(pipeline: readonly unknown[]): Omit<QueryParts, 'operatio
   let limit: number | undefined;
   let skip = 0;
   let returnsMatches = true;
-  for (const stage of pipeline) {
+  for (const stage of pipeline.slice(stageName(pipeline[0]) === UNPACK ? 1 : 0)) {
     const name = stageName(stage);
     const isOpen = skip === 0 && limit === undefined;
     const keeps = keptBy(name, mapAt(stage)[name]);

@@ -1,9 +1,11 @@
 /** Picks the applications' slow operations from a mongod log. */
 import type { Millis } from '../../../base/units.ts';
-import { type Loose, mapAt, numberAt, textAt } from '../../../model/schema/paths.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../../../model/schema/paths.ts';
 import { logTime } from '../../../protocol/logEntry.ts';
 import type { Execution, QueryShape } from '../../../protocol/queryStatistics.ts';
+import { stageName, UNPACK } from './queryParts.ts';
 import { shapeOf } from './queryShape.ts';
+import { bucketsOf, publicNamespace } from './timeSeries.ts';
 
 const SLOW_QUERY = 51803;
 const PROFILER_CHANGED = 48742;
@@ -71,11 +73,10 @@ export class SlowEntries {
     if (query.operation.startsWith('_')) return null;
     if (this.#repeatsStatement(textAt(entry, 'ctx') ?? '', query.operation, at, millis)) return null;
 
-    const isView = 'resolvedViews' in attr || namespace.includes('.system.buckets.');
     const examined = numberAt(attr, 'docsExamined');
     const results = numberAt(attr, 'nreturned') ?? numberAt(attr, 'nMatched') ?? numberAt(attr, 'ndeleted');
     return {
-      query: isView ? { ...query, patterns: [], obstacle: 'it reads a view or a time series' } : query,
+      query: withSource(query, attr, command),
       at,
       millis,
       plan: planOf(attr),
@@ -110,6 +111,21 @@ export class SlowEntries {
     // Both times are rounded to milliseconds.
     return statementAt !== undefined && statementAt >= at - millis - 2;
   }
+}
+
+/** A time series is a view of its buckets. */
+function withSource(query: QueryShape, attr: Loose, command: Loose): QueryShape {
+  const namespace = publicNamespace(query.namespace);
+  const [view] = listAt(attr, 'resolvedViews');
+  const [target] = Object.values(command);
+  const buckets = bucketsOf(typeof target === 'string' ? target : '');
+  const unpacksAt = listAt(command, 'pipeline').map(stageName).indexOf(UNPACK);
+  if (unpacksAt === 0 || query.namespace.endsWith(buckets) || listAt(view, 'dependencyChain')[1] === buckets)
+    return { ...query, namespace, timeSeries: true };
+  if (view === undefined && unpacksAt < 0 && namespace === query.namespace) return query;
+  const obstacle =
+    view === undefined ? 'the log has only its form for the buckets of the time series' : 'it reads a view';
+  return { ...query, namespace, patterns: [], obstacle };
 }
 
 /** The server's hash of the whole shape separates the queries whose logged part is the same. */

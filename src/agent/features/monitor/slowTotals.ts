@@ -9,6 +9,7 @@ import {
   MAX_SHAPES,
   noTotals,
   type QueryShape,
+  type QueryTotals,
   queryShape,
   queryTotals,
   type SlowShapes,
@@ -17,13 +18,18 @@ import type { SlowEntry } from './slowEntries.ts';
 
 const MAX_APPS = 5;
 const MAX_EXAMPLES = 8;
+const MAX_PLANS = 3;
+
+const hourlyTotals = z.record(z.string(), queryTotals);
 
 const trackedShape = z.object({
   query: queryShape,
   latest: execution,
   /** Decides which shape is evicted. */
   weight: z.number(),
-  hours: z.record(z.string(), queryTotals),
+  hours: hourlyTotals,
+  /** The most recent first. Their totals have no durations. */
+  plans: z.array(execution.extend({ hours: hourlyTotals })).default([]),
   /** The most recent first, each with the time of its latest execution. */
   apps: z.array(z.tuple([z.string(), z.number()])).default([]),
   /** The times of recent executions with the latest plan, by which their entries are found in the log. */
@@ -43,6 +49,8 @@ export const shapeId = ({ namespace, operation, shape }: QueryShape): string =>
 const hourOf = (at: Millis): number => Math.floor(at / HOUR);
 const from = <T>(hours: Readonly<Record<string, T>>, first: number): [string, T][] =>
   Object.entries(hours).filter(([hour]) => Number(hour) >= first);
+const sumOf = (hours: readonly [string, QueryTotals][]): QueryTotals =>
+  hours.reduce((sum, [, part]) => addTotals(sum, part), noTotals());
 
 export class SlowTotals {
   readonly #shapes: Map<string, TrackedShape>;
@@ -71,10 +79,15 @@ export class SlowTotals {
       latest,
       weight: this.#makeRoom(),
       hours: {},
+      plans: [],
       apps: [],
       examples: [],
     };
     this.#shapes.set(id, shape);
+    const count = (hours: TrackedShape['hours'], durations: QueryTotals['durations']): void => {
+      const totals = { count: 1, totalMillis: millis, maxMillis: millis, examined, results, durations };
+      hours[hourOf(at)] = addTotals(hours[hourOf(at)] ?? noTotals(), totals);
+    };
     // An operation that fails early has no plan.
     if (plan === '') shape.latest = { ...shape.latest, at };
     else {
@@ -82,29 +95,29 @@ export class SlowTotals {
       shape.examples = [at, ...earlier].slice(0, MAX_EXAMPLES);
       shape.latest = latest;
       shape.query = query;
+      const { hours = {} } = shape.plans.find((each) => each.plan === plan) ?? {};
+      const others = shape.plans.filter((each) => each.plan !== plan);
+      shape.plans = [{ ...latest, hours }, ...others].slice(0, MAX_PLANS);
+      count(hours, {});
     }
     if (app !== '')
       shape.apps = [[app, at], ...shape.apps.filter(([name]) => name !== app).slice(0, MAX_APPS - 1)];
     shape.weight += Math.max(1, millis);
-    shape.hours[hourOf(at)] = addTotals(shape.hours[hourOf(at)] ?? noTotals(), {
-      count: 1,
-      totalMillis: millis,
-      maxMillis: millis,
-      examined,
-      results,
-      durations: { [durationBucket(millis)]: 1 },
-    });
+    count(shape.hours, { [durationBucket(millis)]: 1 });
   }
 
   /** From the start of the hour of `time`. */
   since(time: Millis): Omit<SlowShapes, 'behind'> {
-    const shapes = [...this.#shapes].map(([id, { query, latest, hours, apps }]) => {
+    const shapes = [...this.#shapes].map(([id, { query, latest, hours, apps, plans }]) => {
       const parts = from(hours, hourOf(time));
       return {
         id,
         query,
         latest,
-        totals: parts.reduce((sum, [, part]) => addTotals(sum, part), noTotals()),
+        totals: sumOf(parts),
+        plans: plans
+          .map(({ hours, ...plan }) => ({ ...plan, totals: sumOf(from(hours, hourOf(time))) }))
+          .filter(({ totals }) => totals.count > 0),
         hours: parts.map(([hour, { count, totalMillis }]) => ({
           at: Number(hour) * HOUR,
           count,
@@ -127,6 +140,7 @@ export class SlowTotals {
     for (const [id, shape] of this.#shapes) {
       const kept = from(shape.hours, this.#firstHour);
       shape.hours = Object.fromEntries(kept);
+      for (const plan of shape.plans) plan.hours = Object.fromEntries(from(plan.hours, this.#firstHour));
       shape.weight = kept.reduce((sum, [, { totalMillis }]) => sum + totalMillis, 0);
       if (kept.length === 0) this.#shapes.delete(id);
     }

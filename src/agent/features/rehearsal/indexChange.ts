@@ -2,7 +2,9 @@
 import { BSON, type Db, type Document, type MongoClient, MongoServerError } from 'mongodb';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import type { IndexChange, MeasuredIndex } from '../../../model/kinds/rehearsal.ts';
+import type { Effect } from '../../../model/kinds/rehearsalReport.ts';
 import { RecoveryFailure } from '../../jobs/context.ts';
+import { effectsOf } from './indexEffects.ts';
 
 /** FailedToParse, TypeMismatch, CannotCreateIndex, InvalidOptions, InvalidIndexSpecificationOption: they quote only the request. */
 const INVALID_REQUEST: readonly unknown[] = [9, 14, 67, 72, 197];
@@ -76,8 +78,7 @@ async function change(client: MongoClient, index: IndexChange): Promise<Measured
   return { name, sizeBytes };
 }
 
-export async function changeIndex(client: MongoClient, index: IndexChange): Promise<MeasuredIndex> {
-  await checkIndexChange(client, index);
+async function changeIndex(client: MongoClient, index: IndexChange): Promise<MeasuredIndex> {
   return change(client, index).catch((error: unknown) => {
     if (!(error instanceof MongoServerError)) throw error;
     // Other messages can quote documents.
@@ -86,4 +87,26 @@ export async function changeIndex(client: MongoClient, index: IndexChange): Prom
       `cannot ${index.action.toLowerCase()} the index: ${reason ?? 'MongoDB refused'} (error ${error.code}, ${error.codeName})`,
     );
   });
+}
+
+export interface ChangedIndexes {
+  readonly indexes: readonly MeasuredIndex[];
+  readonly effects: readonly Effect[];
+}
+
+export async function changeIndexes(
+  client: MongoClient,
+  namespace: string,
+  changes: readonly IndexChange[],
+): Promise<ChangedIndexes> {
+  const [database, name] = splitNamespace(namespace);
+  const collection = client.db(database).collection(name);
+  const indexes: MeasuredIndex[] = [];
+  let before: readonly Document[] | undefined;
+  for (const each of changes) {
+    await checkIndexChange(client, each);
+    before ??= await collection.indexes();
+    indexes.push(await changeIndex(client, each));
+  }
+  return { indexes, effects: await effectsOf(collection, before ?? [], await collection.indexes()) };
 }

@@ -7,7 +7,7 @@ import { MINUTE } from '../../../base/units.ts';
 import type { RehearsalJob } from '../../../protocol/recovery.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
 import { runRehearsal } from './job.ts';
-import { unsampledUse } from './sampling/secondaryUse.ts';
+import { type Use, untestedUse, useBetween } from './sampling/indexUse.ts';
 
 test('a build that cannot be installed ends the rehearsal without waiting for the sampling', async () => {
   const directory = mkdtempSync(`${tmpdir()}/belay-rehearsal-`);
@@ -23,11 +23,21 @@ test('a build that cannot be installed ends the rehearsal without waiting for th
   await expect(rehearsal).rejects.toThrow('no source has 8.3.1');
 });
 
-test('an index that a secondary has used during the sampling is named', () => {
-  const uses = (counters: Record<string, number>): Parameters<typeof unsampledUse>[0] =>
-    Object.entries(counters).map(([member, accesses]) => ({ member, index: 'a_1', accesses }));
-  const before = uses({ busy: 5, idle: 5, restarted: 5 });
-  expect(unsampledUse(before, uses({ busy: 12, idle: 5, restarted: 0, formerPrimary: 90 }))).toEqual([
+test('a use of the index that no sample repeats is named', () => {
+  const uses = (counters: Record<string, number>): readonly Use[] =>
+    Object.entries(counters).map(([member, accesses]) => ({
+      member,
+      isPrimary: member === 'primary',
+      index: 'a_1',
+      accesses,
+    }));
+  const live = useBetween(
+    uses({ primary: 1, busy: 5, idle: 5, restarted: 5 }),
+    uses({ primary: 3, busy: 12, idle: 5, restarted: 0, late: 90 }),
+  );
+  expect(untestedUse(live, uses({ copy: 1 }), true)).toEqual([
     'busy: index a_1 was used 7 times by reads that were not sampled; add --secondaries to test them',
   ]);
+  expect(untestedUse(live, uses({ copy: 1 }), false)).toEqual([]);
+  expect(untestedUse(live, uses({ copy: 0 }), true)[0]).toMatch(/^primary: .* 2 times, but by no sample/);
 });

@@ -2,8 +2,8 @@
 import { type MongoClient, MongoServerError } from 'mongodb';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { formatDuration, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
-import type { MeasuredIndex, RehearsalResult } from '../../../model/kinds/rehearsal.ts';
-import type { SamplingSummary } from '../../../model/kinds/rehearsalReport.ts';
+import type { RehearsalResult } from '../../../model/kinds/rehearsal.ts';
+import type { Effect, SamplingSummary } from '../../../model/kinds/rehearsalReport.ts';
 import { compareSeries } from '../../../model/mongodb/series.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { RehearsalJob } from '../../../protocol/recovery.ts';
@@ -11,12 +11,12 @@ import { abortable, bounded, systemClock } from '../../../system/clock.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { closeMembers, type LiveMember, openMembers } from '../profiler/members.ts';
 import { restoreCopy, withCopy } from './copy.ts';
-import { changeIndex, checkIndexChange } from './indexChange.ts';
+import { type ChangedIndexes, changeIndexes, checkIndexChange } from './indexChange.ts';
 import { BEFORE } from './replay/outcomes.ts';
 import { replaySamples } from './replay/replay.ts';
 import { buildReport } from './replay/report.ts';
+import { readUse, type Use, untestedUse, useBetween } from './sampling/indexUse.ts';
 import { sampleWorkload } from './sampling/sample.ts';
-import { unsampledUse, useOnSecondaries } from './sampling/secondaryUse.ts';
 
 const CHECK_LIMIT: Millis = 5 * SECOND;
 const AFTER_INDEXES = 'after the change';
@@ -43,7 +43,7 @@ async function sample(
   context: RecoveryContext,
   job: RehearsalJob,
   members: readonly LiveMember[],
-): Promise<{ readonly sampling: SamplingSummary; readonly missed: readonly string[] }> {
+): Promise<{ readonly sampling: SamplingSummary; readonly liveUse: readonly Use[] }> {
   const { directory, signal } = context;
   const { indexes = [], sampling } = job;
   const [index] = indexes;
@@ -57,16 +57,14 @@ async function sample(
       if (refusal !== undefined) throw refusal;
     });
   const databases = index && { databases: [splitNamespace(index.collection)[0]] };
-  const readUse = (): ReturnType<typeof useOnSecondaries> =>
-    useOnSecondaries(sampling.primaryOnly ? members : [], indexes);
-  const before = await readUse();
+  const before = await readUse(members, indexes);
   const end = performance.now() + sampling.durationMillis;
   const summary = await measuring(
     context,
     () => Math.min(performance.now(), end),
     sampleWorkload({ members, directory, signal, ...sampling, ...databases }),
   );
-  return { sampling: summary, missed: unsampledUse(before, await readUse()) };
+  return { sampling: summary, liveUse: useBetween(before, await readUse(members, indexes)) };
 }
 
 async function rehearse(
@@ -81,13 +79,21 @@ async function rehearse(
   const unavailable = new AbortController();
   const installed = version === undefined ? Promise.resolve('') : host.install(version);
   installed.catch((failure) => unavailable.abort(failure));
-  const { sampling, missed } = await withMembers(host, job, (members) =>
+  const { sampling, liveUse } = await withMembers(host, job, (members) =>
     sample({ ...context, signal: AbortSignal.any([signal, unavailable.signal]) }, job, members),
   );
   const runs: string[] = [];
-  const report = (): RehearsalResult['report'] => {
-    const found = buildReport({ directory, sampling, runs, ...(index && { namespace: index.collection }) });
-    if (found.verdict !== 'Regressions') for (const warning of missed) context.warn(warning);
+  let copyUse: readonly Use[] = [];
+  const report = (effects: readonly Effect[] = []): RehearsalResult['report'] => {
+    const found = buildReport({
+      directory,
+      sampling,
+      runs,
+      effects,
+      ...(index && { namespace: index.collection }),
+    });
+    if (found.verdict !== 'Regressions')
+      for (const warning of untestedUse(liveUse, copyUse, job.sampling.primaryOnly)) context.warn(warning);
     return found;
   };
   if (sampling.samples === 0) return { report: report() };
@@ -95,7 +101,9 @@ async function rehearse(
     const when = run === BEFORE ? 'before the change' : run === AFTER_INDEXES ? run : `on ${run}`;
     context.progress('run', 0, 0, `running the samples ${when}`);
     if (run !== BEFORE) runs.push(run);
-    return replaySamples(client, { directory, run, signal });
+    let replayed = 0;
+    const replaying = replaySamples(client, { directory, run, signal, progress: () => replayed++ });
+    return measuring(context, () => replayed, replaying);
   };
   if (version !== undefined)
     context.progress('files', 0, 0, `looking for MongoDB ${version}, and installing it if necessary`);
@@ -105,17 +113,18 @@ async function rehearse(
   const dataAsOf = formatMoment(
     await withMembers(host, job, (members) => restoreCopy(context, job, members)),
   );
-  const measured: MeasuredIndex[] = [];
   // All runs get the same cache, so that their times are comparable.
   const budget = context.memory();
   const original = { ...context, memory: () => budget };
   const upgraded = version && { ...original, version, mongod };
-  await withCopy(original, async (client) => {
+  const changed = await withCopy(original, async (client): Promise<ChangedIndexes | undefined> => {
     await replay(client, BEFORE);
-    if (index === undefined) return;
+    if (index === undefined) return undefined;
+    copyUse = await readUse([{ name: 'copy', client }], indexes);
     context.progress('change', 0, 0, 'changing the indexes of the copy');
-    for (const each of indexes) measured.push(await changeIndex(client, each));
+    const result = await changeIndexes(client, index.collection, indexes);
     await replay(client, AFTER_INDEXES);
+    return result;
   });
   if (upgraded) {
     context.progress('change', 0, 0, `starting the copy with MongoDB ${version}`);
@@ -128,7 +137,7 @@ async function rehearse(
       await replay(client, `${version} with FCV ${fcv}`);
     });
   }
-  return { report: report(), dataAsOf, ...(index && { indexes: measured }) };
+  return { report: report(changed?.effects), dataAsOf, ...(changed && { indexes: changed.indexes }) };
 }
 
 export async function runRehearsal(

@@ -1,6 +1,7 @@
 /** Requests, follows, lists and cancels operations. */
 
 import type { ApiObject } from '../../../api/objects.ts';
+import type { PlanAnswer } from '../../../api/preview.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, permanent } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
@@ -11,6 +12,7 @@ import { follow } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { resultOf, show } from '../../core/jobs.ts';
+import { inLine } from '../../core/output.ts';
 import { showPlans } from '../preview/commands.ts';
 import { get } from '../resources/get.ts';
 
@@ -41,8 +43,11 @@ export async function requestOperation(
   const body = { spec: { ...spec, mongodbResourceRef: { name: withoutKind(name, /^(mongodbs?|mdb)\//i) } } };
   const route = 'POST namespaces/{ns}/operations';
   const request = { params: { ns: context.namespace }, body };
-  if (options.plan)
-    return showPlans(context, [await context.client.call(route, { ...request, query: { dryRun: 'plan' } })]);
+  const plan = (): Promise<PlanAnswer> =>
+    context.client.call(route, { ...request, query: { dryRun: 'plan' } });
+  if (options.plan) return showPlans(context, [await plan()]);
+  if (spec.type === 'RaiseFCV' && !context.quiet)
+    for (const { message } of (await plan()).warnings) context.terminal.err(inLine(`warning: ${message}`));
   const requested = await context.client.call(route, request);
   if (!options.wait) {
     await show(context, requested, 'requested');

@@ -5,6 +5,7 @@ import {
   estimateText,
   type MissingMember,
   operationText,
+  planHistory,
   planText,
   type SlowQuery,
   type SlowQueryReport,
@@ -165,7 +166,9 @@ function adviceText(
   );
   const section = (heading: string, lines: readonly string[]): string[] =>
     lines.length === 0 ? [] : [[heading, ...lines.map((line) => `  ${inLine(line)}`)].join('\n')];
+  const plans = numbered.flatMap((query) => planHistory(query).map((line) => `${query.number} ${line}`));
   return [
+    ...section('Changed plans:', plans),
     ...section(`Suggested indexes, to run in mongosh (${shell}):`, suggested),
     ...section('To verify them on a copy first:', rehearsals),
     ...section('No suggestion:', notes),

@@ -3,7 +3,7 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
-import { withQuotedFields } from '../../../model/display/rehearsalText.ts';
+import { isIncomplete, withQuotedFields } from '../../../model/display/rehearsalText.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { type Loose, textAt, valueAt } from '../../../model/schema/paths.ts';
 import { type Context, databaseName, structured } from '../../core/context.ts';
@@ -96,6 +96,7 @@ export async function rehearse(context: Context, word: string, options: Options)
   await show(context, ended, resultOf(ended));
   if (state !== 'Succeeded') throw new Exit(EXIT.failed);
   if (found?.verdict === 'Regressions') throw new Exit(EXIT.changes);
+  if (flag(options, 'strict') && isIncomplete(ended.status)) throw new Exit(EXIT.failed);
 }
 
 export async function cancelRehearsal(

@@ -32,6 +32,7 @@ export function rehearseCommand(program: CliCommand): void {
     .option('--secondaries', 'sample the secondaries too; parts of their reads can reach a physical backup')
     .option('--host <name>', 'host or member for the samples and the copy (default: a secondary)')
     .option('--name <name>', 'name of the Rehearsal (default: generated)')
+    .addOption(new Option('--strict', 'exit with 1 if the result is incomplete').conflicts('wait'))
     .option('--plan', 'show the steps without running them')
     .option('--no-wait', 'do not wait for it to finish')
     .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '24h'))

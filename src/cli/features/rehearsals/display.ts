@@ -10,7 +10,8 @@ const shapeLine = ({
   operation,
   namespace,
   shape,
-}: Pick<Finding, 'operation' | 'namespace' | 'shape'>): string => `  ${operation} ${namespace} ${shape}`;
+}: Pick<Finding, 'operation' | 'namespace' | 'shape'>): string =>
+  `  ${operation} ${namespace} ${shape}`.trimEnd();
 
 const findingLines = (finding: Finding): readonly string[] => [
   shapeLine(finding),
@@ -25,17 +26,24 @@ const section = (title: string, lines: readonly string[], omitted = 0): readonly
 function reportLines({
   findings,
   omittedFindings,
+  effects = [],
   uncompared,
   omittedUncompared,
 }: RehearsalReport): readonly string[] {
   const others = findings.filter(({ regression }) => !regression);
+  const effectLines = (regression: boolean): readonly string[] =>
+    effects.filter((each) => each.regression === regression).map(({ message }) => `  ${message}`);
   return [
     ...section(
       'Regressions',
-      findings.filter(({ regression }) => regression).flatMap(findingLines),
+      [...effectLines(true), ...findings.filter(({ regression }) => regression).flatMap(findingLines)],
       others.length === 0 ? omittedFindings : 0,
     ),
-    ...section('Other differences', others.flatMap(findingLines), omittedFindings),
+    ...section(
+      'Other differences',
+      [...effectLines(false), ...others.flatMap(findingLines)],
+      others.length === 0 ? 0 : omittedFindings,
+    ),
     ...section(
       'Not fully compared',
       uncompared.flatMap((each) => [

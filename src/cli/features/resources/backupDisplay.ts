@@ -9,7 +9,7 @@ import {
   type Millis,
   SECOND,
 } from '../../../base/units.ts';
-import { changeText } from '../../../model/display/rehearsalText.ts';
+import { changeText, regressionCount } from '../../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { storageAddress } from '../../../model/kinds/storageTypes.ts';
 import { rangeNote } from '../../../mongodb/plan/protection/backup/selection.ts';
@@ -99,7 +99,7 @@ export const BACKUP_COLUMNS: ColumnsByKind = {
   Rehearsal: [
     ...JOB_START,
     column('REGRESSIONS', ({ status }) =>
-      status?.state === 'Succeeded' ? shown(status.report?.coverage.regressedShapes) : undefined,
+      status?.state === 'Succeeded' ? regressionCount(status) : undefined,
     ),
     column('CHANGE', ({ spec, status }) => changeText(spec, status)),
     wide('MEMBER', ({ status }) => status?.member),

@@ -19,6 +19,7 @@ import type { ApiDeps } from '../../deps.ts';
 import { asAdoptionWarning } from '../../objects/adoption.ts';
 import type { Applied } from '../../objects/objects.ts';
 import { type AdmittedOperation, sceneOf } from '../../objects/operationDocuments.ts';
+import { fcvWarnings } from '../../objects/rehearsals.ts';
 import { differences } from '../../objects/specChanges.ts';
 import { adoptionPlanWarnings, certificateRefusals } from './adoption.ts';
 import { expectationsOf, withExpected } from './durations.ts';
@@ -122,7 +123,10 @@ export async function planOperation(
     about: `${operation.spec.type} of ${cluster.metadata.namespace}/${cluster.metadata.name}`,
     generation: { from: null, to: 1 },
     changes: [],
-    warnings: adoptionPlanWarnings({ desired, state, observed }, operation.spec.type),
+    warnings: [
+      ...adoptionPlanWarnings({ desired, state, observed }, operation.spec.type),
+      ...(operation.spec.type === 'RaiseFCV' ? fcvWarnings(deps, cluster) : []),
+    ],
     // The cluster's current blocks do not belong to an operation that has not started.
     ...(await annotatePlan(deps, cluster, state, {
       ...seen,

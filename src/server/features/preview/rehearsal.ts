@@ -5,12 +5,11 @@ import { belay } from '../../../base/commandLine.ts';
 import { formatDuration } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { changeText } from '../../../model/display/rehearsalText.ts';
-import { seriesOf, upgradeStep } from '../../../model/mongodb/series.ts';
-import { isRehearsalOf } from '../../../mongodb/effects/protection/backup/objects.ts';
+import { upgradeStep } from '../../../model/mongodb/series.ts';
 import { previewRehearsal } from '../../../mongodb/plan/protection/rehearsal/status.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
-import { rehearsalInput } from '../../objects/rehearsals.ts';
+import { rehearsalInput, rehearsalOfUpgrade } from '../../objects/rehearsals.ts';
 
 export async function planRehearsal(
   deps: ApiDeps,
@@ -23,25 +22,18 @@ export async function planRehearsal(
 
 /** For a major upgrade of a replica set. */
 export function lastRehearsal(
-  { informer, clock }: Pick<ApiDeps, 'informer' | 'clock'>,
+  deps: Pick<ApiDeps, 'informer' | 'clock'>,
   current: StoredObject<'MongoDB'>,
   version: string,
 ): Pick<Plan, 'rehearsal'> {
   const { metadata, spec } = current;
   if (spec.type === 'ShardedCluster' || upgradeStep(spec.version, version) !== 'next') return {};
-  const [last] = informer
-    .all('Rehearsal')
-    .filter(
-      (each) => isRehearsalOf(each, current) && ['Succeeded', 'Failed'].includes(each.status?.state ?? ''),
-    )
-    .filter(({ status }) => seriesOf(status?.toVersion ?? '') === seriesOf(version))
-    .filter(({ status }) => seriesOf(status?.fromVersion ?? '') === seriesOf(spec.version))
-    .sort((a, b) => b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp));
+  const last = rehearsalOfUpgrade(deps, current, version);
   const rehearse = belay(metadata.namespace, 'rehearse', metadata.name, '--to', version);
   if (last === undefined)
     return { rehearsal: { message: 'This upgrade has not been rehearsed.', command: rehearse } };
   const { finishedAt = '', toVersion, message, report, state } = last.status ?? {};
-  const age = formatDuration(Math.max(0, clock.now() - Date.parse(finishedAt)));
+  const age = formatDuration(Math.max(0, deps.clock.now() - Date.parse(finishedAt)));
   const [isSame, failed] = [toVersion === version, state === 'Failed'];
   return {
     rehearsal: {

@@ -192,3 +192,27 @@ test("an older agent's slow queries are listed, without a suggestion that it can
     missing: [],
   });
 });
+
+test('a shard that still scans gets advice, although another has used the index since', async () => {
+  const monitor = new AgentMonitor({
+    host: () => ({
+      facts: hostFacts('db1', { features: ['queries', 'indexAdvice'] }),
+      connected: true,
+      seenAt: 0,
+    }),
+    monitor: async (host, { kind }) => {
+      const scans = host === 'a';
+      if (kind === 'indexes') return { indexes: scans ? [ID] : [ID, index(exact)], next: null };
+      const examined = scans ? 5000 : 1;
+      if (kind === 'indexEstimates') return [{ id: 'x', patterns: [ESR], before: examined, after: 1 }];
+      const latest = { at: scans ? 1 : 2, plan: scans ? 'COLLSCAN' : 'IXSCAN', inMemorySort: false };
+      const totals = { count: 1, totalMillis: 200, maxMillis: 200, examined, results: 1, durations: {} };
+      return { shapes: [{ id: 'x', query: shape(ESR), latest, totals }], dropped: 0, behind: false };
+    },
+  });
+  const reports = new QueryReports(monitor, { now: () => 0, at: () => () => {} }, memoryStore());
+  const members = ['a', 'b'].map((name) => ({ name, hostName: name, serviceId: name, replicaSet: name }));
+  expect(await reports.slowQueries({ members, replicaSets: [] }, { period: 0, limit: 1 })).toMatchObject({
+    queries: [{ plan: 'IXSCAN', examinedPerResult: 1, indexes: [{ key: KEY }] }],
+  });
+});

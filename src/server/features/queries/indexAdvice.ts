@@ -1,4 +1,5 @@
 /** Decides which indexes to suggest. */
+import { formatCount } from '../../../base/units.ts';
 import {
   defaultIndexName,
   newIndexOptions,
@@ -19,7 +20,7 @@ import {
 
 const MAX_INDEXES = 64;
 
-type Index = Pick<IndexUsage, 'key' | 'collation' | 'unique'>;
+type Index = Pick<IndexUsage, 'key' | 'collation' | 'unique'> & { readonly timeSeries?: unknown };
 type Advice = Pick<SlowQuery, 'suggestions' | 'indexes' | 'estimate' | 'note'>;
 
 export interface Candidate {
@@ -73,7 +74,8 @@ function covers(
     });
   return (
     holds(key.slice(0, equality.length), equality, 'hashed') &&
-    (ordered(1) || ordered(-1)) &&
+    // The two directions of a measured field index different ends of a bucket's range.
+    (ordered(1) || (!index.timeSeries && ordered(-1))) &&
     holds(key.slice(sortEnd, sortEnd + 1), range.slice(0, 1)) &&
     holds(key.slice(sortEnd, sortEnd + range.length), range)
   );
@@ -94,16 +96,23 @@ function existingFor(
   return found.includes(undefined) ? undefined : (found.find((index) => index?.hidden) ?? found[0]);
 }
 
-/** The latest slow execution may have run without it. A restart also resets `since`, so the plan is checked too. */
-function isNewer({ since, key, hidden, building }: IndexUsage, { at, plan }: Execution): boolean {
-  const inPlan = plan.includes(`{ ${key.map(([field, value]) => `${field}: ${quote(value)}`).join(', ')} }`);
-  return !hidden && (building || (since >= at && !inPlan));
+function isInPlan({ key, timeSeries }: IndexUsage, { plan }: Execution): boolean {
+  const fields = (timeSeries?.key ?? key).map(([field, value]) => `${field}: ${quote(value)}`);
+  return plan.includes(`{ ${fields.join(', ')} }`);
 }
 
-const newerNote = ({ name, building }: IndexUsage): string =>
-  building
-    ? `the index ${name} is being built`
-    : `it has not been slow since the index ${name} became available`;
+/** The latest slow execution may have run without it. A restart also resets `since`, so the plan is checked too. */
+const isNewer = (index: IndexUsage, latest: Execution): boolean =>
+  !index.hidden && (index.building || (index.since >= latest.at && !isInPlan(index, latest)));
+
+function newerNote({ name, building, accesses }: IndexUsage): string {
+  if (building) return `the index ${name} is being built`;
+  const uses = accesses > 0 ? `; that index has been used ${formatCount(accesses, 'time')}` : '';
+  return `it has not been slow since the index ${name} became available${uses}`;
+}
+
+const noPatternNote = ({ shape }: QueryShape): string =>
+  `Belay cannot derive an index from this shape${shape.includes('$regex') ? '; a regular expression needs a case-sensitive prefix, as in /^abc/' : ''}`;
 
 /** What each pattern needs: a new index, or a hidden one. A text says why there is no suggestion. */
 function needsOf({
@@ -112,7 +121,7 @@ function needsOf({
   existing,
   estimate,
 }: Candidate): string | readonly (AccessPattern | IndexUsage)[] {
-  if (query.patterns.length === 0) return query.obstacle ?? 'Belay cannot derive an index from this shape';
+  if (query.patterns.length === 0) return query.obstacle ?? noPatternNote(query);
   if (existing === null) return 'the existing indexes could not be read';
   const all = existing.flat();
   if (all.length === 0) return 'the collection no longer exists';
@@ -133,7 +142,14 @@ function needsOf({
       (needs.length === 0 || !found.some((each) => each?.name === index.name)),
   );
   if (newer !== undefined) return newerNote(newer);
-  if (needs.length === 0) return `it is slow although the index ${found[0]?.name} has its fields`;
+  if (needs.length === 0) {
+    const used = all.find(
+      (index) => isInPlan(index, latest) && patterns.some((each) => covers(index, each, collation)),
+    );
+    return used
+      ? `it already uses the index ${used.name}`
+      : `it is slow although the index ${found[0]?.name} has its fields`;
+  }
   if (estimate.obstacle !== undefined) return estimate.obstacle;
   if (estimate.before < MIN_EXAMINED) return 'it examines few documents';
   if (!isWorthwhile(estimate))
@@ -171,7 +187,7 @@ export function adviseIndexes(candidates: readonly Candidate[]): ReadonlyMap<Que
   const planned: Planned[] = [];
   const longestFirst = wanted.toSorted((a, b) => keyFor(b.pattern).length - keyFor(a.pattern).length);
   for (const { candidate, pattern } of longestFirst) {
-    const { namespace, collation } = candidate.query;
+    const { namespace, collation, timeSeries } = candidate.query;
     const all = candidate.existing?.flat() ?? [];
     const siblings = planned.filter((index) => index.namespace === namespace);
     let index = siblings.find((sibling) => covers(sibling, pattern, collation));
@@ -182,7 +198,7 @@ export function adviseIndexes(candidates: readonly Candidate[]): ReadonlyMap<Que
         (other) => !other.partial && keyText(other.key) === keyText(key) && covers(other, pattern, collation),
       );
       const name = twin?.name ?? freeName(key, collation, [...all, ...siblings]);
-      index = { namespace, name, key, collation, unique: false };
+      index = { namespace, name, key, collation, unique: false, timeSeries };
       planned.push(index);
     }
     suggest(candidate, {

@@ -15,9 +15,12 @@ import {
   type IndexEstimate,
   type IndexUsage,
   MAX_CURRENT_OPS,
+  MIN_EXAMINED,
   MIN_GAIN,
   noTotals,
+  type PlanTotals,
   p95Millis,
+  type QueryShape,
   type ShardKeys,
   type SlowShapes,
 } from '../../../protocol/queryStatistics.ts';
@@ -25,6 +28,7 @@ import type { AgentMonitor } from '../../core/agentMonitor.ts';
 import { adviseIndexes, type Candidate } from './indexAdvice.ts';
 import { IndexScans } from './indexScans.ts';
 import { type Answers, askIndexes, askMembers, holdsData } from './members.ts';
+import { perResult, plansOf, presentPlan } from './plans.ts';
 import { unusedIndexes } from './unusedIndexes.ts';
 import { rememberUse, type UseStore } from './useRecord.ts';
 
@@ -52,14 +56,26 @@ const isIn = (namespace: string, collection: string | undefined): boolean =>
 const isQuery = ({ query: { operation }, latest }: Merged): boolean =>
   QUERY.test(operation) || (operation === 'command' && latest.plan !== '');
 
-const isPoor = (shape: Merged): boolean =>
-  isQuery(shape) &&
-  (shape.latest.plan.includes('COLLSCAN') ||
-    shape.latest.inMemorySort ||
-    shape.examinedPerResult >= POOR_RATIO);
+const isPoor = ({ timeSeries }: QueryShape, { plan, inMemorySort, totals }: PlanTotals): boolean =>
+  plan.includes('COLLSCAN') ||
+  inMemorySort ||
+  (timeSeries ? totals.examined >= MIN_EXAMINED * totals.count : perResult(totals) >= POOR_RATIO);
+
+/** The shape with only the executions of its current plan, if that is poor. Each shard has its own current plan. */
+function withPoorPlan(shape: Merged): Merged | readonly [] {
+  const current = [...Map.groupBy(shape.parts, ({ member }) => member.replicaSet).values()]
+    .flatMap((parts) => plansOf(parts).slice(0, 1))
+    .filter((plan) => isPoor(shape.query, plan));
+  const [latest] = current.sort((a, b) => b.at - a.at);
+  return latest === undefined ? [] : { ...shape, latest, totals: totalOf(current) };
+}
+
+const totalOf = (parts: readonly Pick<Part, 'totals'>[]): Part['totals'] =>
+  parts.reduce((total, part) => addTotals(total, part.totals), noTotals());
 
 /** No index spares the documents that a query returns. An interrupted execution has no counters. */
-const canGain = ({ totals }: Merged): boolean => totals.examined >= MIN_GAIN * totals.results;
+const canGain = ({ query, totals }: Merged): boolean =>
+  query.timeSeries === true || totals.examined >= MIN_GAIN * totals.results;
 
 const withoutEstimate = (obstacle: string): Candidate['estimate'] => ({
   patterns: [],
@@ -94,11 +110,13 @@ export class QueryReports {
     const found = merge(answers).filter(({ query }) => isIn(query.namespace, collection));
     const listed = found.filter((shape) => all || isQuery(shape));
     const shown = listed.slice(0, limit);
-    const advice = adviseIndexes(await this.#candidates(members, shown.filter(isPoor)));
+    const advice = adviseIndexes(
+      await this.#candidates(members, shown.filter(isQuery).flatMap(withPoorPlan)),
+    );
     const behind = answers.filter(({ value }) => value.behind);
     return {
       since: formatMoment(since),
-      queries: shown.map(({ id, query, latest, totals, examinedPerResult, parts }) => ({
+      queries: shown.map(({ id, query, latest, totals, plans, parts }) => ({
         id,
         namespace: query.namespace,
         operation: query.operation,
@@ -107,9 +125,10 @@ export class QueryReports {
         totalMillis: totals.totalMillis,
         p95Millis: p95Millis(totals),
         maxMillis: totals.maxMillis,
-        examinedPerResult,
-        plan: latest.plan,
-        inMemorySort: latest.inMemorySort,
+        examinedPerResult: perResult(plans[0]?.totals ?? totals),
+        plan: (plans[0] ?? latest).plan,
+        inMemorySort: (plans[0] ?? latest).inMemorySort,
+        ...(plans.length > 1 && { plans: plans.map(presentPlan) }),
         lastSeen: formatMoment(latest.at),
         members: parts.map(({ member }) => member.name),
         apps: [...new Set(parts.flatMap(({ apps = [] }) => apps))].slice(0, MAX_APPS),
@@ -262,7 +281,7 @@ export class QueryReports {
 type Part = SlowShapes['shapes'][number] & { readonly member: MemberStatus };
 type Merged = Pick<Part, 'id' | 'query' | 'latest' | 'totals'> & {
   readonly parts: readonly Part[];
-  readonly examinedPerResult: number;
+  readonly plans: readonly PlanTotals[];
 };
 
 /** By total time, descending. */
@@ -273,9 +292,7 @@ function merge(answers: Answers<SlowShapes>['answers']): readonly Merged[] {
   return [...Map.groupBy(all, ({ id }) => id).values()]
     .map((parts) => {
       const { id, query, latest } = parts.reduce((a, b) => (b.latest.at > a.latest.at ? b : a));
-      const totals = parts.reduce((total, part) => addTotals(total, part.totals), noTotals());
-      const examinedPerResult = Math.round((10 * totals.examined) / Math.max(1, totals.results)) / 10;
-      return { id, query, latest, totals, parts, examinedPerResult };
+      return { id, query, latest, totals: totalOf(parts), parts, plans: plansOf(parts) };
     })
     .sort((a, b) => b.totals.totalMillis - a.totals.totalMillis);
 }

@@ -19,12 +19,15 @@ export function unusedIndexes(
   indexes: readonly IndexUsage[],
   { shardKeys, complete, start, lastUse }: Evidence,
 ): UnusedIndex[] {
-  const keys = new Map(shardKeys.map(({ namespace, fields }) => [namespace, fields]));
-  const isNeeded = ({ unique, expires, building, namespace, key }: IndexUsage): boolean =>
+  const keys = new Map(
+    shardKeys.map(({ namespace, fields }) => [namespace.replace('.system.buckets.', '.'), fields]),
+  );
+  const isNeeded = ({ unique, expires, building, namespace, key, timeSeries }: IndexUsage): boolean =>
     unique ||
     expires ||
     building ||
-    keys.get(namespace)?.every((field, at) => key[at]?.[0] === field) === true;
+    timeSeries?.findsBuckets ||
+    keys.get(namespace)?.every((field, at) => (timeSeries?.key ?? key)[at]?.[0] === field) === true;
   return [...Map.groupBy(indexes, ({ namespace, name }) => `${namespace}\0${name}`)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .flatMap(([, copies]): UnusedIndex[] => {

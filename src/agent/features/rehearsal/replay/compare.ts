@@ -19,36 +19,52 @@ export interface Comparison {
 
 const uncompared = (reason: UncomparedReason): Comparison => ({ differences: [], uncompared: reason });
 
+const isTooLarge = (outcome: Outcome): boolean => outcome.kind === 'skipped' && outcome.reason === 'TooLarge';
+
+/** The time for its run or its variant was used up. */
+export const wasNotRun = (outcome: Outcome): boolean =>
+  outcome.kind === 'skipped' && outcome.reason === 'TimeLimit';
+
 export function compareSample({ first, second, traits }: Baseline, after: Outcome): Comparison {
+  const isRead = traits?.isWrite === false;
+  if (after.kind === 'failed' && (first.kind === 'timedOut' || isTooLarge(first)))
+    return { differences: ['NewError'] };
+  if (after.kind === 'completed' && isRead && isTooLarge(first)) return { differences: ['ResultChanged'] };
   if (first.kind === 'skipped') return uncompared(first.reason);
-  if (after.kind === 'skipped') return uncompared(after.reason);
+  if (wasNotRun(after)) return uncompared('TimeLimit');
   if (first.kind === 'timedOut') {
     const isFast = after.kind === 'completed' && TIME_FACTOR * after.millis <= first.millis;
     return { differences: isFast ? ['LessWork'] : [], uncompared: 'TimeLimit' };
   }
-  if (second.kind === 'skipped' || second.kind === 'timedOut') return uncompared('TimeLimit');
   if (first.kind === 'failed' || second.kind === 'failed' || traits === null) {
     if (first.kind !== second.kind) return uncompared('Nondeterministic');
     // Another error code is no new failure.
     return after.kind === 'completed' ? { differences: ['ErrorGone'] } : uncompared('FailsBefore');
   }
   if (after.kind === 'failed') return { differences: ['NewError'] };
-  if (after.kind === 'timedOut')
-    return TIME_FACTOR * Math.max(first.millis, second.millis) <= after.millis
-      ? { differences: ['MoreWork'], uncompared: 'TimeLimit' }
-      : uncompared('TimeLimit');
-  if (traits.volatile) return uncompared('Nondeterministic');
-  const result = compareResults(first, second, after, traits);
+  if (second.kind === 'timedOut') return uncompared('TimeLimit');
+  if (after.kind === 'timedOut') return { differences: ['MoreWork'] };
+  if (second.kind === 'skipped') return uncompared(second.reason);
+  if (after.kind === 'completed') return compareCompleted(first, second, after, traits);
+  if (after.reason === 'KeyTaken') return uncompared(after.reason);
+  return { differences: [isRead && isTooLarge(after) ? 'ResultChanged' : 'NewError'] };
+}
+
+function compareCompleted(first: Completed, second: Completed, after: Completed, traits: Traits): Comparison {
+  // A random result still takes comparable work.
+  const result = traits.volatile ? 'unknown' : compareResults(first, second, after, traits);
   const work = traits.workCounted ? compareWork(first, second, after) : null;
-  const reason = result === 'unknown' ? 'Nondeterministic' : work === null ? 'WorkNotCounted' : null;
-  return {
-    ...work,
-    differences: [
-      ...(result === 'same' || result === 'unknown' ? [] : [result]),
-      ...(work?.differences ?? []),
-    ],
-    ...(reason && { uncompared: reason }),
-  };
+  const differences = [
+    ...(result === 'same' || result === 'unknown' ? [] : [result]),
+    ...(work?.differences ?? []),
+  ];
+  // Only the reference form shows what a write stores, and that other documents are an equally valid choice.
+  const needsReference =
+    (traits.isWrite && first.reference !== undefined) ||
+    (result === 'UnspecifiedOrder' && first.result.content !== after.result.content);
+  if (result === 'unknown' || (needsReference && after.reference === undefined))
+    return { ...work, differences, uncompared: 'Nondeterministic' };
+  return { ...work, differences, ...(work === null && { uncompared: 'WorkNotCounted' }) };
 }
 
 function compareResults(

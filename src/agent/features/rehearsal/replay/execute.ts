@@ -14,6 +14,7 @@ const ATTEMPTS = 3;
 const READ_OPTIONS = { bsonRegExp: true, enableUtf8Validation: false } as const;
 
 export const MAX_TIME_EXPIRED = { code: 50, codeName: 'MaxTimeMSExpired' } as const;
+const DUPLICATE_KEY = 11000;
 const NOT_IN_TRANSACTION = 263;
 /** LockTimeout, WriteConflict, SnapshotUnavailable, TemporarilyUnavailable and TransactionTooLargeForCache. */
 const NO_ROOM = new Set([24, 112, 246, 365, 388]);
@@ -26,6 +27,7 @@ const WRITE_ERRORS: Readonly<Record<number, string>> = {
   14: 'TypeMismatch',
   27: 'IndexNotFound',
   121: 'DocumentValidationFailure',
+  171: 'CannotIndexParallelArrays',
   291: 'NoQueryExecutionPlans',
   11000: 'DuplicateKey',
 };
@@ -45,6 +47,8 @@ export async function execute(command: Document, execution: Execution): Promise<
       return await complete(command, execution);
     } catch (failure) {
       const outcome = outcomeOf(failure, execution);
+      if ('insert' in command && outcome.kind === 'failed' && outcome.error.code === DUPLICATE_KEY)
+        return { kind: 'skipped', reason: 'KeyTaken' };
       if (outcome.kind !== 'skipped' || outcome.reason !== 'TooLarge' || attempt === ATTEMPTS) return outcome;
     }
   }
@@ -93,6 +97,11 @@ async function complete(command: Document, execution: Execution): Promise<Outcom
   if (traits.isWrite) session.startTransaction({ readConcern: { level: 'local' }, writeConcern: { w: 1 } });
   let reply: Document;
   try {
+    // The copy usually has the document already.
+    if (name === 'insert')
+      await db
+        .collection(command[name])
+        .deleteOne({ _id: { $eq: command['documents'][0]._id } }, { session });
     reply = await send({ ...command, ...batch, maxTimeMS: limit });
   } finally {
     if (traits.isWrite) await session.abortTransaction();
@@ -134,6 +143,8 @@ async function profiled(db: Db, comment: string): Promise<Document | undefined> 
     'command.comment': 1,
     docsExamined: 1,
     keysExamined: 1,
+    keysInserted: 1,
+    keysDeleted: 1,
     planSummary: 1,
     hasSortStage: 1,
   };
@@ -145,7 +156,7 @@ async function profiled(db: Db, comment: string): Promise<Document | undefined> 
     projection,
   });
   const own = (cursor.firstBatch as Document[]).filter(({ command }) => command?.comment === comment);
-  return own.find((entry) => 'docsExamined' in entry);
+  return own.find((entry) => 'docsExamined' in entry || 'keysInserted' in entry);
 }
 
 function workOf(entries: readonly (Document | undefined)[]): Work | null {
@@ -156,6 +167,7 @@ function workOf(entries: readonly (Document | undefined)[]): Work | null {
   return {
     docsExamined: sum('docsExamined'),
     keysExamined: sum('keysExamined'),
+    keysWritten: sum('keysInserted') + sum('keysDeleted'),
     plan: planOf(first),
     sortsInMemory: first['hasSortStage'] === true,
   };

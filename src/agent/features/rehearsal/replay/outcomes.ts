@@ -23,6 +23,8 @@ export interface Completed {
 export interface Work {
   readonly docsExamined: number;
   readonly keysExamined: number;
+  /** Index keys inserted and deleted. */
+  readonly keysWritten?: number;
   readonly plan: string;
   readonly sortsInMemory: boolean;
 }
@@ -34,7 +36,7 @@ export type Outcome =
   | { readonly kind: 'skipped'; readonly reason: UncomparedReason };
 
 /** A sample's two runs before the change. */
-export interface Baseline extends Pick<Sample, 'namespace' | 'operation' | 'shape' | 'variant'> {
+export interface Baseline extends Pick<Sample, 'namespace' | 'operation' | 'shape' | 'variant' | 'matched'> {
   /** Null if the sample cannot be replayed. */
   readonly traits: Traits | null;
   readonly first: Outcome;

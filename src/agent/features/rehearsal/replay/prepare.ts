@@ -60,6 +60,8 @@ export function prepare(
 ): Prepared | null {
   if (sampled === null || sampled['tailable'] === true) return null;
   const collection = namespace.slice(namespace.indexOf('.') + 1);
+  // A time series allows no transaction.
+  if (operation === 'insert') return views.has(collection) ? null : preparedInsert(collection, sampled);
   const command = atTime(sampled, at) as Document;
   const forms = formsOf(operation, collection, command, at);
   if (forms === null) return null;
@@ -95,6 +97,23 @@ export function prepare(
   };
 }
 
+/** Its document is data, in which nothing is an operator. */
+const preparedInsert = (collection: string, command: Document): Prepared => ({
+  command,
+  reference: null,
+  explained: null,
+  traits: {
+    collections: [collection],
+    volatile: false,
+    sorted: false,
+    orderDependent: false,
+    grouped: false,
+    unorderedArrays: false,
+    workCounted: true,
+    isWrite: true,
+  },
+});
+
 interface Forms {
   readonly command: Document;
   readonly reference?: Document;
@@ -123,7 +142,10 @@ function formsOf(operation: string, collection: string, command: Document, at: D
         ...command,
         ...('update' in command && { update: withoutCurrentDate(command['update'], at) }),
       };
-      return { command: fixed, reference: { ...fixed, sort: totalSort } };
+      // The reference shows what was written. It keeps only a projection that computes something.
+      const computes = Object.values(command['fields'] ?? {}).some(isDocument);
+      const written = 'update' in command && { new: true, ...(!computes && { fields: {} }) };
+      return { command: fixed, reference: { ...fixed, ...written, sort: totalSort } };
     }
     case 'delete':
       return 'q' in command ? { command: { delete: collection, deletes: [command] } } : null;

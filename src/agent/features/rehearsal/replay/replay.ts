@@ -43,11 +43,12 @@ export async function replaySamples(client: MongoClient, options: ReplayOptions)
     if (run === BEFORE) {
       const firsts = await pass((current, sample) => current.replay(sample, null));
       const baselines = await pass(async (current, sample, index): Promise<Baseline> => {
-        const { namespace, operation, shape, variant } = sample;
+        const { namespace, operation, shape, variant, matched } = sample;
         const first = firsts[index] as Outcome;
-        const second = first.kind === 'timedOut' ? first : await current.replay(sample, first);
+        const second =
+          first.kind === 'timedOut' || first.kind === 'skipped' ? first : await current.replay(sample, first);
         const traits = (await current.prepare(sample))?.traits ?? null;
-        return { namespace, operation, shape, variant, traits, first, second };
+        return { namespace, operation, shape, variant, matched, traits, first, second };
       });
       writeRun(directory, run, baselines);
     } else {
@@ -79,7 +80,7 @@ class Pass {
   readonly #client: MongoClient;
   readonly #session: ClientSession;
   readonly #limit: Millis;
-  readonly #end: Millis = performance.now() + PASS_LIMIT;
+  readonly #start: Millis = performance.now();
   readonly #views = new Map<string, Views>();
   /** The time taken by each variant's samples, and by their reference forms. */
   readonly #spent = new Map<string, { samples: Millis; references: Millis }>();
@@ -99,7 +100,7 @@ class Pass {
 
   /** `first` is the sample's outcome in the first pass. */
   async replay(sample: Sample, first: Outcome | null): Promise<Outcome> {
-    if (first?.kind === 'skipped') return first;
+    if (first?.kind === 'skipped' && first.reason !== 'TooLarge') return first;
     const prepared = await this.prepare(sample);
     if (prepared === null)
       return { kind: 'skipped', reason: sample.command === null ? 'Truncated' : 'NotReplayable' };
@@ -108,12 +109,14 @@ class Pass {
     // Later passes get more time, so that they reach every sample of the first.
     const slack = first === null ? 1 : 2;
     const started = performance.now();
-    if (spent.samples >= slack * this.#limit || started >= this.#end)
+    if (spent.samples >= slack * this.#limit || started >= this.#start + slack * PASS_LIMIT)
       return { kind: 'skipped', reason: 'TimeLimit' };
 
     const { command, reference, explained, traits } = prepared;
     const db = this.#db(sample);
-    const execution: Execution = { db, session: this.#session, traits, limit: this.#limit, measure: true };
+    // A sample that nearly reached the limit must not exceed it by chance.
+    const limit = Math.max(this.#limit, first?.kind === 'completed' ? slack * first.millis : 0);
+    const execution: Execution = { db, session: this.#session, traits, limit, measure: true };
     for (const name of traits.collections) await clearPlanCache(db, name);
     const outcome =
       (explained && (await explainFailure(explained, execution))) ?? (await execute(command, execution));
@@ -126,7 +129,7 @@ class Pass {
         ? spent.references < REFERENCE_LIMIT
         : first.kind === 'completed' &&
           first.reference !== undefined &&
-          (sample.operation === 'update' || !sameDigests(first.result, outcome.result));
+          (traits.isWrite || !sameDigests(first.result, outcome.result));
     if (!isNeeded) return outcome;
     const checked = await execute(reference, {
       ...execution,

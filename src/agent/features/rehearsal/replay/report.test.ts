@@ -25,6 +25,9 @@ const done = (content: string, examined = 10, rest: Partial<Completed> = {}): Co
 });
 const failed = (code: number): Outcome => ({ kind: 'failed', error: { code, codeName: 'Some' } });
 const TIMED_OUT: Outcome = { kind: 'timedOut', millis: 30_000 };
+const TOO_LARGE: Outcome = { kind: 'skipped', reason: 'TooLarge' };
+const NOT_RUN: Outcome = { kind: 'skipped', reason: 'TimeLimit' };
+const none = (examined = 1): Outcome => done('', examined, { documents: 0 });
 
 type Row = readonly [before: Outcome, after: Outcome, rest?: Partial<Baseline>];
 
@@ -43,6 +46,8 @@ function report(...rows: readonly Row[]): RehearsalReport {
 
 describe('the report', () => {
   const open = { traits: { ...TRAITS, orderDependent: true } };
+  const random = { traits: { ...TRAITS, volatile: true } };
+  const write = { traits: { ...TRAITS, isWrite: true } };
   const reference = (content: string): Partial<Completed> => ({ reference: { content, sequence: '' } });
   const sorting = { docsExamined: 5000, keysExamined: 0, plan: 'COLLSCAN', sortsInMemory: true };
 
@@ -52,15 +57,24 @@ describe('the report', () => {
     ['a result that varies by itself', [done('a'), done('c'), { second: done('b') }], 'Failed'],
     ['another error code', [failed(1), failed(2)], 'Failed'],
     ['an error that is gone', [failed(1), done('a')], 'NoChange', 'ErrorGone'],
-    [
-      'a new error of a random query',
-      [done('a'), failed(2), { traits: { ...TRAITS, volatile: true } }],
-      'Regressions',
-      'NewError',
-    ],
+    ['a new error of a random query', [done('a'), failed(2), random], 'Regressions', 'NewError'],
     ['a little more work', [done('a', 10), done('a', 90)], 'NoChange'],
     ['a fast query that times out', [done('a'), TIMED_OUT], 'Regressions', 'MoreWork'],
-    ['a slow query that times out', [done('a', 10, { millis: 20_000 }), TIMED_OUT], 'Failed'],
+    [
+      'a slow query that times out',
+      [done('a', 10, { millis: 20_000 }), TIMED_OUT],
+      'Regressions',
+      'MoreWork',
+    ],
+    ['a result that becomes too large', [done('a'), TOO_LARGE], 'Regressions', 'ResultChanged'],
+    ['a large result that shrinks', [TOO_LARGE, done('a')], 'Regressions', 'ResultChanged'],
+    ['a large result that fails', [TOO_LARGE, failed(2)], 'Regressions', 'NewError'],
+    ['a write that becomes too large', [done('a'), TOO_LARGE, write], 'Regressions', 'NewError'],
+    ['a write whose document is unknown', [done('a', 1, reference('r')), done('a'), write], 'Failed'],
+    ['an error without a second run', [done('a'), failed(2), { second: NOT_RUN }], 'Regressions', 'NewError'],
+    ['more work of a random query', [done('a'), done('b', 5e6), random], 'Regressions', 'MoreWork'],
+    ['only an insert', [done('a'), done('a'), { operation: 'insert' }], 'Failed'],
+    ['less work of a delete', [none(5000), none(0), { matched: true }], 'NoChange', 'LessWork'],
     ['a query that no longer times out', [TIMED_OUT, done('a')], 'Failed', 'LessWork'],
     [
       'a large sort',
@@ -84,6 +98,17 @@ describe('the report', () => {
   ])('judges %s', ([, row, verdict, ...kinds]) => {
     const { findings, ...rest } = report(row);
     expect([rest.verdict, ...findings.map(({ kind }) => kind)]).toEqual([verdict, ...kinds]);
+  });
+
+  test('an unchanged query does not vouch for another', () => {
+    const other = { namespace: 'shop.jobs', variant: 'w' };
+    const beside = (row: Row): RehearsalReport => report([done('a'), done('a')], row);
+    expect(beside([done('a'), NOT_RUN, other]).verdict).toBe('Failed');
+    expect(beside([none(), none(), { ...other, matched: false }]).uncompared).toEqual([]);
+    for (const matched of [true, undefined])
+      expect(beside([none(), none(), { ...other, matched }]).message).toBe(
+        'no regression in the 1 compared of 2 sampled query shapes; not fully compared: find shop.jobs',
+      );
   });
 
   test('fails without samples', () => {

@@ -1,5 +1,7 @@
 /** Turns the outcomes of all runs into a report by query shape. */
+import { formatCount, formatList } from '../../../../base/units.ts';
 import {
+  type Effect,
   FINDING_KINDS,
   type Finding,
   type FindingKind,
@@ -9,7 +11,7 @@ import {
   type RehearsalReport,
   type SamplingSummary,
 } from '../../../../model/kinds/rehearsalReport.ts';
-import { type Comparison, compareSample, WORK_FACTOR } from './compare.ts';
+import { type Comparison, compareSample, WORK_FACTOR, wasNotRun } from './compare.ts';
 import { MAX_TIME_EXPIRED } from './execute.ts';
 import { type Baseline, type Outcome, readBaselines, readRun } from './outcomes.ts';
 
@@ -22,6 +24,7 @@ interface ReportOptions {
   readonly runs: readonly string[];
   /** The collection of the index. The rehearsal fails unless a compared sample uses it. */
   readonly namespace?: string;
+  readonly effects?: readonly Effect[];
 }
 
 export interface Stage {
@@ -29,10 +32,16 @@ export interface Stage {
   readonly outcomes: readonly Outcome[];
 }
 
-export function buildReport({ directory, sampling, runs, namespace }: ReportOptions): RehearsalReport {
+export function buildReport({
+  directory,
+  sampling,
+  runs,
+  namespace,
+  effects,
+}: ReportOptions): RehearsalReport {
   if (sampling.samples === 0) return reportOf(sampling, [], [], namespace);
   const stages = runs.map((name) => ({ name, outcomes: readRun(directory, name) }));
-  return reportOf(sampling, readBaselines(directory), stages, namespace);
+  return reportOf(sampling, readBaselines(directory), stages, namespace, effects);
 }
 
 interface Compared extends Comparison {
@@ -56,12 +65,17 @@ const shapeOf = ({
 });
 const shapeKey = (item: Baseline | Finding): string => JSON.stringify(shapeOf(item));
 const countShapes = (items: readonly (Baseline | Finding)[]): number => new Set(items.map(shapeKey)).size;
+const isEmpty = (outcome: Outcome): boolean => outcome.kind === 'completed' && outcome.documents === 0;
+const matchesNothing = ({ baseline, after }: Compared): boolean => isEmpty(baseline.first) && isEmpty(after);
+const isCompared = ({ uncompared }: Compared): boolean =>
+  uncompared === undefined || uncompared === 'WorkNotCounted';
 
 export function reportOf(
   sampling: SamplingSummary,
   baselines: readonly Baseline[],
   stages: readonly Stage[],
   namespace?: string,
+  effects: readonly Effect[] = [],
 ): RehearsalReport {
   const rows = stages.flatMap((stage) => compareStage(baselines, stage));
   const shapes = groups(rows, ({ baseline }) => shapeKey(baseline));
@@ -75,27 +89,22 @@ export function reportOf(
       return reason === undefined ? [] : { ...shapeOf(baseline), reason, samples: bySample(same).length };
     })
     .sort((a, b) => b.samples - a.samples);
-  const compared = bySample(rows).filter((sample) =>
-    sample.every((row) => row.uncompared === undefined || row.uncompared === 'WorkNotCounted'),
-  );
-  const isEmpty = (outcome: Outcome): boolean => outcome.kind === 'completed' && outcome.documents === 0;
+  const compared = bySample(rows).filter((sample) => sample.every(isCompared));
   const coverage = {
     shapes: countShapes(baselines),
     comparedShapes: countShapes(compared.map(([{ baseline }]) => baseline)),
     comparedSamples: compared.length,
-    matchedNothing: compared.filter((sample) =>
-      sample.every(({ baseline, after }) => isEmpty(baseline.first) && isEmpty(after)),
-    ).length,
+    matchedNothing: compared.filter((sample) => sample.every(matchesNothing)).length,
     regressedShapes: countShapes(findings.filter(({ regression }) => regression)),
     improvedShapes: countShapes(findings.filter(({ kind }) => kind === 'LessWork')),
   };
-  const isRelevant = compared.some(([{ baseline }]) => namespace === undefined || uses(baseline, namespace));
   return {
-    ...verdictOf(coverage, isRelevant, namespace),
+    ...verdictOf(coverage, effects, rows, namespace),
     sampling,
     coverage,
     findings: findings.slice(0, MAX_FINDINGS),
     omittedFindings: Math.max(0, findings.length - MAX_FINDINGS),
+    effects: [...effects, ...(namespace === undefined ? [] : writeCost(rows, namespace))],
     uncompared: uncompared.slice(0, MAX_UNCOMPARED),
     omittedUncompared: Math.max(0, uncompared.length - MAX_UNCOMPARED),
   };
@@ -119,10 +128,29 @@ function compareStage(baselines: readonly Baseline[], { name, outcomes }: Stage)
       MoreWork: total('after') >= WORK_FACTOR * total('before'),
       LessWork: total('before') >= WORK_FACTOR * total('after'),
     };
-    return variant.map((row) =>
-      row.work ? { ...row, differences: row.differences.filter((kind) => holds[kind] ?? true) } : row,
-    );
+    // Where the live result is unknown, one match shows that the copy has the variant's data.
+    const neverMatches = variant.every(matchesNothing);
+    return variant.map((row): Compared => {
+      const lacksData = isCompared(row) && matchesNothing(row) && (row.baseline.matched ?? neverMatches);
+      return {
+        ...row,
+        ...(row.work && { differences: row.differences.filter((kind) => holds[kind] ?? true) }),
+        ...(lacksData && { uncompared: 'NoMatch' }),
+      };
+    });
   });
+}
+
+function writeCost(rows: readonly Compared[], namespace: string): readonly Effect[] {
+  let [before, now] = [0, 0];
+  for (const { baseline, after } of rows) {
+    if (baseline.namespace !== namespace || baseline.first.kind !== 'completed' || after.kind !== 'completed')
+      continue;
+    before += baseline.first.work?.keysWritten ?? 0;
+    now += after.work?.keysWritten ?? 0;
+  }
+  const message = `the sampled writes change ${formatCount(now, 'index key')} instead of ${before}`;
+  return now === before ? [] : [{ kind: 'WriteCost', regression: false, message }];
 }
 
 function findingsOf(shape: readonly Compared[]): Finding[] {
@@ -146,7 +174,8 @@ function findingsOf(shape: readonly Compared[]): Finding[] {
 
 function measurementOf(outcome: Outcome): Measurement {
   if (outcome.kind === 'failed') return { error: outcome.error };
-  if (outcome.kind !== 'completed') return { error: MAX_TIME_EXPIRED };
+  if (outcome.kind === 'timedOut') return { error: MAX_TIME_EXPIRED, unfinished: 'TimeLimit' };
+  if (outcome.kind === 'skipped') return { unfinished: outcome.reason };
   const { documents, work } = outcome;
   return {
     documents,
@@ -154,30 +183,53 @@ function measurementOf(outcome: Outcome): Measurement {
   };
 }
 
+const namesOf = (rows: readonly Compared[]): string =>
+  formatList([...new Set(rows.map(({ baseline }) => `${baseline.operation} ${baseline.namespace}`))].sort());
+
+/** Why the absence of regressions proves nothing. Inserts alone never do. */
+function failureOf(rows: readonly Compared[], ofAll: string, namespace: string | undefined): string | null {
+  const again = 'sample for longer, while the application is in use';
+  const queries = rows.filter(({ baseline }) => baseline.operation !== 'insert');
+  if (queries.length === 0) return `no query was sampled; ${again}`;
+  const improves = ({ work, differences }: Compared): boolean =>
+    work !== undefined && differences.includes('LessWork');
+  const evidence = bySample(queries)
+    .filter((sample) => sample.every((row) => isCompared(row) || improves(row)))
+    .flat();
+  if (evidence.length === 0)
+    return `none ${ofAll} could be compared${queries.length < rows.length ? ', apart from inserts' : ''}`;
+  if (namespace !== undefined && !evidence.some(({ baseline }) => uses(baseline, namespace)))
+    return `no compared query uses ${namespace}; ${again}`;
+  if (evidence.every((row) => matchesNothing(row) && !improves(row)))
+    return `no sampled query matched a document in the copy; ${again}`;
+  const completed = rows.filter(({ baseline }) => baseline.first.kind === 'completed');
+  const isCutShort = groups(completed, ({ baseline, stage }) => stage + shapeKey(baseline)).some((shape) =>
+    shape.every(({ after }) => wasNotRun(after)),
+  );
+  return isCutShort
+    ? 'the samples took over twice as long after the change, so some shapes did not run'
+    : null;
+}
+
 function verdictOf(
-  {
-    shapes,
-    comparedShapes,
-    comparedSamples,
-    matchedNothing,
-    regressedShapes,
-    improvedShapes,
-  }: RehearsalReport['coverage'],
-  isRelevant: boolean,
+  { shapes, comparedShapes, regressedShapes, improvedShapes }: RehearsalReport['coverage'],
+  effects: readonly Effect[],
+  rows: readonly Compared[],
   namespace: string | undefined,
 ): Pick<RehearsalReport, 'verdict' | 'message'> {
-  const ofAll = `of ${shapes} sampled query ${shapes === 1 ? 'shape' : 'shapes'}`;
-  if (regressedShapes > 0)
-    return { verdict: 'Regressions', message: `${regressedShapes} ${ofAll} regressed` };
-  const again = 'sample for longer, while the application is in use';
-  if (shapes === 0) return { verdict: 'Failed', message: `no query was sampled; ${again}` };
-  if (comparedSamples === 0) return { verdict: 'Failed', message: `none ${ofAll} could be compared` };
-  if (!isRelevant) return { verdict: 'Failed', message: `no compared query uses ${namespace}; ${again}` };
-  if (matchedNothing === comparedSamples && improvedShapes === 0)
-    return { verdict: 'Failed', message: `no sampled query matched a document in the copy; ${again}` };
+  const ofAll = `of ${formatCount(shapes, 'sampled query shape')}`;
+  const open = namesOf(rows.filter(({ uncompared }) => uncompared !== undefined));
+  const gaps = open && `; not fully compared: ${open}`;
+  const regressions = [
+    ...(regressedShapes > 0 ? [`${regressedShapes} ${ofAll} regressed`] : []),
+    ...effects.flatMap(({ regression, message }) => (regression ? message : [])),
+  ];
+  if (regressions.length > 0) return { verdict: 'Regressions', message: regressions.join('; ') + gaps };
+  const failure = failureOf(rows, ofAll, namespace);
+  if (failure !== null) return { verdict: 'Failed', message: failure + gaps };
   const improved = improvedShapes > 0 ? `; ${improvedShapes} improved` : '';
   return {
     verdict: 'NoChange',
-    message: `no regression in the ${comparedShapes} compared ${ofAll}${improved}`,
+    message: `no regression in the ${comparedShapes} compared ${ofAll}${improved}${gaps}`,
   };
 }

@@ -18,7 +18,8 @@ import {
   serverState,
   userDatabases,
 } from '../../profiler/profiler.ts';
-import { EXACT_TYPES, SampleWriter, sampleOf } from './samples.ts';
+import { InsertSampler } from './inserts.ts';
+import { EXACT_TYPES, type Sample, SampleWriter, sampleOf } from './samples.ts';
 
 export const DEFAULT_SAMPLES_PER_SECOND = 20;
 const DEFAULT_MAX_SAMPLES = 5_000;
@@ -30,6 +31,7 @@ const RENEW_EVERY: Millis = LEASE_TIME / 4;
 const READ_LIMIT: Millis = 10 * SECOND;
 /** More than a `system.profile` of the default size holds. */
 const NEWEST_ENTRIES = 3_000;
+const ENTRY_FIELDS = 'op ns command ts appName nreturned nMatched ndeleted cursorid'.split(' ');
 const COMMANDS = ['find', 'aggregate', 'count', 'distinct', 'findAndModify'];
 
 export interface SampledMember {
@@ -100,6 +102,7 @@ class MemberSampler {
   readonly #writer: SampleWriter;
   readonly #warnings: Set<string>;
   readonly #ask: Ask;
+  readonly #inserts: InsertSampler;
   readonly #perSecond: number;
   readonly #owner = randomUUID();
   readonly #databases = new Map<string, Followed>();
@@ -115,6 +118,7 @@ class MemberSampler {
     this.#writer = writer;
     this.#warnings = warnings;
     this.#ask = askOf(member.client);
+    this.#inserts = new InsertSampler(member.client);
     this.#perSecond = options.perSecond ?? DEFAULT_SAMPLES_PER_SECOND;
   }
 
@@ -125,7 +129,7 @@ class MemberSampler {
       sleep(Math.max(0, millis), undefined, { signal }).catch(() => {});
     const end = performance.now() + FIRST_MEASUREMENT + durationMillis;
     try {
-      await this.#attempt(() => this.#load());
+      await this.#attempt(() => this.#load().then(() => this.#inserts.next([], 0)));
       await pause(FIRST_MEASUREMENT);
       while (!signal.aborted && !this.#writer.isFull) {
         await this.#attempt(() => this.#renew());
@@ -234,15 +238,22 @@ class MemberSampler {
       const entries = await this.#attempt(() => this.#entries(name, readUntil));
       if (entries === null) return;
       followed.readUntil = new Date(Math.max(+readUntil, ...entries.map(({ ts }) => +ts)));
-      for (const entry of entries.reverse()) {
-        try {
-          const sample = sampleOf(name, entry);
-          if (sample !== null) this.#writer.add(sample);
-        } catch (failure) {
-          if (!BSON.BSONError.isBSONError(failure)) throw failure;
-          this.#warn(`skipped a command on ${name} that the driver cannot encode`);
-        }
-      }
+      for (const entry of entries.reverse()) this.#keep(name, () => sampleOf(name, entry));
+    }
+    const names = [...this.#databases].flatMap(([name, { readUntil }]) => (readUntil === null ? [] : name));
+    if (names.length === 0 || this.#options.signal.aborted) return;
+    // Leaves most of the sample limit to queries.
+    const inserts = await this.#attempt(() => this.#inserts.next(names, Math.ceil(this.#perSecond / 4)));
+    for (const insert of inserts ?? []) this.#keep(insert.namespace, () => insert);
+  }
+
+  #keep(target: string, read: () => Sample | null): void {
+    try {
+      const sample = read();
+      if (sample !== null) this.#writer.add(sample);
+    } catch (failure) {
+      if (!BSON.BSONError.isBSONError(failure)) throw failure;
+      this.#warn(`skipped a command on ${target} that the driver cannot encode`);
     }
   }
 
@@ -252,7 +263,7 @@ class MemberSampler {
       { $limit: NEWEST_ENTRIES },
       { $match: { ts: { $gte: after }, appName: { $ne: 'belay-agent' } } },
       { $limit: Math.ceil(5 * this.#perSecond) },
-      { $project: { op: 1, ns: 1, command: 1, ts: 1, appName: 1 } },
+      { $project: Object.fromEntries(ENTRY_FIELDS.map((field) => [field, 1])) },
     ];
     const options = {
       hint: { $natural: -1 },

@@ -31,6 +31,8 @@ export interface Sample {
   /** Equal for commands that differ only in values of the same type. Finer than the shape. */
   readonly variant: string;
   readonly at: Date;
+  /** Whether it found a document on the live member. Absent if the profiler does not show that. */
+  readonly matched?: boolean | undefined;
   /** For an update or a delete, the statement. Null if the profiler truncated it. */
   readonly command: Document | null;
 }
@@ -66,8 +68,19 @@ function withOperators(shape: string, { pipeline, projection, filter, u, update 
   return others.length === 0 ? shape : `${shape} using ${others.slice(0, MAX_OPERATORS).join(', ')}`;
 }
 
+function hasMatched(
+  operation: string,
+  { nMatched, ndeleted, nreturned, command, cursorid }: Document,
+): boolean | undefined {
+  const last = Array.isArray(command.pipeline) ? command.pipeline.at(-1) : undefined;
+  if (operation === 'count' || operation === 'distinct' || last?.$out || last?.$merge) return undefined;
+  // The first batch of an open cursor can be empty.
+  return Number(nMatched ?? ndeleted ?? nreturned) > 0 || (cursorid === undefined ? false : undefined);
+}
+
 /** Null for an entry of `system.profile` that is no query of an application. */
-export function sampleOf(database: string, { op, ns, command: full, ts, appName }: Document): Sample | null {
+export function sampleOf(database: string, entry: Document): Sample | null {
+  const { op, ns, command: full, ts, appName } = entry;
   if (!isDocument(full) || full['mirrored'] === true || OWN_APP.test(appName ?? '')) return null;
   const [name = '', target] = Object.entries(full)[0] ?? [];
   const isStatement = op === 'update' || op === 'remove';
@@ -88,6 +101,7 @@ export function sampleOf(database: string, { op, ns, command: full, ts, appName 
     shape: withOperators(shape, command),
     variant,
     at: ts,
+    matched: hasMatched(operation, entry),
     command: isTruncated ? null : command,
   };
 }
@@ -116,10 +130,10 @@ export class SampleWriter {
   }
 
   add(sample: Sample): void {
-    const { variant, command } = sample;
+    const { variant, command, matched } = sample;
     const count = this.#variants.get(variant) ?? 0;
     if (this.isFull || count >= MAX_PER_VARIANT) return;
-    const digest = digestOf(BSON.serialize({ variant, command }));
+    const digest = digestOf(BSON.serialize({ variant, command, matched }));
     if (this.#seen.has(digest)) return;
     const bytes = BSON.serialize(sample);
     const nonce = newNonce();

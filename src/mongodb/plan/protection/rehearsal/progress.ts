@@ -1,7 +1,7 @@
 /** Updates `state.rehearsal` from an observation: begins the next request, follows its job, and records the result. */
 
 import { equalValues } from '../../../../base/equal.ts';
-import { formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
+import { formatCount, formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { type JobState, jobState, recoveryOf } from '../../core/agentJob.ts';
 import { type MemberView, views } from '../../core/interpret.ts';
@@ -39,11 +39,13 @@ const CANCELLED: RehearsalOutcome = { state: 'Cancelled', message: 'cancelled on
 function outcomeOf({ rehearsal: result, warnings = [] }: RecoveryReport): RehearsalOutcome {
   if (result === undefined) return failed('the agent reported no result');
   const { verdict, message, sampling } = result.report;
+  const all = [...sampling.warnings, ...warnings];
+  const isLimited = verdict === 'NoChange' && all.length > 0;
   return {
     state: verdict === 'Failed' ? 'Failed' : 'Succeeded',
-    message,
+    message: isLimited ? `${message}; limited by ${formatCount(all.length, 'warning')}` : message,
     result,
-    warnings: [...sampling.warnings, ...warnings],
+    warnings: all,
   };
 }
 
