@@ -3,7 +3,7 @@ import { type MongoClient, MongoServerError } from 'mongodb';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { formatDuration, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import type { RehearsalResult } from '../../../model/kinds/rehearsal.ts';
-import type { Effect, SamplingSummary } from '../../../model/kinds/rehearsalReport.ts';
+import type { SamplingSummary } from '../../../model/kinds/rehearsalReport.ts';
 import { compareSeries } from '../../../model/mongodb/series.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { RehearsalJob } from '../../../protocol/recovery.ts';
@@ -83,20 +83,14 @@ async function rehearse(
     sample({ ...context, signal: AbortSignal.any([signal, unavailable.signal]) }, job, members),
   );
   const runs: string[] = [];
-  let copyUse: readonly Use[] = [];
-  const report = (effects: readonly Effect[] = []): RehearsalResult['report'] => {
-    const found = buildReport({
-      directory,
-      sampling,
-      runs,
-      effects,
-      ...(index && { namespace: index.collection }),
-    });
-    if (found.verdict !== 'Regressions')
-      for (const warning of untestedUse(liveUse, copyUse, job.sampling.primaryOnly)) context.warn(warning);
-    return found;
+  const basis = { directory, sampling, runs, ...(index && { namespace: index.collection }) };
+  const warnOfUse = (copyUse: readonly Use[]): void => {
+    for (const warning of untestedUse(liveUse, copyUse, job.sampling.primaryOnly)) context.warn(warning);
   };
-  if (sampling.samples === 0) return { report: report() };
+  if (sampling.samples === 0) {
+    warnOfUse([]);
+    return { report: buildReport(basis) };
+  }
   const replay = (client: MongoClient, run: string): Promise<void> => {
     const when = run === BEFORE ? 'before the change' : run === AFTER_INDEXES ? run : `on ${run}`;
     context.progress('run', 0, 0, `running the samples ${when}`);
@@ -120,7 +114,7 @@ async function rehearse(
   const changed = await withCopy(original, async (client): Promise<ChangedIndexes | undefined> => {
     await replay(client, BEFORE);
     if (index === undefined) return undefined;
-    copyUse = await readUse([{ name: 'copy', client }], indexes);
+    warnOfUse(await readUse([{ name: 'copy', client }], indexes));
     context.progress('change', 0, 0, 'changing the indexes of the copy');
     const result = await changeIndexes(client, index.collection, indexes);
     await replay(client, AFTER_INDEXES);
@@ -137,7 +131,8 @@ async function rehearse(
       await replay(client, `${version} with FCV ${fcv}`);
     });
   }
-  return { report: report(changed?.effects), dataAsOf, ...(changed && { indexes: changed.indexes }) };
+  const report = buildReport({ ...basis, effects: changed?.effects ?? [] });
+  return { report, dataAsOf, ...(changed && { indexes: changed.indexes }) };
 }
 
 export async function runRehearsal(
