@@ -11,6 +11,7 @@ let asked: unknown[] = [];
 async function take(request: IncomingMessage): Promise<unknown> {
   let text = '';
   for await (const chunk of request) text += String(chunk);
+  if (request.url?.endsWith('?dryRun=plan')) return { warnings: [] };
   const body = JSON.parse(text) as { spec: unknown };
   asked.push({ [`${request.method} ${request.url}`]: body.spec });
   const metadata = { name: 'orders-op-x7k2', namespace: 'default' };
