@@ -1,4 +1,5 @@
 /** Copies a store, within or between SQLite and PostgreSQL. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { sql } from 'kysely';
 import { permanent } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
@@ -77,6 +78,8 @@ async function copyTable(from: Db, to: Tx, table: keyof Tables, key: string): Pr
       .values(rows.map(({ seq: _seq, ...row }) => row))
       .execute();
     after = sql`where ${sql.ref(key)} > ${rows.at(-1)?.[key]}`;
+    // SQLite is synchronous, and a control plane must renew its leases while it copies its store.
+    await nextTurn();
   }
 }
 
