@@ -105,7 +105,7 @@ export function buildPackage(
     ),
     // The libraries of Node and the SQLite addon, and useradd for belay setup.
     // Limits need the user's service manager, which needs pam_systemd.
-    // restic's archive needs bzip2, rclone's unzip, and MongoDB's the curl, LDAP and SASL libraries.
+    // restic's archive needs bzip2, rclone's unzip, and MongoDB's the curl, LDAP, SASL, LZMA and OpenSSL libraries.
     overrides: {
       deb: {
         depends: ['libc6 (>= 2.34)', 'libstdc++6 (>= 11)', 'libgcc-s1', 'passwd'],
@@ -117,6 +117,10 @@ export function buildPackage(
           'libcurl4',
           'libldap-2.5-0 | libldap2',
           'libsasl2-2',
+          'libsasl2-modules',
+          'libsasl2-modules-gssapi-mit',
+          'liblzma5',
+          'openssl',
         ],
         suggests: ['nftables'],
       },
@@ -130,6 +134,10 @@ export function buildPackage(
           'libcurl',
           'openldap',
           'cyrus-sasl-lib',
+          'cyrus-sasl-plain',
+          'cyrus-sasl-gssapi',
+          'xz-libs',
+          'openssl',
         ],
         suggests: ['nftables'],
       },
