@@ -14,10 +14,12 @@ import type { NOTIFICATIONS } from './notifications.ts';
 import type { OPERATIONS } from './operations.ts';
 import type { OPLOG_SEARCH } from './oplogSearch.ts';
 import type { PODS } from './pods.ts';
+import type { PRODUCTION } from './production.ts';
 import type { API_KEYS } from './projects.ts';
 import type { QUERIES } from './queries.ts';
 import type { KindRoutes, RESOURCES } from './resources.ts';
 import type { SECRETS } from './secrets.ts';
+import type { STATE } from './state.ts';
 
 export type Values<Table> = Table extends unknown ? Table[keyof Table] : never;
 
@@ -43,6 +45,8 @@ export type RestRoute = Values<
   | typeof QUERIES
   | typeof RESOURCES
   | typeof SECRETS
+  | typeof PRODUCTION
+  | typeof STATE
   | ReturnType<typeof mcpTransport>
   | KindRoutes
 >;

@@ -19,6 +19,7 @@ import { doctorCommand } from './features/doctor/definitions.ts';
 import { adoptCommands } from './features/external/definitions.ts';
 import { hostCommands } from './features/hosts/definitions.ts';
 import { incidentCommands, silenceCommand } from './features/incidents/definitions.ts';
+import { initCommand } from './features/init/definitions.ts';
 import { installCommand } from './features/install/definitions.ts';
 import { localCommands } from './features/local/definitions.ts';
 import { maintenanceCommands } from './features/maintenance/definitions.ts';
@@ -42,7 +43,7 @@ import { keyCommands, stateCommands } from './features/state/definitions.ts';
 /** The commands of all features, under the headings and in the order of `belay --help`. */
 const COMMANDS: Readonly<Record<string, readonly ((program: CliCommand) => void)[]>> = {
   Inspect: [readCommands, incidentCommands, queryCommands, waitCommand, connectCommand, doctorCommand],
-  Change: [changeCommands, planCommand, deleteCommand, rehearseCommand, adoptCommands],
+  Change: [initCommand, changeCommands, planCommand, deleteCommand, rehearseCommand, adoptCommands],
   Operate: [operationCommands, notificationCommands, silenceCommand, selftestCommand],
   Backups: [backupCommands, restoreCommands],
   Maintenance: [maintenanceCommands],

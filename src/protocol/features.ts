@@ -7,6 +7,8 @@ export const FEATURES = [
   'monitor',
   /** Serves slow queries, current operations, index statistics, database names and logs by time. */
   'queries',
+  /** Reports the time of its host. */
+  'clock',
   /** Estimates the benefit of an index, and remembers the use of indexes across restarts. */
   'indexAdvice',
   /** Serves the peaks of many members in one reply, and measures what takes a volume's space. */

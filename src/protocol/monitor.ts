@@ -46,6 +46,7 @@ export const monitorQuery = union('kind', {
       .max(SAMPLES_KEPT + 1),
     now: number,
   },
+  clock: {},
   diskUsage: { serviceId: text },
   log: { serviceId: text, tail: z.int().min(0).max(MAX_LOG_LINES), cursor },
   logRange: { serviceId: text, ...rangeFields },
@@ -109,6 +110,7 @@ const resultSchemas = {
   samples: list<Sample>(sample, SAMPLES_KEPT),
   /** The codes of the members one after the other, in base64. */
   peaks: text,
+  clock: number,
   /** Null while the agent is still measuring. */
   diskUsage: z.object({ usage: diskUsage.nullable() }),
   log: logPage,

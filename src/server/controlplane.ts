@@ -48,7 +48,9 @@ import { PROJECT_KIND } from './features/projects/projects.ts';
 import { collectIndexUse } from './features/queries/useCollector.ts';
 import { RollbackGuard } from './features/rollback/guard.ts';
 import { openMarks } from './features/rollback/marks.ts';
+import { SCHEDULE_KIND } from './features/state/schedule.ts';
 import { resolveStoredVersions } from './objects/versions.ts';
+import { stateScheduler } from './stateScheduler.ts';
 import type { ZeropsOptions } from './zerops.ts';
 
 export interface ControlPlaneOptions extends ListenOptions {
@@ -138,6 +140,7 @@ async function compose(
       ...FLEET_KINDS,
       'RestoreDrill',
       PROJECT_KIND,
+      SCHEDULE_KIND,
       DESTINATION_KIND,
       SILENCE_KIND,
     ]),
@@ -257,6 +260,8 @@ async function compose(
   });
   const stopResolving = resolveStoredVersions({ ...common, informer: engine.informer });
   undo.push(stopResolving);
+  const stopping = new AbortController();
+  engine.add(stateScheduler({ ...options, ...common, signal: stopping.signal }));
   engine.add(drillReconciler(common));
   const metrics = new DatabaseMetrics({ informer: engine.informer, agents, clock, watcher });
   const { consoleUrl, incidentQuietPeriod: quietPeriod } = options;
@@ -295,6 +300,7 @@ async function compose(
     readiness: () => readinessOf(store, installation, engine.leases),
     // The engine closes before the agents' connections, and the store last.
     close: async () => {
+      stopping.abort();
       stopResolving();
       stopDrills();
       stopIndexUse();

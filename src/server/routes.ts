@@ -20,10 +20,12 @@ import { notificationRoutes } from './features/notifications/routes.ts';
 import { operationRoutes } from './features/operations/routes.ts';
 import type { ServerDeps } from './features/pods/pods.ts';
 import { podRoutes } from './features/pods/routes.ts';
+import { productionRoutes } from './features/production/routes.ts';
 import { apiKeyRoutes } from './features/projects/routes.ts';
 import { queryRoutes } from './features/queries/routes.ts';
 import { resourceRoutes } from './features/resources/routes.ts';
 import { secretRoutes } from './features/secrets/routes.ts';
+import { stateRoutes } from './features/state/routes.ts';
 import { createApp, type ServerFactory } from './http/app.ts';
 import { openApiDocument } from './http/openapi.ts';
 import { addRoute, type Endpoint } from './http/route.ts';
@@ -52,6 +54,8 @@ export function apiRoutes(
     ...externalRoutes(deps),
     ...notificationRoutes(deps),
     ...incidentRoutes(deps),
+    ...productionRoutes(deps),
+    ...stateRoutes(deps),
     ...operationRoutes(deps),
     ...backupRoutes(deps),
     ...resourceRoutes(deps),

@@ -137,3 +137,22 @@ test.each([
   await expect(backUpState(source, file)).rejects.toThrow('a restore is in progress: default/copy');
   expect(readdirSync(join(file, '..'))).toEqual([]);
 });
+
+test('a restore that was running during a scheduled backup is dropped, and does not run again', async () => {
+  const { store, source, file, target } = await installation();
+  const key = { ...ORDERS, kind: 'Restore' };
+  await store.create({
+    ...key,
+    spec: { mongodbResourceRef: { name: 'orders' } },
+    status: { state: 'Running' },
+  });
+  await backUpState(source, file, { duringRestores: true });
+  expect(await restoreState(file, target)).toMatchObject({ abandonedRestores: ['default/orders'] });
+  expect(await (await open(target.storeUrl)).get(key)).toBeNull();
+});
+
+test("a backup in the control plane's own process keeps its lock on the SQLite file", async () => {
+  const { source, file } = await installation();
+  await backUpState(source, file);
+  expect(readFileSync('/proc/locks', 'utf8')).toContain(`:${statSync(source).ino} `);
+});

@@ -69,13 +69,17 @@ function requireStore(storeUrl: string): void {
 }
 
 /** `file` is an absolute path. It appears complete or not at all, and is never overwritten. */
-export async function backUpState(storeUrl: string, file: string): Promise<void> {
+export async function backUpState(
+  storeUrl: string,
+  file: string,
+  { duringRestores = false } = {},
+): Promise<void> {
   if (existsSync(file)) throw usage(`${file} already exists`, 'choose another file name');
   requireStore(storeUrl);
   await withTemporaryFile(dirname(file), async (temporary) => {
     await copy(storeUrl, temporary);
     await withStore(temporary, async (store) => {
-      await refuseUnfinishedRestores(store);
+      if (!duringRestores) await refuseUnfinishedRestores(store);
       await store.initSetting(CREATED_AT, new Date().toISOString());
     });
     await link(temporary, file);
@@ -83,14 +87,19 @@ export async function backUpState(storeUrl: string, file: string): Promise<void>
   });
 }
 
-/** A restored control plane would run them again, over the data written since. */
-async function refuseUnfinishedRestores(store: Store): Promise<void> {
+async function unfinishedRestores(store: Store): Promise<readonly StoredObject[]> {
   const unfinished: StoredObject[] = (await listAll(store, 'Restore')).filter(isUnfinished);
   for (const database of await listAll(store, 'MongoDB')) {
     const { restore } = ((await store.loadState(database.metadata.uid))?.value ?? {}) as Partial<State>;
     const cloning = database.spec.dataSource && (restore?.initialRestore ?? 'pending') === 'pending';
     if (cloning || restore?.active) unfinished.push(database);
   }
+  return unfinished;
+}
+
+/** A restored control plane would not know their outcome. A schedule cannot wait, because drills can run for days. */
+async function refuseUnfinishedRestores(store: Store): Promise<void> {
+  const unfinished = await unfinishedRestores(store);
   if (unfinished.length > 0)
     throw new BelayError('Conflict', `a restore is in progress: ${unfinished.map(nameOf).join(', ')}`, {
       fix: 'back up the state when it has ended',
@@ -103,6 +112,7 @@ interface Restored {
   /** There are databases, and all belong to projects, whose clients end the pause. */
   readonly hasOnlyProjects: boolean;
   readonly droppedOperations: readonly string[];
+  readonly abandonedRestores: readonly string[];
 }
 
 /**
@@ -124,7 +134,9 @@ export async function restoreState(
     const changes = await withStore(temporary, async (store) => {
       await openSecrets(store, target.masterKey);
       await endSessions(store);
-      return pauseDatabases(store, Date.parse(createdAt));
+      const paused = await pauseDatabases(store, Date.parse(createdAt));
+      const wasRestoring = (await unfinishedRestores(store)).length > 0;
+      return { ...paused, abandonedRestores: wasRestoring ? await abandonRestores(store) : [] };
     });
     await withDialect(temporary, (dialect) => advanceCounters(dialect, Date.now()));
     await withDialect(temporary, (dialect) => startTimeline(dialect, Date.now()));
@@ -148,10 +160,7 @@ async function setStoreAside(dataDir: string): Promise<string | null> {
 }
 
 /** Treats a store that was restored by other means like a restored state backup. Repeat it after an interruption. */
-export async function adoptState(
-  storeUrl: string,
-  force: boolean,
-): Promise<Omit<Restored, 'createdAt'> & { readonly abandonedRestores: readonly string[] }> {
+export async function adoptState(storeUrl: string, force: boolean): Promise<Omit<Restored, 'createdAt'>> {
   requireStore(storeUrl);
   return withStore(storeUrl, async (store) => {
     if (!force && (await store.getSetting(ROLLBACK_SETTING)) === null)
@@ -213,7 +222,10 @@ async function openBackup(file: string, temporary: string): Promise<string> {
 }
 
 /** The specs may be older than the running databases, and operations that were queued have probably run. */
-async function pauseDatabases(store: Store, copiedAt: Millis): Promise<Omit<Restored, 'createdAt'>> {
+async function pauseDatabases(
+  store: Store,
+  copiedAt: Millis,
+): Promise<Omit<Restored, 'createdAt' | 'abandonedRestores'>> {
   const databases = (await listAll(store, 'MongoDB')).filter((database) => !isWatched(database));
   const started = new Set<string | undefined>();
   for (const database of databases) {

@@ -10,6 +10,7 @@ import logo from './logo.svg';
 import { Audit } from './pages/Audit.tsx';
 import { Fleet } from './pages/Fleet.tsx';
 import { Notifications } from './pages/Notifications.tsx';
+import { Production } from './pages/Production.tsx';
 import { SignIn } from './pages/SignIn.tsx';
 import { Tokens } from './pages/Tokens.tsx';
 import { utc } from './ui/format.ts';
@@ -70,6 +71,9 @@ export function App({ signInError }: { signInError: Error | null }): ReactNode {
               <Route path="/notifications">
                 <Notifications />
               </Route>
+              <Route path="/production">
+                <Production />
+              </Route>
               <Route path="/tokens">
                 <Tokens />
               </Route>
@@ -96,7 +100,7 @@ function Header(): ReactNode {
   const administers = useCan('admin');
   const leave = useMutation({ mutationFn: signOut });
   const section =
-    ['/incidents', '/hosts', '/notifications', '/tokens', '/audit'].find((path) =>
+    ['/incidents', '/hosts', '/notifications', '/production', '/tokens', '/audit'].find((path) =>
       location.startsWith(path),
     ) ?? '/';
   const link = (href: string, text: string): ReactNode => (
@@ -115,6 +119,7 @@ function Header(): ReactNode {
         {link('/incidents', 'Incidents')}
         {seesHosts && link('/hosts', 'Hosts')}
         {administers && link('/notifications', 'Notifications')}
+        {administers && link('/production', 'Checklist')}
         {administers && link('/tokens', 'Tokens')}
         {role === 'admin' && link('/audit', 'Audit')}
       </nav>

@@ -21,6 +21,7 @@ import { Notifier } from '../../src/server/features/notifications/notifier.ts';
 import type { Send } from '../../src/server/features/notifications/send.ts';
 import type { DestinationRequest } from '../../src/server/features/notifications/settings.ts';
 import { SILENCE_KIND } from '../../src/server/features/notifications/silences.ts';
+import { SCHEDULE_KIND } from '../../src/server/features/state/schedule.ts';
 import { ManualClock } from './engine/clock.ts';
 import { openMemoryStore } from './store/memory.ts';
 
@@ -54,7 +55,7 @@ export class NotifiedFleet {
       clock,
       log,
       holder,
-      kinds: ['MongoDB', 'Host', DESTINATION_KIND, SILENCE_KIND],
+      kinds: [SCHEDULE_KIND, 'MongoDB', 'Host', DESTINATION_KIND, SILENCE_KIND],
     });
     const send: Send = (_target, notification) => {
       this.attempts.push({ by: holder, notification });

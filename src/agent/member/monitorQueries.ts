@@ -13,6 +13,7 @@ export async function answerMonitor(
   members: Iterable<Member>,
   find: (serviceId: string) => Member,
 ): Promise<MonitorResult> {
+  if (query.kind === 'clock') return Date.now();
   if (query.kind === 'latest') return [...members].flatMap(({ sampler }) => sampler.latest ?? []);
   if (query.kind === 'peaks') {
     const samplers = new Map([...members].map(({ sampler }) => [sampler.serviceId, sampler]));

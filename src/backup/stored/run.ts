@@ -49,6 +49,16 @@ export async function withStorage<T>(
   return work(files).finally(() => files.close?.());
 }
 
+/** Fails once the work has neither read anything nor called `advance` for ten minutes. */
+export const withStorageProgress = <T>(
+  storage: PbmStorage,
+  outer: AbortSignal,
+  work: (files: StorageFiles, advance: () => void) => Promise<T>,
+): Promise<T> =>
+  whileProgressing({ what: 'the storage', limit: 10 * MINUTE, signal: outer }, ({ signal, advance }) =>
+    withStorage(storage, signal, (files) => work(withReadProgress(files, advance), advance)),
+  );
+
 /** For a process that is not an agent. */
 const OWN_TOOLS: ResticTools = {
   restic: () => obtainRestic(resticInstaller({}, process.env), process.env['PATH'] ?? ''),

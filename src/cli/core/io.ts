@@ -1,4 +1,6 @@
+import { Writable } from 'node:stream';
 import { setTimeout as after } from 'node:timers/promises';
+import { usage } from '../../base/error.ts';
 
 /** The CLI's I/O. Tests replace it to run subcommands in process. */
 export interface Io {
@@ -12,6 +14,8 @@ export interface Io {
   readonly stdin: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /** Asks for confirmation. Null if standard input is not a terminal. */
   readonly ask: ((question: string) => Promise<boolean>) | null;
+  /** Asks for a line of text. Absent if standard input is not a terminal. */
+  readonly prompt?: (question: string, hidden?: boolean) => Promise<string>;
   /** Returns a signal that Ctrl-C aborts. Before the first call, Ctrl-C ends the process. */
   readonly interrupted: () => AbortSignal;
   /** The same for a second Ctrl-C. */
@@ -46,6 +50,7 @@ export function realIo(): Io {
     rows: stderr.rows ?? 24,
     stdin: () => stdin,
     ask: stdin.isTTY === true ? askOnTerminal : null,
+    ...(stdin.isTTY === true && { prompt }),
     interrupted,
     interruptedAgain,
     terminated: () => terminated,
@@ -56,6 +61,21 @@ export function realIo(): Io {
     now: () => Date.now(),
     fetch: (...args) => fetch(...args),
   };
+}
+
+async function prompt(question: string, hidden = false): Promise<string> {
+  const { createInterface } = await import('node:readline/promises');
+  const output = hidden ? new Writable({ write: (_chunk, _encoding, done) => done() }) : process.stderr;
+  const lines = createInterface({ input: process.stdin, output, terminal: true });
+  if (hidden) process.stderr.write(`${question}: `);
+  try {
+    return (await lines.question(`${question}: `)).trim();
+  } catch {
+    throw usage('cancelled; nothing was changed');
+  } finally {
+    lines.close();
+    if (hidden) process.stderr.write('\n');
+  }
 }
 
 async function askOnTerminal(question: string): Promise<boolean> {

@@ -8,7 +8,7 @@ export const kubectl = (namespace: string, ...words: readonly string[]): string 
 export function kubectlCreate(
   namespace: string,
   database: string,
-  kind: 'Operation' | 'Backup' | 'Restore',
+  kind: 'Operation' | 'Backup' | 'Restore' | 'RestoreDrill',
   spec: Readonly<Record<string, unknown>> = {},
 ): string {
   const manifest = {

@@ -10,6 +10,7 @@ const MAX_QUERIES_PER_HOST = 16;
 
 /** The feature that a query needs, and its subject. */
 const NEEDS: Readonly<Record<MonitorQuery['kind'], readonly [Feature, string]>> = {
+  clock: ['clock', 'its time'],
   latest: ['monitor', 'logs and samples'],
   samples: ['monitor', 'logs and samples'],
   peaks: ['history', 'metric history'],

@@ -144,7 +144,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
     rotateCertificateAuthority createBackupStorage
     createRehearsal replaceRehearsal patchRehearsal deleteRehearsal cancelRehearsal
     setNotificationDestination deleteNotificationDestination testNotificationDestination
-    acknowledgeIncident setSilence deleteSilence
+    acknowledgeIncident setSilence deleteSilence setStateSchedule deleteStateSchedule
     createHost replaceHost patchHost deleteHost replaceHostByName patchHostByName deleteHostByName pushTopologyHealth
     createTopology replaceTopology patchTopology deleteTopology replaceTopologyByName patchTopologyByName deleteTopologyByName`,
 };

@@ -17,6 +17,7 @@ export interface RunOptions {
   /** Both outputs are terminals. */
   readonly tty?: boolean;
   readonly ask?: (question: string) => Promise<boolean>;
+  readonly prompt?: Io['prompt'];
   readonly signal?: AbortSignal;
   /** A second Ctrl-C. */
   readonly insist?: AbortSignal;
@@ -49,6 +50,7 @@ export async function belay(args: readonly string[], options: RunOptions = {}): 
     rows: 40,
     stdin: () => (typeof options.stdin === 'string' ? [Buffer.from(options.stdin)] : (options.stdin ?? [])),
     ask: options.ask ?? null,
+    ...(options.prompt && { prompt: options.prompt }),
     interrupted: () => options.signal ?? never,
     interruptedAgain: () => options.insist ?? never,
     sleep: options.sleep ?? sleep,

@@ -29,9 +29,21 @@ const SYSCTLS = [
   },
 ];
 
+export const sysctlFile = (name: string): string => `/proc/sys/${name.replaceAll('.', '/')}`;
+
+/** Keeps a value that is good already, such as a higher limit that another program needs. */
+export const recommendedSysctls = (
+  read: Read,
+): readonly { readonly name: string; readonly value: number }[] =>
+  SYSCTLS.flatMap(({ name, min = 0, max = Number.POSITIVE_INFINITY, set }) => {
+    const text = read(sysctlFile(name));
+    const value = Number(text);
+    return text === null ? [] : { name, value: value >= min && value <= max ? value : set };
+  });
+
 const sysctls = (read: Read): readonly Deviation[] =>
   SYSCTLS.flatMap(({ name, min = 0, max = Number.POSITIVE_INFINITY, set, effect, logId }) => {
-    const value = Number(read(`/proc/sys/${name.replaceAll('.', '/')}`) ?? set);
+    const value = Number(read(sysctlFile(name)) ?? set);
     if (value >= min && value <= max) return [];
     const fix = `set ${name}=${set} in /etc/sysctl.d and run sysctl --system`;
     return { code: 'KernelSetting', message: `${name} is ${value}, which ${effect}`, fix, logId };

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { BelayError } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 
-/** The default control plane. `belay up` writes it, with mode 0600. */
+/** The default control plane. `belay up` and `belay setup server` write it, with mode 0600. */
 export interface Profile {
   readonly server: string;
   /** The profile never contains the token itself. */

@@ -1,10 +1,15 @@
 /** Declares `belay doctor`. */
 import type { CliCommand } from '../../core/command.ts';
-import { text } from '../../core/options.ts';
+import { flag, text } from '../../core/options.ts';
 
 export function doctorCommand(program: CliCommand): void {
   program
     .subcommand('doctor', 'check the installation for problems')
     .option('--bin-dir <dir>', 'directory of MongoDB binaries')
-    .run(async (c, o) => (await import('./commands.ts')).doctor(c, { binDir: text(o, 'binDir') }));
+    .option('--production', 'check the production checklist instead; needs the admin role')
+    .run(async (c, o) =>
+      flag(o, 'production')
+        ? (await import('./production.ts')).checkProduction(c)
+        : (await import('./commands.ts')).doctor(c, { binDir: text(o, 'binDir') }),
+    );
 }

@@ -90,6 +90,14 @@ export function changeCommands(program: CliCommand): void {
     .option('-y, --yes', 'skip the confirmation prompt for a disruptive change')
     .examples('belay edit mongodb orders')
     .run(async (c, o, words) => (await import('./edit.ts')).edit(c, words, { yes: flag(o, 'yes') }));
+  program
+    .subcommand('patch <kind> [name]', 'change some fields of an object')
+    .requiredOption('-p, --patch <json>', 'JSON merge patch; null removes a field')
+    .option('-y, --yes', 'skip the confirmation prompt for a change that deletes backups')
+    .examples(`belay patch mongodb orders -p '{"spec":{"members":5}}'`)
+    .run(async (c, o, words) =>
+      (await import('./patch.ts')).patch(c, words, text(o, 'patch') ?? '', flag(o, 'yes')),
+    );
 }
 
 export function deleteCommand(program: CliCommand): void {

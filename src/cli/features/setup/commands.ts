@@ -1,6 +1,6 @@
 /** `belay setup`: installs the agent or the control plane as a systemd service. Settings that are not given again are kept. */
 import { existsSync } from 'node:fs';
-import { hostname } from 'node:os';
+import { hostname, userInfo } from 'node:os';
 import { loadMembership, loadOrJoin } from '../../../agent/core/host/identity.ts';
 import { layoutOf } from '../../../agent/core/layout.ts';
 import { networkOptions, networkWarnings } from '../../../agent/features/routes/settings.ts';
@@ -11,8 +11,10 @@ import { createKeyFile } from '../../../security/master-key.ts';
 import { systemClock } from '../../../system/clock.ts';
 import { atomicWrite, PRIVATE, readJson, readText } from '../../../system/files.ts';
 import { listenerOf } from '../../../system/procfs.ts';
+import { readProfile, writeProfile } from '../../core/connection/profile.ts';
 import type { Io } from '../../core/io.ts';
 import { type Arguments, formatArguments, readArguments, withVariables } from './environmentFile.ts';
+import { tuneKernel } from './kernel.ts';
 import {
   asAccount,
   checkMachine,
@@ -39,7 +41,11 @@ const inherited = ({ env }: Io, ...more: readonly string[]): Record<string, stri
     ),
   );
 
-export async function setUpAgent(given: Arguments, io: Io): Promise<void> {
+export async function setUpAgent(
+  given: Arguments,
+  io: Io,
+  { tuneKernel: series }: { readonly tuneKernel?: string },
+): Promise<void> {
   checkMachine();
   const file = `${SETTINGS}/agent.env`;
   const before = readText(file) ?? '';
@@ -70,6 +76,8 @@ export async function setUpAgent(given: Arguments, io: Io): Promise<void> {
   });
 
   const account = prepareAccount(AGENT.root);
+  // A failure must not use up the join token.
+  if (series !== undefined) io.out(tuneKernel(series, '/'));
   if (token) await asAccount(account, () => join(name, options, new Secret(token)));
   atomicWrite(file, settings, PRIVATE);
   const manager = `user@${account.uid}.service`;
@@ -167,6 +175,17 @@ export async function setUpServer(given: Arguments, io: Io): Promise<void> {
   installUnitFile('belay-server.service');
   const port = Number(options.get('--listen')?.at(-1)?.split(':').at(-1) ?? 7717);
   await startUnit('belay-server.service', (pid) => listenerOf(port, pid)?.pid === pid);
+  // sudo may have kept the caller's HOME. A supplied certificate would not be valid for localhost.
+  const root = { HOME: userInfo().homedir };
+  if (readProfile(root) === null && !options.has('--tls-cert-file'))
+    writeProfile(
+      {
+        server: `https://localhost:${port}`,
+        tokenFile: `${data}/admin.token`,
+        caFile: `${data}/control-plane-ca.pem`,
+      },
+      root,
+    );
   io.out(
     `belay-server is running; its settings are in ${file}, and the admin token is in ${data}/admin.token\n`,
   );

@@ -1,4 +1,6 @@
 import { resolve } from 'node:path';
+import { InvalidArgumentError, Option } from 'commander';
+import { DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
 import type { CliCommand } from '../../core/command.ts';
 import type { Arguments } from './environmentFile.ts';
 
@@ -19,20 +21,40 @@ export function setupCommands(program: CliCommand): void {
   const setup = program
     .command('setup')
     .description('install the agent or the control plane as a systemd service');
-  const define = (name: string, action: 'setUpAgent' | 'setUpServer', description: string): void => {
+  const define = (name: string, action: 'setUpAgent' | 'setUpServer', description: string): CliCommand => {
     const command = setup.command(name).description(description);
     for (const option of program.commands.find((daemon) => daemon.name() === name)?.options ?? [])
       if (!NOT_OPTIONS.includes(option.long ?? '')) command.addOption(option);
-    command.action(async () => (await import('./commands.ts'))[action](givenTo(command), program.io));
+    return command.action(async () =>
+      (await import('./commands.ts'))[action](givenTo(command), program.io, command.opts()),
+    );
   };
-  define('agent', 'setUpAgent', 'create the user and units, join with BELAY_JOIN_TOKEN and start the agent');
+  define(
+    'agent',
+    'setUpAgent',
+    'create the user and units, join with BELAY_JOIN_TOKEN and start the agent',
+  ).addOption(
+    new Option(
+      '--tune-kernel [series]',
+      'apply the kernel settings that this MongoDB release series recommends',
+    )
+      .preset(DEFAULT_SERIES)
+      .argParser(parseSeries),
+  );
   define('server', 'setUpServer', 'create the user, master key and unit, and start the control plane');
 }
 
+function parseSeries(text: string): string {
+  if (/^\d+\.\d+$/.test(text)) return text;
+  throw new InvalidArgumentError('Expected a release series such as 7.0 or 8.0.');
+}
+
+/** The options for the service. */
 const givenTo = (command: CliCommand): Arguments =>
   new Map(
     command.options
       .filter((option) => command.getOptionValueSource(option.attributeName()) === 'cli')
+      .filter((option) => option.long !== '--tune-kernel')
       .map((option) => {
         const values = option.required
           ? [command.getOptionValue(option.attributeName())].flat().map(String)

@@ -1,6 +1,6 @@
 /** The changes that `belay setup` makes to this machine. All are idempotent. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type BelayError, permanent } from '../../../base/error.ts';
@@ -67,6 +67,11 @@ export function prepareAccount(dataDirectory: string): Account {
   const account = { uid: Number(run('id', '-u', USER)), gid: Number(run('id', '-g', USER)) };
   if (spawnSync('test', ['-x', EXECUTABLE], account).status !== 0) throw notShared();
   if (!existsSync(SETTINGS)) run('install', '-d', '-m', '0750', '-g', USER, SETTINGS);
+  // As root, belay state restore creates directories and a store that only root can open.
+  if (lstatSync(dataDirectory, { throwIfNoEntry: false })?.uid === 0) {
+    run('chown', '-R', `${USER}:${USER}`, dataDirectory);
+    run('chmod', 'a+x', STATE);
+  }
   run('install', '-d', '-m', '0700', '-o', USER, '-g', USER, dataDirectory);
   return account;
 }

@@ -5,9 +5,14 @@ import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { usage } from '../../../base/error.ts';
+import { validate } from '../../../model/index.ts';
+import { textAt } from '../../../model/schema/paths.ts';
+import type { PbmStorage } from '../../../protocol/pbm.ts';
 import { loadMasterKey } from '../../../security/master-key.ts';
 import { masterKeyFile, storeUrlOf } from '../../../server/auth/masterKey.ts';
+import { declaredFolder } from '../../../server/features/state/folder.ts';
 import { adoptState, backUpState, restoreState, withTemporaryFile } from '../../../server/stateBackup.ts';
+import { readSources } from '../../core/input/documents.ts';
 import type { Io } from '../../core/io.ts';
 
 const APPLY = 'plan and apply your current documents';
@@ -40,7 +45,7 @@ async function backUpToOutput(storeUrl: string, io: Io): Promise<void> {
 
 export async function restore(
   file: string,
-  options: Options & { readonly replace?: boolean },
+  options: Options & { readonly replace?: boolean; readonly filename?: readonly string[] },
   io: Io,
 ): Promise<void> {
   const dataDir = resolve(options.data);
@@ -59,14 +64,40 @@ export async function restore(
     environment: { ...io.env },
   });
   const storeUrl = options.store ?? storeUrlOf(dataDir);
-  const restored = await restoreState(file, { storeUrl, dataDir, masterKey }, options.replace);
+  const folder = options.filename && (await folderIn(options.filename, io));
+  const restored = await withTemporaryFile(dataDir, async (download) => {
+    if (folder)
+      await (await import('../../../server/features/state/files.ts')).downloadBackup(
+        folder,
+        file,
+        masterKey,
+        download,
+      );
+    return restoreState(folder ? download : file, { storeUrl, dataDir, masterKey }, options.replace);
+  });
   if (restored.replaced !== null) io.out(`moved the previous store to ${restored.replaced}\n`);
   io.out(`restored the state of ${restored.createdAt}\n`);
-  for (const name of restored.paused) io.out(`paused mongodb ${name}\n`);
-  for (const name of restored.droppedOperations) io.out(`dropped queued operation ${name}\n`);
+  printChanges(restored, io);
   io.out(
     `next: start the control plane with the same master key${restored.hasOnlyProjects ? `; ${OPERATOR_RESUMES}` : `, then ${APPLY}`}\n`,
   );
+}
+
+async function folderIn(files: readonly string[], io: Io): Promise<PbmStorage> {
+  const { documents, problems } = await readSources(files, io.stdin);
+  const checked = documents
+    .filter(({ value }) => ['BackupStorage', 'Secret'].includes(textAt(value, 'kind') ?? ''))
+    .map(({ value }) => validate(value));
+  const [problem] = [...problems, ...checked.flatMap((one) => one.problems)];
+  if (problem) throw usage(`${files.join(', ')}: ${problem.path} ${problem.message}`);
+  return declaredFolder(checked);
+}
+
+function printChanges(changes: Awaited<ReturnType<typeof adoptState>>, io: Io): void {
+  for (const name of changes.paused) io.out(`paused mongodb ${name}\n`);
+  for (const name of changes.droppedOperations) io.out(`dropped queued operation ${name}\n`);
+  for (const name of changes.abandonedRestores)
+    io.out(`dropped restore ${name}, whose outcome is unknown: check the data\n`);
 }
 
 export async function adopt(
@@ -75,9 +106,6 @@ export async function adopt(
 ): Promise<void> {
   const adopted = await adoptState(store ?? storeUrlOf(data), force === true);
   io.out('adopted the store\n');
-  for (const name of adopted.paused) io.out(`paused mongodb ${name}\n`);
-  for (const name of adopted.droppedOperations) io.out(`dropped queued operation ${name}\n`);
-  for (const name of adopted.abandonedRestores)
-    io.out(`dropped restore ${name}, whose outcome is unknown: check the data\n`);
+  printChanges(adopted, io);
   io.out(adopted.hasOnlyProjects ? `${OPERATOR_RESUMES}\n` : `next: ${APPLY}, which ends the pause\n`);
 }

@@ -1,8 +1,9 @@
-/** Declares the commands that open the control plane's store directly. */
+/** Declares the commands for the control plane's store and master key. */
 
 import { Option } from 'commander';
 import type { CliCommand } from '../../core/command.ts';
 import type { Io } from '../../core/io.ts';
+import { collect, parseCount, timeOption } from '../../core/options.ts';
 
 export const storeOption = (): Option =>
   new Option(
@@ -18,6 +19,13 @@ export function withStore<T extends { readonly store?: string }>(options: T, io:
 
 export function stateCommands(program: CliCommand): void {
   const state = program.command('state').description('back up and restore the control plane');
+  state
+    .subcommand('schedule [storage]', 'back up to a BackupStorage now and regularly, or show the last result')
+    .option('--every <duration>', 'time between backups (default: unchanged, or 1h)')
+    .option('--keep-days <number>', 'days whose last backup is kept (default: unchanged, or 14)', parseCount)
+    .option('--off', 'stop the backups, and keep the stored ones')
+    .addOption(timeOption('--timeout <duration>', 'time to wait for the backup', '15m'))
+    .run(async (c, o, [storage]) => (await import('./schedule.ts')).schedule(c, storage, o));
   const command = (name: 'backup' | 'restore', description: string): CliCommand =>
     state
       .command(name)
@@ -33,6 +41,11 @@ export function stateCommands(program: CliCommand): void {
     'copy the store to a new file, without the master key; the control plane can keep running',
   );
   command('restore', 'restore a backup into an empty store and pause its databases')
+    .option(
+      '-f, --filename <file>',
+      'file with a BackupStorage or its Secret (repeatable); the argument is then latest, or a backup on that storage',
+      collect,
+    )
     .option('--master-key-file <file>', 'the master key of the backup (default: DATA/master.key)')
     .option(
       '--replace',

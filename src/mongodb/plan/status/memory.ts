@@ -7,7 +7,7 @@ import type { Desired, Observed, State } from '../core/types.ts';
 
 export const MEMORY_PATH = 'spec.resources.memory';
 /** The rest is for the operating system, the agent and pbm-agent. */
-const USABLE_SHARE = 0.8;
+export const USABLE_SHARE = 0.8;
 /** Twice the smallest WiredTiger cache. */
 const SMALL = 512 * MIB;
 
@@ -20,11 +20,15 @@ export interface HostLoad {
 
 const shareOf = ({ memoryBytes, members }: HostLoad): Bytes => (USABLE_SHARE * memoryBytes) / members.length;
 
+/** Rounds down to a value for the spec. Null if a member needs more. */
+export function memorySize(share: Bytes): string | null {
+  if (share < SMALL) return null;
+  return share >= 2 * GIB ? `${Math.floor(share / GIB)}Gi` : `${256 * Math.floor(share / (256 * MIB))}Mi`;
+}
+
 function suggestion(host: HostLoad): string {
-  const share = shareOf(host);
-  if (share < SMALL) return 'use more or larger hosts';
-  const size =
-    share >= 2 * GIB ? `${Math.floor(share / GIB)}Gi` : `${256 * Math.floor(share / (256 * MIB))}Mi`;
+  const size = memorySize(shareOf(host));
+  if (size === null) return 'use more or larger hosts';
   return `set it to ${size}, or less if other databases share the host`;
 }
 

@@ -144,6 +144,12 @@ export async function deliver(
   return send({ settings: spec, url, routingKey, installation }, notification);
 }
 
+/** The generation that passed the last test. */
+const TESTED_ANNOTATION = 'belay.dev/tested';
+
+export const isTested = ({ metadata }: StoredDestination): boolean =>
+  metadata.annotations[TESTED_ANNOTATION] === String(metadata.generation);
+
 /** One attempt from this control plane, which bypasses the queue. */
 export async function testDestination(deps: Deps, name: string): Promise<TestResult> {
   const destination = await find(deps, name);
@@ -164,6 +170,9 @@ export async function testDestination(deps: Deps, name: string): Promise<TestRes
       },
     ],
   });
+  const annotations =
+    failure === null ? { [TESTED_ANNOTATION]: String(destination.metadata.generation) } : {};
+  await deps.store.update(keyOf(destination), { annotations });
   if (failure !== null) return { delivered: false, message: failure.message };
   const next =
     destination.spec.format === 'pagerduty'

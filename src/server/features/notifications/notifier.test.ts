@@ -9,6 +9,7 @@ import {
 } from '../../../../test/support/plan/statuses.ts';
 import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts';
 import type { DatabaseRow } from '../metrics/families.ts';
+import { SCHEDULE_KEY } from '../state/schedule.ts';
 import { removeDestination } from './destinations.ts';
 
 const ORDERS = 'shop/orders';
@@ -48,6 +49,20 @@ test('a silent agent is reported only after a minute, with the remedies of the s
   const remedy = { description: 'give it up', command: 'belay host lost db1', losesData: true };
   await lasting(70 * SECOND, { 1: SILENT }, { remedies: [{ ...remedy, action: 'DeclareHostLost' }] });
   expect(fleet.alerts).toMatchObject([{ remedies: [remedy] }]);
+});
+
+test('state backups that keep failing are reported', async () => {
+  await fleet.addDestination();
+  const spec = { namespace: 'shop', storage: 's3', every: '1h' };
+  await fleet.store.create({ ...SCHEDULE_KEY, spec, status: { failure: { message: 'denied' } } });
+  await fleet.clock.advance(20 * MINUTE);
+  expect(fleet.alerts).toMatchObject([
+    {
+      type: 'BackupFailing',
+      kind: 'ControlPlane',
+      remedies: [{ command: 'belay state schedule s3 -n shop' }],
+    },
+  ]);
 });
 
 test('a block is reported although its reason keeps changing', async () => {

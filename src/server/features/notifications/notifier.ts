@@ -17,6 +17,7 @@ import { readinessOf } from '../../core/readiness.ts';
 import { recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { batches } from '../metrics/exposition.ts';
+import { SCHEDULE_KEY } from '../state/schedule.ts';
 import {
   controlPlaneFindings,
   databaseFindings,
@@ -48,6 +49,7 @@ import {
 import type { Send } from './send.ts';
 import { intervalOf, type Limits, limitsOf, reminderOf } from './settings.ts';
 import { isActive, SILENCE_KIND } from './silences.ts';
+import { withStateBackup } from './stateBackup.ts';
 import { type Subject, Tracker } from './tracker.ts';
 
 interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'clock' | 'log'> {
@@ -263,7 +265,12 @@ export class Notifier implements Reconciler {
         const notAfter = agents.host(name)?.facts.identity?.notAfter;
         tracker.observe(`Host//${name}`, lost ? NOTHING : hostFindings(name, notAfter, now), now);
       }
-      tracker.observe('ControlPlane//belay', controlPlaneFindings(ca.authority.notAfter, now), now);
+      const own = controlPlaneFindings(ca.authority.notAfter, now);
+      tracker.observe(
+        'ControlPlane//belay',
+        withStateBackup(own, engine.informer.get(SCHEDULE_KEY), now),
+        now,
+      );
     }
     tracker.retain((subject) => this.#covers(owned, subject));
     owned.sweepAt = now + SWEEP_EVERY;

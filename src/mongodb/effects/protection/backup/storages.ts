@@ -65,7 +65,7 @@ export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorag
 }
 
 /** The sealed secrets with the credentials: for S3, the access key id and the secret access key. */
-export function keySecretsOf(storage: StoredObject<'BackupStorage'>): readonly string[] {
+export function keySecretsOf(storage: StoredObject<'BackupStorage'> | BackupStorage): readonly string[] {
   const { spec } = storage;
   const keys = spec.type === 'Filesystem' ? undefined : spec.credentialsSecretRef;
   return keys === undefined
@@ -73,6 +73,14 @@ export function keySecretsOf(storage: StoredObject<'BackupStorage'>): readonly s
     : ('key' in keys ? [keys.key] : [keys.accessKeyIdKey, keys.secretAccessKeyKey]).map((key) =>
         namedSecret(storage.metadata.namespace, keys.name, key),
       );
+}
+
+/** Adds the values of `keySecretsOf`. */
+export function withKeys(storage: PbmStorage, [key, secretAccessKey]: readonly Secret<string>[]): PbmStorage {
+  if (key === undefined || storage.type === 'filesystem') return storage;
+  return storage.type === 's3'
+    ? { ...storage, ...(secretAccessKey && { credentials: { accessKeyId: key, secretAccessKey } }) }
+    : { ...storage, credential: key };
 }
 
 /** The sealed secret with the password of the snapshots. */
@@ -142,13 +150,9 @@ export class Storages {
     const storage = folderOf(object.spec, folder);
     const marker = markerFileOf(object);
     if (storage.type === 'filesystem') return { ...storage, ...(marker && { marker }) };
-    const [key, secretAccessKey] = await Promise.all(keySecretsOf(object).map((secret) => this.#key(secret)));
-    const credentials = key && secretAccessKey && { accessKeyId: key, secretAccessKey };
-    const resolved =
-      storage.type === 's3'
-        ? { ...storage, ...(credentials && { credentials }) }
-        : { ...storage, ...(key && { credential: key }) };
-    if (key && this.#local?.serves(object)) this.#reachable.add(resolved);
+    const keys = await Promise.all(keySecretsOf(object).map((secret) => this.#key(secret)));
+    const resolved = withKeys(storage, keys);
+    if (keys.length > 0 && this.#local?.serves(object)) this.#reachable.add(resolved);
     this.#withoutMarker.set(resolved, object.status?.hostsWithoutMarker ?? []);
     return resolved;
   }

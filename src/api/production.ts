@@ -1,0 +1,36 @@
+/** The production checklist. */
+
+import { z } from 'zod';
+import { routes } from './route.ts';
+import { flag, list, named, object, text } from './schema.ts';
+
+const finding = object({
+  message: text,
+  fix: text,
+  command: text.optional().describe('Shell command for the fix, if there is one.'),
+});
+export type ProductionFinding = z.output<typeof finding>;
+
+const check = named('ProductionCheck', {
+  id: text.describe('A name such as clocks or drill. More may be added.'),
+  requirement: text,
+  result: z.enum(['passed', 'failed', 'warning']),
+  findings: list(finding),
+});
+export type ProductionCheck = z.output<typeof check>;
+
+const report = object({
+  passed: flag.describe('No check failed.'),
+  checks: list(check),
+  unchecked: list(text).describe('Requirements that Belay cannot check.'),
+});
+export type ProductionReport = z.output<typeof report>;
+
+export const PRODUCTION = routes('ProductionCheck', {
+  checkProduction: {
+    route: 'GET production-checks',
+    summary: 'Check the installation against the production checklist',
+    role: 'admin',
+    responses: { 200: ['The results', report] },
+  },
+});

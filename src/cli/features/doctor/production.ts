@@ -1,0 +1,27 @@
+import { formatCount } from '../../../base/units.ts';
+import { type Context, printResult } from '../../core/context.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { inLine } from '../../core/output.ts';
+
+const MARKS = { passed: '✔', warning: '!', failed: '✘' };
+
+/** `belay doctor --production`. */
+export async function checkProduction(context: Context): Promise<void> {
+  const report = await context.client.call('GET production-checks');
+  const failed = report.checks.filter(({ result }) => result === 'failed').length;
+  const lines = [
+    ...report.checks.flatMap(({ id, requirement, result, findings }) => [
+      `${MARKS[result]} ${id.padEnd(16)} ${requirement}`,
+      ...findings.flatMap(({ message, fix, command }) => [
+        `    ${inLine(message)}`,
+        `      fix: ${inLine(fix)}`,
+        ...(command === undefined ? [] : [`      $ ${inLine(command)}`]),
+      ]),
+    ]),
+    '\nBelay cannot check these:',
+    ...report.unchecked.map((text) => `? ${text}`),
+    report.passed ? '\nProduction check passed' : `\n${formatCount(failed, 'check')} failed`,
+  ];
+  await printResult(context, report, lines.join('\n'));
+  if (!report.passed) throw new Exit(EXIT.failed);
+}

@@ -1,0 +1,61 @@
+import { mkdtempSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type CliRig, makeCli } from '../../../../test/support/cli/rig.ts';
+import { host } from '../../../../test/support/server/rig.ts';
+import { GIB, MINUTE } from '../../../base/units.ts';
+
+const BUCKET = '--bucket shop --endpoint-url https://127.0.0.1:1 --credentials-file -';
+let cli: CliRig;
+
+beforeAll(async () => {
+  cli = await makeCli(undefined, ['db1', 'db2', 'db3']);
+  for (const [index, { facts }] of cli.api.fleet.hosts().entries()) {
+    Object.assign(facts, { memoryBytes: (index + 1) * 16 * GIB });
+    await cli.api.call('POST', '/api/v1/apply', { body: host(facts.name) });
+  }
+});
+afterAll(() => cli.close());
+
+async function init(words: string, dir = mkdtempSync(join(cli.dir, 'init-'))) {
+  const ran = await cli.belay(['init', ...words.split(' '), '--dir', dir], { stdin: 'id:canary#"\n' });
+  return { ...ran, dir, read: (name: string) => readFileSync(join(dir, name), 'utf8') };
+}
+
+test('the files apply without warnings, and only the private one has secrets', async () => {
+  const { out, dir, read } = await init(`orders ${BUCKET} --memory 4Gi`);
+  expect(out + read('orders.yaml')).not.toMatch(/canary|[0-9a-f]{48}/);
+  expect(statSync(join(dir, 'orders.secrets.yaml')).mode & 0o777).toBe(0o600);
+  expect(await cli.belay(['apply', '-f', dir])).toMatchObject({ code: 0, err: '' });
+  expect((await init(`orders ${BUCKET}`, dir)).err).toContain('orders.yaml already exists');
+});
+
+test('memory fits the smallest host, beside its members and a drill', async () => {
+  await cli.api.clock.advance(MINUTE);
+  const { dir, read } = await init('billing --storage orders-backups');
+  expect(readdirSync(dir)).toEqual(['billing.yaml']);
+  expect(read('billing.yaml')).toContain('memory: 6Gi');
+});
+
+test('the Kubernetes form has a password for the user, and quotes the words of YAML 1.1', async () => {
+  const { err, read } = await init(`no ${BUCKET} --kubernetes`);
+  expect(err).toBe('');
+  expect(read('no.yaml')).toContain(
+    'apiVersion: mongodb.com/v1\nkind: MongoDB\nmetadata:\n  name: "no"\nspec:',
+  );
+  expect(read('no.secrets.yaml')).toContain('name: no-app-password');
+});
+
+test.each([
+  [`orders ${BUCKET}`, 'BackupStorage default/orders-backups already exists'],
+  ['orders --storage orders-backups', 'MongoDB default/orders already exists'],
+  ['a/b', 'not a valid name'],
+  ['a', 'need a storage'],
+  ['a --bucket shop', 'needs an access key ID'],
+  ['a --storage other', 'does not exist'],
+  [`a ${BUCKET} --recovery-window soon`, 'spec.backup.recoveryWindow'],
+])('init %s writes nothing', async (words, message) => {
+  const { err, dir } = await init(words);
+  expect(err).toContain(message);
+  expect(readdirSync(dir)).toEqual([]);
+});

@@ -1,0 +1,155 @@
+/** `belay init`. It writes files, and changes nothing in the installation. */
+import { randomBytes } from 'node:crypto';
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parse } from 'yaml';
+import { commandLine } from '../../../base/commandLine.ts';
+import { permanent, usage } from '../../../base/error.ts';
+import { isDnsLabel, validate } from '../../../model/index.ts';
+import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/specRevision.ts';
+import { DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
+import { ignoring } from '../../../server/core/records.ts';
+import { listAll, locate } from '../../core/connection/client.ts';
+import { type Context, kindOf, printResult } from '../../core/context.ts';
+import { readSecretLine } from '../../core/input/secretInput.ts';
+import type { Io } from '../../core/io.ts';
+import {
+  type Bucket,
+  databaseDocument,
+  secretDocument,
+  storageDocument,
+  type Target,
+  userDocument,
+} from './documents.ts';
+import { memoryFor } from './memory.ts';
+
+interface Options extends Partial<Bucket> {
+  readonly namespace?: string;
+  readonly credentialsFile?: string;
+  readonly storage?: string;
+  readonly version?: string;
+  readonly memory?: string;
+  readonly disk?: string;
+  readonly recoveryWindow?: string;
+  readonly kubernetes?: boolean;
+  readonly storageOnly?: boolean;
+  readonly dir?: string;
+}
+
+const SECRETS_NOTE = 'keep a copy in a safe place, and out of version control';
+const newPassword = (): object => ({ password: randomBytes(24).toString('hex') });
+
+export async function init(context: Context, name: string, options: Options): Promise<void> {
+  const { kubernetes = false, storage = `${name}-backups`, storageOnly, dir = '.' } = options;
+  if (!isDnsLabel(name))
+    throw usage(`${name} is not a valid name`, 'use lower-case letters, digits and dashes');
+  const base = join(dir, storageOnly ? storage : name);
+  const [file, secretsFile] = [`${base}.yaml`, `${base}.secrets.yaml`];
+  const existing = [file, secretsFile].find(existsSync);
+  if (existing)
+    throw usage(`${existing} already exists`, 'choose another name, or another directory with --dir');
+
+  const target = { name, kubernetes, namespace: kubernetes ? options.namespace : context.namespace };
+  const documents = storageOnly ? [] : await databaseAndUser(context, target, storage, options);
+  const secrets =
+    kubernetes && !storageOnly ? [secretDocument(target, `${name}-app-password`, newPassword())] : [];
+  if (options.storage === undefined) {
+    documents.unshift(storageDocument(target, storage, await bucketOf(context.io, options)));
+    secrets.push(
+      secretDocument(target, `${storage}-keys`, await keysOf(context.io, options)),
+      secretDocument(target, `${storage}-password`, newPassword()),
+    );
+  } else if (!kubernetes)
+    await context.client.call('GET namespaces/{ns}/backupstorages/{name}', {
+      params: { ns: context.namespace, name: storage },
+    });
+  for (const document of [...documents, ...secrets]) await check(context, target, document);
+
+  const files = secrets.length > 0 ? [secretsFile, file] : [file];
+  if (secrets.length > 0) write(secretsFile, `# Secrets: ${SECRETS_NOTE}.\n${secrets.join('---\n')}`, 0o600);
+  write(file, documents.join('---\n'), 0o666);
+  const flags = files.flatMap((one) => ['-f', one]);
+  // Unlike apply, create cannot replace the password of existing backups.
+  const next = kubernetes
+    ? commandLine('kubectl', 'create', '--save-config', ...flags)
+    : commandLine('belay', 'apply', ...flags, '--wait');
+  const lines = [
+    `wrote ${file}`,
+    ...(secrets.length > 0 ? [`wrote ${secretsFile}; ${SECRETS_NOTE}`] : []),
+    ...(kubernetes && !storageOnly ? [`the members need a certificate in the Secret tls-${name}-cert`] : []),
+    `next: ${next}`,
+  ];
+  await printResult(context, { files, next }, lines.join('\n'), files.join('\n'));
+}
+
+async function databaseAndUser(
+  { client }: Context,
+  target: Target,
+  storage: string,
+  options: Options,
+): Promise<string[]> {
+  const { version = DEFAULT_SERIES, disk = DEFAULT_VOLUME_SIZE, recoveryWindow = '14d' } = options;
+  const memory =
+    options.memory ??
+    (target.kubernetes
+      ? '4Gi'
+      : memoryFor(await listAll(client, 'hosts', null), await listAll(client, 'mongodb', null)));
+  return [databaseDocument(target, { version, memory, disk, storage, recoveryWindow }), userDocument(target)];
+}
+
+async function bucketOf({ prompt }: Io, { bucket, endpointUrl, region }: Options): Promise<Bucket> {
+  if (bucket !== undefined) return { bucket, endpointUrl, region };
+  if (prompt === undefined)
+    throw usage(
+      'the backups need a storage',
+      'pass --bucket and --credentials-file, or --storage for an existing one',
+    );
+  return {
+    bucket: await prompt('S3 bucket for the backups'),
+    endpointUrl: endpointUrl ?? ((await prompt('Endpoint URL [Amazon S3]')) || undefined),
+    region: region ?? ((await prompt('Region [us-east-1]')) || undefined),
+  };
+}
+
+async function keysOf(io: Io, { credentialsFile }: Options): Promise<object> {
+  const line =
+    credentialsFile === undefined
+      ? io.prompt && `${await io.prompt('Access key ID')}:${await io.prompt('Secret key (not shown)', true)}`
+      : await readSecretLine(credentialsFile, io, 'keys');
+  const [, accessKeyId, secretAccessKey] = /^(\S+):(\S+)$/.exec(line ?? '') ?? [];
+  if (accessKeyId !== undefined) return { accessKeyId, secretAccessKey };
+  throw usage(
+    'the bucket needs an access key ID and a secret key',
+    'pass --credentials-file with a file that contains ACCESS_KEY_ID:SECRET_KEY',
+  );
+}
+
+/** Applying the files must replace nothing, least of all the password of existing backups. */
+async function check({ client, namespace }: Context, { kubernetes }: Target, text: string): Promise<void> {
+  const document: { kind: string; metadata: { name: string } } = parse(text);
+  const {
+    kind,
+    metadata: { name },
+  } = document;
+  const [problem] = validate(document, kubernetes ? { target: 'kubernetes' } : {}).problems;
+  if (problem) throw usage(`${kind} ${name}: ${problem.path} ${problem.message}`);
+  if (kubernetes) return;
+  const { object, params } = locate((await kindOf(kind)).plural, namespace, name);
+  if (await client.call(`GET ${object}`, { params }).catch(ignoring('NotFound')))
+    throw usage(
+      `${kind} ${namespace}/${name} already exists`,
+      `choose another name${kind === 'BackupStorage' ? `, or pass --storage ${name}` : ''}`,
+    );
+}
+
+function write(file: string, text: string, mode: number): void {
+  try {
+    writeFileSync(file, text, { flag: 'wx', mode });
+  } catch (error) {
+    throw permanent(
+      'FileNotWritable',
+      `cannot write ${file}: ${(error as NodeJS.ErrnoException).code}`,
+      'choose another directory with --dir',
+    );
+  }
+}

@@ -1,0 +1,35 @@
+import { Option } from 'commander';
+import type { CliCommand } from '../../core/command.ts';
+
+const S3_OPTIONS = ['bucket', 'endpointUrl', 'region', 'credentialsFile'];
+
+export function initCommand(program: CliCommand): void {
+  program
+    .subcommand('init <name>', 'write the file of a production database, its user and its storage')
+    .option('--bucket <name>', 'S3 bucket for the backups')
+    .option('--endpoint-url <url>', 'S3-compatible service (default: Amazon S3)')
+    .option('--region <name>', 'region of the bucket (default: us-east-1)')
+    .option('--credentials-file <file>', 'file with ACCESS_KEY_ID:SECRET_KEY, or - for standard input')
+    .addOption(new Option('--storage <name>', 'use an existing BackupStorage').conflicts(S3_OPTIONS))
+    .option('--version <version>', 'MongoDB release series or release')
+    .option('--memory <size>', 'memory of each member (default: from the hosts, or 4Gi on Kubernetes)')
+    .option('--disk <size>', 'volume of each member')
+    .option('--recovery-window <duration>', 'period that can be restored (default: 14d)')
+    .option('--kubernetes', 'write resources for kubectl; needs no control plane')
+    .addOption(
+      new Option('--storage-only', 'write only the BackupStorage NAME-backups').conflicts([
+        'storage',
+        'version',
+        'memory',
+        'disk',
+        'recoveryWindow',
+      ]),
+    )
+    .option('--dir <dir>', 'directory for the files (default: the current one)')
+    .examples(
+      'belay init orders',
+      'belay init orders --bucket shop-backups --credentials-file s3.keys',
+      'belay init billing --storage orders-backups --memory 8Gi',
+    )
+    .run(async (c, o, [name = '']) => (await import('./commands.ts')).init(c, name, o));
+}

@@ -1,0 +1,99 @@
+/** The YAML that `belay init` writes. */
+import { stringify } from 'yaml';
+
+export interface Target {
+  readonly name: string;
+  /** Undefined leaves the choice to kubectl. */
+  readonly namespace: string | undefined;
+  readonly kubernetes: boolean;
+}
+
+export interface Bucket {
+  readonly bucket: string;
+  readonly endpointUrl?: string | undefined;
+  readonly region?: string | undefined;
+}
+
+interface Settings {
+  readonly version: string;
+  readonly memory: string;
+  readonly disk: string;
+  readonly storage: string;
+  readonly recoveryWindow: string;
+}
+
+/** kubectl reads YAML 1.1, in which more words need quotes. */
+const scalar = (value: string): string =>
+  /^[\w.:/-]+$/.test(value) ? stringify(value, { compat: 'yaml-1.1' }).trim() : JSON.stringify(value);
+
+const fields = (values: object): string =>
+  Object.entries(values)
+    .flatMap(([key, value]) => (value === undefined ? [] : `  ${key}: ${scalar(value)}`))
+    .join('\n');
+
+const head = (apiVersion: string, kind: string, name: string, { namespace }: Target): string =>
+  `apiVersion: ${apiVersion}\nkind: ${kind}\nmetadata:\n${fields({ name, namespace })}`;
+
+const apiVersionOf = ({ kubernetes }: Target): string => (kubernetes ? 'mongodb.com/v1' : 'belay.dev/v1');
+
+export const secretDocument = (target: Target, name: string, values: object): string =>
+  `${head('v1', 'Secret', name, target)}\nstringData:\n${fields(values)}\n`;
+
+export const storageDocument = (target: Target, name: string, bucket: Bucket): string =>
+  `${head('belay.dev/v1', 'BackupStorage', name, target)}
+spec:
+${fields({ type: 'S3', ...bucket, prefix: name })}
+  credentialsSecretRef: {name: ${name}-keys}
+  encryption:
+    passwordSecretKeyRef: {name: ${name}-password}
+`;
+
+const ON_HOSTS = `  placement:
+    spread: required  # one member on each host
+`;
+
+const inPods = (name: string): string => `  opsManager:
+    configMapRef: {name: belay-project}
+  credentials: belay-credentials
+  security:
+    certsSecretPrefix: tls  # needs the certificate Secret tls-${name}-cert
+    authentication: {enabled: true, modes: [SCRAM]}
+  podSpec:
+    podTemplate:
+      spec:
+        affinity:
+          podAntiAffinity:  # one member on each node
+            requiredDuringSchedulingIgnoredDuringExecution:
+              - topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {belay.dev/statefulset: ${scalar(name)}}
+`;
+
+export const databaseDocument = (target: Target, settings: Settings): string =>
+  `${head(apiVersionOf(target), 'MongoDB', target.name, target)}
+spec:
+  type: ReplicaSet
+  members: 3
+  version: ${scalar(settings.version)}
+  deletionProtection: true
+  resources:
+    memory: ${scalar(settings.memory)}  # for each member; about half is cache
+  storage:
+    size: ${scalar(settings.disk)}  # can grow, but not shrink
+  backup:
+    storage: ${scalar(settings.storage)}
+    recoveryWindow: ${scalar(settings.recoveryWindow)}  # any moment of this period can be restored
+    drill:
+      cron: "0 4 * * sun"  # a weekly test restore, in UTC
+      timeLimit: auto
+${target.kubernetes ? inPods(target.name) : ON_HOSTS}`;
+
+export const userDocument = (target: Target): string =>
+  `${head(apiVersionOf(target), 'MongoDBUser', `${target.name}-app`, target)}
+spec:
+  mongodbResourceRef: {name: ${scalar(target.name)}}
+  username: app${target.kubernetes ? `\n  passwordSecretKeyRef: {name: ${target.name}-app-password, key: password}` : '  # Belay generates the password'}
+  db: admin
+  roles:
+    - {name: readWrite, db: ${scalar(target.name)}}
+`;

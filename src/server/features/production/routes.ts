@@ -1,0 +1,8 @@
+import { PRODUCTION } from '../../../api/production.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { type Endpoint, implement } from '../../http/route.ts';
+import { productionReport } from './checklist.ts';
+import { observeInstallation } from './observe.ts';
+
+export const productionRoutes = (deps: ApiDeps): readonly Endpoint[] =>
+  implement(PRODUCTION, { checkProduction: async () => productionReport(await observeInstallation(deps)) });

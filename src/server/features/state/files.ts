@@ -1,0 +1,151 @@
+/** State backups on a storage: compressed with gzip, and encrypted by age with the master key in hex as the passphrase. */
+
+import { createHash } from 'node:crypto';
+import { createReadStream, createWriteStream } from 'node:fs';
+import type { Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip, createGzip } from 'node:zlib';
+import { Decrypter, Encrypter } from 'age-encryption';
+import { Redactor } from '../../../backup/redact.ts';
+import type { StorageFiles } from '../../../backup/storage/files.ts';
+import { withStorageProgress } from '../../../backup/stored/run.ts';
+import { BelayError, notFound, permanent, usage } from '../../../base/error.ts';
+import { type Bytes, formatList, type Millis } from '../../../base/units.ts';
+import { type PbmStorage, storageLocation } from '../../../protocol/pbm.ts';
+import { keyId, type MasterKey } from '../../../security/seal.ts';
+
+/** The passphrase is random, so stretching it adds nothing. */
+const SCRYPT_WORK_FACTOR = 10;
+const KEPT_NEWEST = 24;
+/** INSTALLATION/TIME-KEYID.db.gz.age */
+const NAME = /^[^/]+\/\d{8}T\d{9}Z-[0-9a-f]+\.db\.gz\.age$/;
+
+const suffixOf = (key: MasterKey): string => `-${keyId(key)}.db.gz.age`;
+const installationOf = (name: string): string => name.slice(0, name.indexOf('/') + 1);
+
+export const backupName = (installation: string, at: Millis, key: MasterKey): string =>
+  `${installation}/${new Date(at).toISOString().replace(/[-:.]/g, '')}${suffixOf(key)}`;
+
+/** `names` are oldest first. Only days with a backup count, so an outage expires nothing. */
+export function expiredAmong(names: readonly string[], keepDays: number): readonly string[] {
+  const lastOfDay = new Map(names.map((name) => [name.slice(0, name.lastIndexOf('T')), name]));
+  const daily = new Set([...lastOfDay.values()].slice(-keepDays));
+  return names.slice(0, -KEPT_NEWEST).filter((name) => !daily.has(name));
+}
+
+async function namesIn(files: StorageFiles, directory: string): Promise<readonly string[]> {
+  const names: string[] = [];
+  for await (const { key } of files.list(directory)) if (NAME.test(key)) names.push(key);
+  return names.sort();
+}
+
+function inFolder<T>(
+  folder: PbmStorage,
+  signal: AbortSignal,
+  work: (files: StorageFiles, advance: () => void) => Promise<T>,
+): Promise<T> {
+  return withStorageProgress(folder, signal, work).catch((error: NodeJS.ErrnoException) => {
+    if (error instanceof BelayError) throw error;
+    const message = `${storageLocation(folder)}: ${error.message || error.code}`;
+    throw permanent(
+      'StorageUnavailable',
+      new Redactor().add(folder).message(message),
+      error.code === 'EROFS' ? 'add the directory to ReadWritePaths of belay-server.service' : undefined,
+    );
+  });
+}
+
+async function decrypt(files: StorageFiles, name: string, key: MasterKey, target: Writable): Promise<void> {
+  const decrypter = new Decrypter();
+  decrypter.addPassphrase(key.reveal().toString('hex'));
+  const stored = await files.stream(name);
+  if (stored === null) throw new Error('the file does not exist');
+  await pipeline(
+    async function* () {
+      yield* await decrypter.decrypt(ReadableStream.from(stored));
+    },
+    createGunzip(),
+    target,
+  ).finally(() => stored.destroy());
+}
+
+interface Upload {
+  readonly file: string;
+  readonly name: string;
+  readonly key: MasterKey;
+  readonly keepDays: number;
+}
+
+/** Older backups expire only after the new one has been read back. Returns its stored size. */
+export async function storeBackup(
+  files: StorageFiles,
+  { file, name, key, keepDays }: Upload,
+  advance: () => void,
+): Promise<Bytes> {
+  // Listing comes first, because some services create a missing bucket on the first write.
+  const earlier = await namesIn(files, installationOf(name));
+  const encrypter = new Encrypter();
+  encrypter.setPassphrase(key.reveal().toString('hex'));
+  encrypter.setScryptWorkFactor(SCRYPT_WORK_FACTOR);
+  const [written, read] = [createHash('sha256'), createHash('sha256')];
+  await pipeline(createReadStream(file), written);
+  async function* encrypted(plain: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    for await (const chunk of await encrypter.encrypt(ReadableStream.from(plain))) {
+      advance();
+      yield Buffer.from(chunk);
+    }
+  }
+  await pipeline(createReadStream(file), createGzip(), (plain) => files.write(name, encrypted(plain)));
+  try {
+    await decrypt(files, name, key, read);
+    if (!written.digest().equals(read.digest())) throw new Error('its contents differ');
+  } catch (error) {
+    await files.remove(name).catch(() => {});
+    throw new Error(`${name} could not be read back: ${(error as Error).message}`);
+  }
+  for (const old of expiredAmong([...earlier, name], keepDays)) await files.remove(old).then(advance);
+  return files.size(name);
+}
+
+export const uploadBackup = (folder: PbmStorage, upload: Upload, signal: AbortSignal): Promise<Bytes> =>
+  inFolder(folder, signal, (files, advance) => storeBackup(files, upload, advance));
+
+function choose(all: readonly string[], wanted: string, key: MasterKey): string {
+  if (all.length === 0) throw notFound('the storage has no state backup', 'check its bucket and prefix');
+  const own = all.filter((name) => name.endsWith(suffixOf(key)));
+  if (own.includes(wanted)) return wanted;
+  const latest = [...new Map(all.map((name) => [installationOf(name), name])).values()];
+  // The newest backup of a rotated key is not the latest state.
+  const [only, second] = latest.filter((name) => own.includes(name));
+  if (wanted === 'latest' && only !== undefined && second === undefined) return only;
+  if (wanted === 'latest' ? only === undefined : all.includes(wanted))
+    throw permanent(
+      'MasterKeyWrong',
+      `master key ${keyId(key)} does not open ${wanted === 'latest' ? formatList(latest) : wanted}`,
+      `pass the key of that backup with --master-key-file${own.length > 0 ? `, or restore ${own.at(-1)}` : ''}`,
+    );
+  throw usage(
+    wanted === 'latest' ? 'several installations use this master key' : `the storage has no backup ${wanted}`,
+    `name a backup, such as ${formatList(latest)}`,
+  );
+}
+
+/** Decrypts the backup `wanted`, which may be `latest`, into `file`. */
+export const downloadBackup = (
+  folder: PbmStorage,
+  wanted: string,
+  key: MasterKey,
+  file: string,
+): Promise<void> =>
+  inFolder(folder, new AbortController().signal, async (files) => {
+    const all = await namesIn(files, '');
+    const name = choose(all, wanted, key);
+    await decrypt(files, name, key, createWriteStream(file, { mode: 0o600 })).catch((error: Error) => {
+      const previous = all.findLast((other) => other < name && other.startsWith(installationOf(name)));
+      throw permanent(
+        'StorageUnavailable',
+        new Redactor().add(folder).message(`cannot read ${name}: ${error.message}`),
+        previous && `if it is damaged, restore ${previous}`,
+      );
+    });
+  });

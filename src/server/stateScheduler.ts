@@ -1,0 +1,67 @@
+/** Takes the scheduled state backups, in the control plane that holds the schedule's lease. */
+
+import { rm } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import type { StateSchedule } from '../api/state.ts';
+import { asBelayError } from '../base/error.ts';
+import type { Millis } from '../base/units.ts';
+import type { Engine } from '../engine/engine.ts';
+import type { Reconciler } from '../engine/provider.ts';
+import { keyId } from '../security/seal.ts';
+import type { ApiDeps } from './deps.ts';
+import { stateFolder } from './features/state/folder.ts';
+import { dueAt, SCHEDULE_KEY, SCHEDULE_KIND, type StoredSchedule } from './features/state/schedule.ts';
+import { backUpState, withTemporaryFile } from './stateBackup.ts';
+
+interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'masterKey' | 'clock' | 'log'> {
+  readonly engine: Engine;
+  readonly installation: string;
+  readonly storeUrl: string;
+  readonly dataDir: string;
+  /** Aborted when the control plane stops. */
+  readonly signal: AbortSignal;
+}
+
+export const stateScheduler = (deps: Deps): Reconciler => ({
+  kind: SCHEDULE_KIND,
+  drop: () => {},
+  reconcile: (uid) => reconcile(deps, uid),
+});
+
+async function reconcile(deps: Deps, uid: string): Promise<Millis | null> {
+  const { engine, store, clock, log, signal } = deps;
+  const fence = engine.leases.fence(uid);
+  const schedule = await store.get(SCHEDULE_KEY);
+  if (fence === null || schedule?.metadata.uid !== uid) return null;
+  const attempt = { request: schedule.spec.request, keyId: keyId(deps.masterKey) };
+  const due = dueAt(schedule, attempt.keyId);
+  if (due > clock.now()) return due;
+  let value: StoredSchedule['status'];
+  try {
+    value = { ...attempt, last: await backUp(deps, schedule) };
+  } catch (error) {
+    if (signal.aborted) return null;
+    const { message: cause, fix } = asBelayError(error);
+    const message = fix === undefined ? cause : `${cause}; ${fix}`;
+    log.warn('state backup failed', { error: message });
+    value = { ...schedule.status, ...attempt, failure: { message, at: new Date(clock.now()).toISOString() } };
+  }
+  await store.commit({ fence, status: [{ key: SCHEDULE_KEY, uid, value }] });
+  return clock.now();
+}
+
+async function backUp(deps: Deps, { spec }: StoredSchedule): Promise<StateSchedule['last']> {
+  const { masterKey: key, signal } = deps;
+  const { backupName, uploadBackup } = await import('./features/state/files.ts');
+  const folder = await stateFolder(deps, spec);
+  const at = deps.clock.now();
+  const name = backupName(deps.installation, at, key);
+  const scratch = resolve(deps.dataDir, '.state-upload');
+  // A crash leaves its copy behind.
+  await rm(scratch, { recursive: true, force: true });
+  const sizeBytes = await withTemporaryFile(scratch, async (file) => {
+    await backUpState(deps.storeUrl, file, { duringRestores: true });
+    return uploadBackup(folder, { file, name, key, keepDays: spec.keepDays }, signal);
+  });
+  return { name, at: new Date(at).toISOString(), sizeBytes };
+}
