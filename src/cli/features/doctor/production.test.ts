@@ -174,14 +174,14 @@ test('recovery-point', async () => {
     [0, 'False', 1],
     [0, 'True', 0],
   ] as const) {
-    const restorable = [{ to: formatMoment(cli.api.clock.now() - age) }];
+    const to = formatMoment(cli.api.clock.now() - age);
     const { conditions, backup } = (await cli.api.store.get(ORDERS))!.status as Record<string, object[]>;
     await setStatus(ORDERS, {
       backup: {
         ...backup,
         pitr: 'Running',
         schedules: [],
-        restorable: restorable.map(({ to }) => ({ from: to, to })),
+        restorable: [{ from: to, to }],
       },
       conditions: [{ ...conditions?.[0], type: 'BackupReady', status }],
     });

@@ -111,12 +111,8 @@ export const memory: Check = (database) =>
       const size = /set it to (\w+)/.exec(message)?.[1];
       if (size === undefined)
         return { message, fix: 'correct the host or the size', command: describe(database) };
-      const [own, inherited] = [size, null].map((value) => ({ resources: { memory: value } }));
-      const parts = database.spec.type === 'ShardedCluster' && {
-        shard: inherited,
-        configSrv: inherited,
-        mongos: inherited,
-      };
+      const own = { resources: { memory: size } };
+      const parts = database.spec.type === 'ShardedCluster' && { shard: own, configSrv: own, mongos: own };
       return change(database, message, { ...own, ...parts });
     });
 
