@@ -187,6 +187,9 @@ test('recovery-point', async () => {
     });
     expect(await findings('recovery-point')).toHaveLength(count);
   }
+  const lastSuccessful = { name: 'first', restoreTo: formatMoment(cli.api.clock.now()) };
+  await setStatus(ORDERS, { backup: { pitr: 'Running', schedules: [], restorable: [], lastSuccessful } });
+  expect(await findings('recovery-point')).toEqual([]);
 });
 
 test('passwords', async () => {

@@ -190,11 +190,12 @@ export const recoveryPoint: Check = (database, installation) => {
   const hasWindow = backup?.recoveryWindow !== undefined;
   if (!backup?.enabled || !(hasWindow || backup.pitr.enabled)) return [enableWindow(database, installation)];
   const ready = status?.conditions?.find(({ type }) => type === 'BackupReady');
-  const range = status?.backup?.restorable.at(-1);
-  const isRecent = range !== undefined && installation.now - Date.parse(range.to) < MAX_RECOVERY_POINT_AGE;
+  // The first snapshot has no range until more oplog has been saved.
+  const latest = status?.backup?.restorable.at(-1)?.to ?? status?.backup?.lastSuccessful?.restoreTo;
+  const isRecent = latest !== undefined && installation.now - Date.parse(latest) < MAX_RECOVERY_POINT_AGE;
   if (isRecent && ready?.status === 'True') return [];
   const remedy = status?.remedies?.find(({ source, losesData }) => source === 'BackupReady' && !losesData);
-  const point = range === undefined ? 'no time can be restored' : `the last restorable time is ${range.to}`;
+  const point = latest === undefined ? 'no time can be restored' : `the last restorable time is ${latest}`;
   return [
     {
       message: ready?.status === 'False' ? `${point}: ${ready.message}` : point,
