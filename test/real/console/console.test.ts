@@ -325,6 +325,7 @@ test('an OIDC user with a viewer role sees one namespace and no controls', async
     'Skip to content',
     'Belay',
     'Databases',
+    'Incidents',
     'orders',
   ]);
   await link('orders').click();
