@@ -3,7 +3,7 @@ import type { Suite, TestFile } from './files.ts';
 import type { FileResult } from './record.ts';
 
 /** Raise it when a share no longer fits into CI's time. */
-export const SHARES = 48;
+export const SHARES = 80;
 /** They need QEMU or buildah, and build a Debian system first. */
 const OUTSIDE_CI: readonly Suite[] = ['systemd', 'image'];
 
