@@ -2,17 +2,19 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
+import { internalCluster } from '../../support/clusterAuth.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { contents, insert, range } from '../../support/restores.ts';
 import { expectMethod, SEEDED } from '../../support/seeding.ts';
 import { SNAPSHOT } from '../../support/snapshots.ts';
 
-test('a seeded shard member and config server take over, after a chunk has moved', async () => {
+test('a seeded shard member and config server take over with X.509, after a chunk has moved', async () => {
   const stack = await startWithoutPbm();
   onTestFinished(() => stack.stop());
   const db = await Database.create(stack, 'shop', {
     ...SEEDED,
+    ...internalCluster('X509'),
     type: 'ShardedCluster',
     version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
     shardCount: 2,
