@@ -23,6 +23,8 @@ export interface CacheEntry<State, Step extends AnyStep> {
   /** Consecutive identical guard refusals per step. */
   readonly refused: Map<string, { readonly why: string; readonly times: number }>;
   waitingForLock: boolean;
+  /** The locks whose disruptions were in progress in the last round. */
+  usedLocks?: ReadonlySet<string>;
   /** Since when only some steps of a wave have had their locks. */
   partialSince?: Millis | undefined;
   /** Start of the current wait for a lock or maintenance window. */

@@ -111,6 +111,24 @@ test('S2 C3.2 a lock is held during its disruption, the next member waits, and a
   await engine.close();
 });
 
+test('a second disruption of the same member needs a new grant', async () => {
+  const { clock, store, engine, manager, down, opened, world } = await scene({}, LONG, () => ['x']);
+  let grants = 0;
+  manager.beforeGrant = () => void grants++;
+  down.add('x');
+  await createToy(store, 'a', ['x']);
+  await clock.advance(20 * SECOND);
+  expect(grants).toBe(1);
+  down.delete('x');
+  world.made.add('y');
+  const key = { kind: 'Toy', namespace: 'default', name: 'a' };
+  await store.update(key, { spec: { boxes: ['x', 'y'] } }, (await store.get(key))?.metadata.resourceVersion);
+  await clock.advance(20 * SECOND);
+  expect(opened()).toEqual(['x', 'y']);
+  expect(grants).toBe(2);
+  await engine.close();
+});
+
 test('S2 S13 a step does not run with a lock that has expired', async () => {
   let late = 0;
   const clocks: ManualClock[] = [];

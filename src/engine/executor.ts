@@ -185,7 +185,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     const plan = provider.plan(subject, observed, now);
     this.#countConverged(run, plan.converged);
     const ready = (plan.act?.steps ?? []).filter((step) => this.#notBefore(run, step) <= now);
-    await this.#gatekeeper.releaseUnused(run.uid, subject, observed, ready);
+    await this.#gatekeeper.releaseUnused(run, subject, observed, ready);
     const changed = ready.length === 0 ? null : await this.#refresh(run);
     if (changed !== null) return changed;
     const admitted = await this.#gatekeeper.acquire(run.cache, subject, observed, ready, plan.act?.wave);

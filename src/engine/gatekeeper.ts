@@ -54,9 +54,12 @@ export class Gatekeeper<Desired, State, Observed, Step extends AnyStep> {
     return admitted;
   }
 
-  /** Releases locks that no running or ready step needs. */
+  /**
+   * Releases locks that no running or ready step needs. A lock also ends with its disruption when the same member is
+   * next, because only a new grant confirms the health of the other members.
+   */
   async releaseUnused(
-    uid: string,
+    { uid, cache }: { readonly uid: string; readonly cache: CacheEntry<State, Step> },
     subject: Subject<Desired, State>,
     observed: Observed,
     ready: readonly Step[],
@@ -65,13 +68,15 @@ export class Gatekeeper<Desired, State, Observed, Step extends AnyStep> {
     // Includes locks acquired by a previous lease holder.
     const held = this.holds(uid);
     if (gate === undefined || held.length === 0) return;
+    const inUse = provider.locksInUse?.(subject) ?? [];
     const requested = ready.flatMap((step) => this.#requestsOf(step, observed, subject));
     const kept = new Set([
-      ...(provider.locksInUse?.(subject) ?? []),
-      ...requested.map((request) => request.id),
+      ...inUse,
+      ...requested.map(({ id }) => id).filter((id) => !cache.usedLocks?.has(id)),
     ]);
     const unused = held.filter((id) => !kept.has(id));
     if (unused.length > 0) await gate.release(...unused);
+    cache.usedLocks = new Set(inUse);
   }
 
   /** Refuses a step unless every member it disrupts has an unexpired lock. */
