@@ -53,7 +53,7 @@ test("a resync of the snapshot's own member loses no write when the primary is k
     const restic = await suspendRestic(stack, 'restore');
     await expect
       .poll(() => stack.run('describe', 'mongodb', 'shop'), { timeout: 30_000 })
-      .toContain('is seeded from snapshot');
+      .toContain('is being seeded from snapshot');
     expect((await db.replicaSetConfig()).members).toHaveLength(2);
     await writer.proceeds();
     kill(db.pidOf(await db.member({ state: 'PRIMARY' }))!);

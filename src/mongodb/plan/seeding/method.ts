@@ -73,6 +73,6 @@ export function chooseMethod(input: PlannerInput, view: MemberView): SyncMethod 
   if (!bytes.ok) return logical(bytes.error);
   if (initialSync === 'Auto' && bytes.value < WORTHWHILE)
     return logical(`snapshot ${backup.name} is smaller than ${formatBytes(WORTHWHILE)}`);
-  const reason = `spec.initialSync is ${initialSync}, and the snapshot has ${formatBytes(bytes.value)}`;
+  const reason = `spec.initialSync is ${initialSync}, and the restored files take ${formatBytes(bytes.value)}`;
   return { method: 'Snapshot', backup: backup.name, reason };
 }

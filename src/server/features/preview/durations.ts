@@ -40,7 +40,12 @@ const ASYNC_STEPS: ReadonlySet<string> = new Set([
 ]);
 
 /** These only start work that grows with the data, and the journal does not record its end. */
-const UNTIMED_STEPS: ReadonlySet<string> = new Set(['drainShard', 'moveData', 'createBackup']);
+const UNTIMED_STEPS: ReadonlySet<string> = new Set([
+  'drainShard',
+  'moveData',
+  'createBackup',
+  'downloadSnapshot',
+]);
 
 /** The size of the initial sync that a reconfiguration started, if it is known. */
 function copiedBy({ step, detail }: JournalEntry): Bytes | null {

@@ -44,6 +44,6 @@ export function seedingWait(input: PlannerInput, view: MemberView): Wait {
   const detail =
     seed?.phase === 'discarding'
       ? `${name} falls back to initial sync: ${initialSync?.reason}`
-      : `${name} is seeded from snapshot ${initialSync?.backup}: ${activityOf(view, input.all)}`;
+      : `${name} is being seeded from snapshot ${initialSync?.backup}: ${activityOf(view, input.all)}`;
   return wait('Seeding', soon(input), detail, name);
 }
