@@ -236,12 +236,12 @@ test('a wait that times out exits with 3 and names the condition', async () => {
     '--for',
     'Ready',
     '--timeout',
-    '50ms',
+    '2s',
     '-q',
   ]);
   expect(code).toBe(3);
   expect(err).toMatch(
-    /^error WaitTimedOut: timed out after 50 ms waiting for Ready on mongodb\/orders; phase \w+: no host has joined/,
+    /^error WaitTimedOut: timed out after 2 s waiting for Ready on mongodb\/orders; phase \w+: no host has joined/,
   );
   expect(err).toContain('fix: add a host: belay host token; for details, run: belay describe mongodb orders');
 });
