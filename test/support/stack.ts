@@ -422,8 +422,11 @@ export function kill(pid: number, signal: NodeJS.Signals = 'SIGKILL'): void {
   }
 }
 
+/** Kills it after a while, as systemd does: released daemons can hang in their shutdown. */
 export async function terminate(child: ChildProcess | undefined): Promise<void> {
-  if (child?.kill('SIGTERM')) await once(child, 'exit');
+  if (!child?.kill('SIGTERM')) return;
+  const timer = setTimeout(() => child.kill('SIGKILL'), 60_000);
+  await once(child, 'exit').finally(() => clearTimeout(timer));
 }
 
 export function commandOf(pid: number): readonly string[] {
