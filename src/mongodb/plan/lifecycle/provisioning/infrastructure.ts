@@ -432,7 +432,7 @@ const OTHER_ICU_ADVICE: Block['advice'] = [
     'spec.version',
   ),
   manual(
-    'if another member is primary, drop the indexes, views and collections that have a collation, and then resync this one',
+    'if another member is primary, drop the indexes and views that have a collation, replace each such collection with a copy that has none, and then resync this member',
   ),
 ];
 
