@@ -44,6 +44,8 @@ export const isApplicationDatabase = (db: string): boolean => !['', 'admin', 'co
 export const isBuckets = (collection: string): boolean => collection.startsWith('system.buckets.');
 /** The name by which clients and PBM know a collection, which differs for time series. */
 export const publicName = (collection: string): string => collection.replace(/^system\.buckets\./, '');
+export const publicNamespace = (namespace: string): string =>
+  namespace.replace(/^([^.]*)\.system\.buckets\./, '$1.');
 /** Whether a logical backup copies the documents of an application's collection. */
 export const isDumped = (collection: string): boolean =>
   !collection.startsWith('system.') || isBuckets(collection) || collection === 'system.js';

@@ -6,11 +6,12 @@ import {
   type Operation,
   operationOf,
   operationsOf,
+  publicNamespace,
   splitNamespace,
 } from '../oplog/operation.ts';
 import { RawDocument } from '../rawDocument.ts';
 import { secondOf, WriteRate } from './bursts.ts';
-import { Drops, publicNamespace, renameKind } from './drops.ts';
+import { Drops, renameKind } from './drops.ts';
 import { type Finding, type Findings, finding } from './findings.ts';
 
 export class Detector {

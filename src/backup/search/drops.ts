@@ -1,5 +1,5 @@
 /** Joins the oplog entries of one command that drops or replaces collections. */
-import { publicName, splitNamespace } from '../oplog/operation.ts';
+import { publicNamespace } from '../oplog/operation.ts';
 import type { RawDocument } from '../rawDocument.ts';
 import { secondOf } from './bursts.ts';
 import { type Finding, type Findings, finding, overlaps } from './findings.ts';
@@ -9,11 +9,6 @@ const MAJORITY_SECONDS = 600;
 /** The longest time between two of those drops. */
 const NEXT_DROP_SECONDS = 5;
 const INTERNAL = /^[^.]+\.(system\.|tmp\.(agg_out|mr)\.|tmp\w{5}\.(renameCollection|convertToCapped))/;
-
-export function publicNamespace(namespace: string): string {
-  const [db, collection] = splitNamespace(namespace);
-  return namespace.includes('.') ? `${db}.${publicName(collection)}` : namespace;
-}
 
 export const renameKind = (from: string): Finding['kind'] =>
   from.includes('.tmp.agg_out.') ? '$out' : 'rename';

@@ -1,6 +1,6 @@
 /** Reads the definitions and access counters of a member's indexes. */
 import type { Collection, Document, MongoClient } from 'mongodb';
-import { publicName, splitNamespace } from '../../../backup/oplog/operation.ts';
+import { publicName, publicNamespace, splitNamespace } from '../../../backup/oplog/operation.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { codeOf } from '../../../driver/command.ts';
@@ -8,7 +8,7 @@ import { readDatabaseNames } from '../../../driver/statistics.ts';
 import type { IndexPage, IndexUsage, ShardKeys } from '../../../protocol/queryStatistics.ts';
 import { OBSERVE_TIMEOUT } from '../../../system/clock.ts';
 import { collationOf } from './queryShape.ts';
-import { bucketsOf, publicIndex, publicNamespace } from './timeSeries.ts';
+import { bucketsOf, publicIndex } from './timeSeries.ts';
 
 const PAGE_TIME: Millis = SECOND;
 const PAGE_INDEXES = 2_000;

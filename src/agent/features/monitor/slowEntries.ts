@@ -1,11 +1,12 @@
 /** Picks the applications' slow operations from a mongod log. */
+import { publicNamespace } from '../../../backup/oplog/operation.ts';
 import type { Millis } from '../../../base/units.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../../model/schema/paths.ts';
 import { logTime } from '../../../protocol/logEntry.ts';
 import type { Execution, QueryShape } from '../../../protocol/queryStatistics.ts';
 import { stageName, UNPACK } from './queryParts.ts';
 import { shapeOf } from './queryShape.ts';
-import { bucketsOf, publicNamespace } from './timeSeries.ts';
+import { bucketsOf } from './timeSeries.ts';
 
 const SLOW_QUERY = 51803;
 const PROFILER_CHANGED = 48742;

@@ -16,8 +16,6 @@ export interface TimeSeries {
 }
 
 export const bucketsOf = (collection: string): string => `system.buckets.${collection}`;
-export const publicNamespace = (namespace: string): string =>
-  namespace.replace(/^([^.]*)\.system\.buckets\./, '$1.');
 
 /** An index of the buckets, with the key that it was created with. */
 export function publicIndex(index: IndexUsage, { timeField, metaField = '' }: TimeSeries): IndexUsage {

@@ -4,17 +4,13 @@ import {
   DDL_COORDINATORS,
   isApplicationDatabase,
   publicName,
+  publicNamespace,
   splitNamespace,
 } from '../../../backup/oplog/operation.ts';
 import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../protocol/shardRemoval.ts';
 import { unless } from '../../core/database/commandContext.ts';
 import { blockingOrphans, chunkBytes, collectionsOn, lastMigration, strandedZones } from './chunks.ts';
 import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
-
-function publicNamespace(namespace: string): string {
-  const [db, collection] = splitNamespace(namespace);
-  return `${db}.${publicName(collection)}`;
-}
 
 const idsOf = (documents: readonly Document[]): string[] =>
   [...new Set(documents.map(({ _id }) => _id))].slice(0, MAX_LISTED);

@@ -1,4 +1,5 @@
 /** Decides which indexes are unused. */
+import { publicNamespace } from '../../../backup/oplog/operation.ts';
 import { formatMoment, type Millis } from '../../../base/units.ts';
 import type { UnusedIndex } from '../../../protocol/queries.ts';
 import type { IndexUsage, ShardKeys } from '../../../protocol/queryStatistics.ts';
@@ -19,9 +20,7 @@ export function unusedIndexes(
   indexes: readonly IndexUsage[],
   { shardKeys, complete, start, lastUse }: Evidence,
 ): UnusedIndex[] {
-  const keys = new Map(
-    shardKeys.map(({ namespace, fields }) => [namespace.replace('.system.buckets.', '.'), fields]),
-  );
+  const keys = new Map(shardKeys.map(({ namespace, fields }) => [publicNamespace(namespace), fields]));
   const isNeeded = ({ unique, expires, building, namespace, key, timeSeries }: IndexUsage): boolean =>
     unique ||
     expires ||
