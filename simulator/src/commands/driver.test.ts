@@ -19,6 +19,7 @@ beforeAll(async () => {
   const options = [
     '--port',
     '0',
+    '--nounixsocket',
     '--dbpath',
     folder,
     '--replSet',
@@ -42,13 +43,15 @@ afterAll(async () => {
 });
 
 async function portOf(child: ChildProcess): Promise<number> {
+  let log = '';
   for await (const line of createInterface({ input: child.stdout! })) {
+    log += `\n${line}`;
     const entry = JSON.parse(line) as Document;
     if (entry['id'] !== 23016) continue;
     child.stdout!.resume();
     return entry['attr'].port;
   }
-  throw new Error('mongod ended before it listened');
+  throw new Error(`mongod ended before it listened:${log}`);
 }
 
 const failing = (data: Document, mode: Document = { times: 1 }) =>
