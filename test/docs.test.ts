@@ -116,7 +116,7 @@ test('documents shown in pages are valid', () => {
       if (lines[0]?.endsWith('.patch.yaml')) continue;
       const { documents, problems } = parseDocuments(lines.join('\n'), `${page}:${line}`);
       expect(problems, `${page}:${line} ${language}`).toEqual([]);
-      const checked = /kubernetes-recovery|tasks\/from-/.test(page)
+      const checked = /kubernetes-(recovery|adopt)|tasks\/from-/.test(page)
         ? (value: unknown) => check(value as Manifest)
         : validate;
       for (const { value } of documents) expect(checked(value).problems, `${page}:${line}`).toEqual([]);
@@ -149,7 +149,7 @@ function reasonsOf(type: string): readonly string[] {
 }
 
 test.each(['BlockReason', 'WaitReason'])('L3 every %s is explained with what to do', (type) => {
-  const page = read('docs/tasks/troubleshooting.md');
+  const page = read('docs/reasons.md');
   const reasons = reasonsOf(type);
   expect(reasons.length).toBeGreaterThan(5);
   expect(reasons.filter((reason) => !page.includes(`| \`${reason}\` |`))).toEqual([]);

@@ -8,8 +8,9 @@ import { MONGODB_DIR } from './mongodb.ts';
 import { resticEnvironment } from './restic.ts';
 import { ROOT, Stack } from './stack.ts';
 
+/** The pages that are not generated. */
 export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
-  (name) => name.endsWith('.md') && !name.startsWith('docs/reference/'),
+  (name) => name.endsWith('.md') && !/^docs\/reference\/(cli|kinds|mongodb-com)\.md$/.test(name),
 );
 /** Its commands need damage, so test/real/control-plane/disaster-recovery.test.ts runs them. */
 export const DISASTER_RECOVERY = 'docs/tasks/disaster-recovery.md';
