@@ -24,8 +24,7 @@ let vault: TestVault;
 let s3: TestS3;
 let set: OldSet;
 
-const manifest = (spec: Loose): Loose =>
-  merge(manifestOf(belay, 'docs/tasks/from-bitnami.md', 'orders'), { spec });
+const manifest = (spec: Loose): Loose => merge(manifestOf(belay), { spec });
 const inVault = (name: string): string => `database/${belay.namespace}/${name}`;
 const status = (pattern: RegExp): Promise<Loose> => untilStatus(belay, 'orders', pattern);
 

@@ -1,5 +1,5 @@
 // @module-tag adoption
-/** Adoption into pods under a majority writer, with the commands of the two migration pages. */
+/** Adoption into pods under a majority writer, with the commands of the manual. */
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
@@ -8,8 +8,10 @@ import { merge } from '../../src/operator/plan/merge.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import {
   adapted,
+  forCommunity,
   manifestOf,
   operate,
+  PAGE,
   startWriter,
   untilPodsDeleted,
   untilStatus,
@@ -30,24 +32,31 @@ beforeAll(async () => {
 afterAll(() => belay?.remove());
 
 describe.each([
-  { shape: 'Bitnami', page: 'docs/tasks/from-bitnami.md', name: 'orders', start: bitnamiSet },
+  {
+    shape: 'Bitnami',
+    source: 'Bitnami release',
+    edit: (text: string) => text,
+    name: 'orders',
+    start: bitnamiSet,
+  },
   {
     shape: 'Community',
-    page: 'docs/tasks/from-community-operator.md',
+    source: 'MongoDBCommunity',
+    edit: forCommunity,
     name: 'products',
     start: communitySet,
   },
-])('$shape', ({ shape, page, name, start }) => {
+])('$shape', ({ shape, source, edit, name, start }) => {
   let set: OldSet;
   const run = (heading: string): Promise<void> =>
-    runSection(belay, heading, (file) => adapted(belay, file), page);
+    runSection(belay, heading, (text) => adapted(belay, edit(text)), PAGE);
   const manifest = (spec: Loose, metadata: Loose = {}): Loose =>
-    merge(manifestOf(belay, page, name), { metadata, spec });
+    merge(manifestOf(belay, edit), { metadata, spec });
   const remove = (): Promise<string> => belay.kubectl('delete', `mdb/${name}`, '--timeout=5m');
 
   beforeAll(async () => {
     set = await start(belay);
-    if (shape === 'Community') await run('Stop the agents');
+    if (shape === 'Community') await run('Prepare a MongoDBCommunity');
   });
 
   /** Afterwards the replica set and its objects are as before, and nothing of the MongoDB is left. */
@@ -124,6 +133,10 @@ describe.each([
     const expectNoLoss = await startWriter(set);
     const [term, objects, config] = [await set.term(), await set.objects(), await set.config()];
     await run('Review');
+    if (shape === 'Bitnami') {
+      await untilStatus(belay, name, /the replica set differs from spec.memberConfig,/);
+      await untilStatus(belay, name, /Belay runs no arbiters, so it removes shop-mongodb-arbiter-0/);
+    }
     expect(await set.config()).toEqual(config);
     await run('Take over');
     const { status } = await belay.phase(`mdb/${name}`, 'Running');
@@ -133,9 +146,11 @@ describe.each([
     expect(await set.objects()).toEqual(objects);
 
     await run('Finish');
+    await run(`Clean up a ${source}`);
     expect((await belay.phase(`mdb/${name}`, 'Running')).status).not.toHaveProperty('adoption');
     await expectNoLoss();
-    const [uri = ''] = /mongodb\+srv:\S+/.exec(adapted(belay, read(page).split('## Finish')[1] ?? '')) ?? [];
+    const [uri = ''] =
+      /mongodb\+srv:\S+/.exec(adapted(belay, edit(read(PAGE)).split('## Finish')[1] ?? '')) ?? [];
     const client = new MongoClient(uri.replace('USER:PASSWORD', 'root:root-secret-1'));
     onTestFinished(() => client.close());
     expect((await client.db('admin').command({ replSetGetStatus: 1 }))['members']).toHaveLength(3);

@@ -11,7 +11,16 @@ import { until } from './kubectl.ts';
 import type { OldSet } from './oldSets.ts';
 import { resource } from './recovery.ts';
 
-/** Text of a migration page, for the test's namespace and with short waits. */
+export const PAGE = 'docs/tasks/kubernetes-adopt.md';
+
+/** Text of the page with the values of its comments, and another name, so that both examples can share a namespace. */
+export const forCommunity = (text: string): string =>
+  text
+    .replace(/: .*\n +# Community:/g, ':')
+    .replace('replicaSet=rs0', 'replicaSet=catalog')
+    .replaceAll('orders', 'products');
+
+/** Text of the page, for the test's namespace and with short waits. */
 export const adapted = ({ namespace }: Installation, text: string): string =>
   text
     .replace('.mongodb.svc', `.${namespace}.svc`)
@@ -19,8 +28,10 @@ export const adapted = ({ namespace }: Installation, text: string): string =>
     .replace('minReadySeconds: 60', 'minReadySeconds: 5');
 
 /** The page's MongoDB, not paused. */
-export const manifestOf = (belay: Installation, page: string, name: string): Loose =>
-  merge(parse(adapted(belay, filesOf(read(page)).get(`${name}.yaml`) ?? '')), { spec: { paused: null } });
+export const manifestOf = (belay: Installation, edit: (text: string) => string = (text) => text): Loose =>
+  merge(parse(adapted(belay, edit(filesOf(read(PAGE)).get('orders.yaml') ?? ''))), {
+    spec: { paused: null },
+  });
 
 /** Waits until the status of the MongoDB, as JSON, matches. */
 export async function untilStatus(belay: Installation, name: string, pattern: RegExp): Promise<Loose> {

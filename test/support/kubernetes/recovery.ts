@@ -57,21 +57,22 @@ export const snapshotStorage = (s3: TestS3): readonly object[] => [
 export const paste = (command: string, cwd?: string): Promise<string> =>
   run('env', [`KUBECONFIG=${setting('BELAY_TEST_KUBECONFIG')}`, 'sh', '-c', command], cwd ? { cwd } : {});
 
-/** `edit` adapts the section's files to the test. */
+/** `edit` adapts the section's text to the test. */
 export async function runSection(
   belay: Installation,
   heading: string,
-  edit: (file: string) => string = (file) => file,
+  edit: (text: string) => string = (text) => text,
   page: string = PAGE,
 ): Promise<void> {
-  const section =
+  const section = edit(
     read(page)
       .split(/^#+ (?!file:)/m)
-      .find((text) => text.startsWith(`${heading}\n`)) ?? '';
+      .find((text) => text.startsWith(`${heading}\n`)) ?? '',
+  );
   expect(commandsOf(section), heading).not.toEqual([]);
   const cwd = mkdtempSync(path.join(os.tmpdir(), 'belay-docs-'));
   try {
-    for (const [name, file] of filesOf(section)) writeFileSync(path.join(cwd, name), edit(file));
+    for (const [name, file] of filesOf(section)) writeFileSync(path.join(cwd, name), file);
     for (const { text, output } of commandsOf(section)) {
       const command = text
         .replaceAll('-n mongodb', `-n ${belay.namespace}`)
