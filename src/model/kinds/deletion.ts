@@ -44,6 +44,6 @@ export function refuseUnsavedWrites(database: Database): void {
   if (text !== null)
     throw refused(
       text,
-      'wait until BackupReady is True; to lose these writes, add --keep-backups or --delete-backups',
+      'wait until BackupReady is True and the status has a restorable range; to lose these writes, add --keep-backups or --delete-backups',
     );
 }

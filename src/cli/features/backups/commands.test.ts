@@ -258,3 +258,18 @@ test('a document without encryption at rest is refused by clone, and by apply if
   await store.create({ kind: 'BackupStorage', namespace: 'default', name: 'main', spec });
   expect(await run('apply -f -', { stdin })).toMatchObject(refusal);
 });
+
+test.each([
+  ['orders', true],
+  ['orders --until 1h', false],
+  ['deleted', false],
+])('an empty result of restore find %s advises another search: %s', async (words, advised) => {
+  const [since, until] = ['2026-11-29T09:00:00Z', '2026-11-29T10:00:00Z'];
+  const report = { since, until, done: true, percent: 100, items: [], omitted: 0, warnings: [] };
+  const { out } = await run(`restore find ${words}`, {
+    fetch: async (url, init) =>
+      String(url).includes('destructive-writes') ? Response.json(report) : fetch(url, init),
+  });
+  expect(out).toContain('No drops');
+  expect(out.includes(`Writes after ${until} are not saved yet`)).toBe(advised);
+});

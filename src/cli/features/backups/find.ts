@@ -87,6 +87,8 @@ export async function find(context: Context, options: Options, name: string): Pr
       ? 'No drops or unusual bursts were found.'
       : table(['TIME', 'WRITE', 'COLLECTION', 'DOCUMENTS', 'POSITION'], rows),
   );
+  if (rows.length === 0 && database.exists && text(options, 'until') === undefined)
+    terminal.out(`Writes after ${report.until} are not saved yet; if the mistake is newer, search again.`);
   if (report.omitted > 0)
     terminal.out(`Not shown: ${report.omitted} recurring or smaller; see --all, --limit and --collection.`);
   for (const { kind, namespace: target, time, commands } of items) {
