@@ -9,7 +9,7 @@ import type { Database } from './database.ts';
 import { has, LONG, ROOT } from './stack.ts';
 
 const REQUIRED = process.env['BELAY_REQUIRE_CLIENTS'] === '1';
-const MONGOSH = path.join(
+export const MONGOSH: string = path.join(
   process.env['BELAY_TOOLS'] ?? path.join(ROOT, '.tools'),
   'node_modules/.bin/mongosh',
 );

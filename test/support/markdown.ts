@@ -10,6 +10,8 @@ export interface ShownCommand {
   readonly text: string;
   /** `# exit 10` behind a command; `any` when it depends on the machine. */
   readonly exit: number | 'any';
+  /** `# repeat until …` behind a command: its output appears only after a while. */
+  readonly repeat: boolean;
   readonly output: readonly string[];
 }
 
@@ -43,25 +45,43 @@ export function commandsOf(markdown: string): readonly ShownCommand[] {
 }
 
 function commandsOfBlock(lines: readonly string[], first: number): readonly ShownCommand[] {
-  const commands: { line: number; text: string; exit: number | 'any'; output: string[] }[] = [];
+  const commands: (ShownCommand & { output: string[] })[] = [];
   for (const [index, line] of lines.entries()) {
     if (!line.startsWith('$ ')) {
       commands.at(-1)?.output.push(line);
       continue;
     }
-    const [, text = '', exit = '0'] = /^\$ (.*?)(?:\s+# exit (\d+|any).*)?$/.exec(line) ?? [];
-    commands.push({ line: first + index, text, exit: exit === 'any' ? 'any' : Number(exit), output: [] });
+    const [, text = '', exit = '0', repeat] =
+      /^\$ (.*?)(?:\s+# (?:exit (\d+|any)|(repeat until)).*)?$/.exec(line) ?? [];
+    commands.push({
+      line: first + index,
+      text,
+      exit: exit === 'any' ? 'any' : Number(exit),
+      repeat: repeat !== undefined,
+      output: [],
+    });
   }
   return commands;
 }
 
 /** Expected lines that no line of the real output is like. Numbers may differ, `…` stands for anything. */
 export function missingLines(expected: readonly string[], real: string): readonly string[] {
-  const lines = real.split('\n').map(shape);
-  return expected.filter((line) => {
-    if (line.trim() === '' || line.trim() === '…') return false;
-    const pattern = new RegExp(`^${shape(line).split('…').map(escaped).join('.*')}$`);
-    return !lines.some((candidate) => pattern.test(candidate));
+  return expected.filter((line) => line.trim() !== '' && lineLike(line, real) === undefined);
+}
+
+function lineLike(expected: string, real: string): string | undefined {
+  const pattern = new RegExp(`^${shape(expected).split('…').map(escaped).join('.*')}$`);
+  return real.split('\n').find((line) => pattern.test(shape(line)));
+}
+
+/** A time or an oplog position. */
+export const MOMENT: RegExp = /\d{4}-\d\d-\d\dT[\d:]{8}Z|\d{10}:\d+/g;
+
+/** Pairs each moment in the expected lines with the one that the real output has in its place. */
+export function realMoments(expected: readonly string[], real: string): readonly [string, string][] {
+  return expected.flatMap((line) => {
+    const printed = lineLike(line, real)?.match(MOMENT);
+    return (line.match(MOMENT) ?? []).map((shown, i): [string, string] => [shown, printed?.[i] ?? shown]);
   });
 }
 

@@ -2,11 +2,13 @@
 import { exec } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
-import { commandsOf, filesOf, missingLines, trackedFiles } from './markdown.ts';
+import { MONGOSH } from './clients.ts';
+import { commandsOf, filesOf, MOMENT, missingLines, realMoments, trackedFiles } from './markdown.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 import { resticEnvironment } from './restic.ts';
-import { ROOT, Stack } from './stack.ts';
+import { LONG, ROOT, Stack } from './stack.ts';
 
 /** The pages that are not generated. */
 export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
@@ -18,7 +20,7 @@ export const read = (name: string): string => readFileSync(path.join(ROOT, name)
 
 /** Commands that run until they are stopped, or need a terminal or a stopped control plane. */
 export const SPELLING_ONLY: RegExp =
-  /belay (up|demo|server|agent|key|state)\b|belay get .*(-w|--watch)\b|belay connect (?!.*--print)/;
+  /belay (up|demo|server|agent|key|state)\b|belay get .*(-w|--watch)\b|belay connect (?!.*--(print|eval))/;
 
 /** The program of a command line, after any variable assignments. */
 export const firstWord = (text: string): string =>
@@ -30,11 +32,11 @@ export const isRun = (text: string): boolean =>
   !text.startsWith('belay selftest') &&
   (firstWord(text) === 'belay' || text === 'simulator/bin/mongod --version');
 
-/** A new installation that ends with the current test. It has restic if `text` names the backup example. */
+/** A new installation that ends with the current test. It has restic if `text` names the backup example or a recovery window. */
 export async function installation(text = ''): Promise<Stack> {
   const stack = await Stack.up(
     ['--bin-dir', MONGODB_DIR],
-    text.includes('backup.yaml') ? await resticEnvironment() : {},
+    /backup\.yaml|recoveryWindow:/.test(text) ? await resticEnvironment() : {},
   );
   onTestFinished(() => stack.stop());
   return stack;
@@ -51,7 +53,8 @@ function shell(
     HOME: home,
     XDG_CONFIG_HOME: path.join(home, 'config'),
     XDG_CACHE_HOME: path.join(home, 'cache'),
-    PATH: `${path.join(ROOT, 'bin')}:${process.env['PATH']}`,
+    PATH: `${path.join(ROOT, 'bin')}:${process.env['PATH']}:${path.dirname(MONGOSH)}`,
+    MONGOSH_FORCE_DISABLE_TELEMETRY_FOR_TESTING: '1',
     BELAY_SERVER: stack.server.url,
     BELAY_TOKEN: stack.server.token,
     BELAY_INSTALL_DIR: MONGODB_DIR,
@@ -65,24 +68,34 @@ function shell(
   });
 }
 
-/** Checks the exit code of each command, and that it prints the lines the page shows. */
+/**
+ * Checks the exit code of each command, and that it prints the lines the page shows. A command that copies a time or an
+ * oplog position from earlier output gets the real one.
+ */
 export async function expectPageToRun(page: string): Promise<void> {
   const stack = await installation(read(page));
   const home = path.join(stack.dir, 'home');
   mkdirSync(home);
   symlinkSync(path.join(ROOT, 'simulator'), path.join(home, 'simulator'));
   cpSync(path.join(ROOT, 'examples'), path.join(home, 'examples'), { recursive: true });
+  const files = new Map(filesOf(read(page))).set('examples/backup.yaml', read('examples/backup.yaml'));
   // Backups must not outlive the test.
-  writeFileSync(
-    path.join(home, 'examples/backup.yaml'),
-    read('examples/backup.yaml').replace('/var/tmp', stack.dir),
-  );
-  for (const [name, text] of filesOf(read(page))) writeFileSync(path.join(home, name), text);
+  for (const [name, text] of files)
+    writeFileSync(path.join(home, name), text.replaceAll('/var/tmp', stack.dir));
   const commands = commandsOf(read(page)).filter(({ text }) => isRun(text));
   expect(commands).not.toEqual([]);
-  for (const { line, text, exit, output } of commands) {
-    const run = await shell(stack, home, text);
-    const context = `${page}:${line} $ ${text}\n${run.output}`;
+  const moments = new Map<string, string>();
+  for (const { line, text, exit, repeat, output } of commands) {
+    const command = text.replace(MOMENT, (shown) => moments.get(shown) ?? shown);
+    const deadline = Date.now() + LONG;
+    let run = await shell(stack, home, command);
+    while (repeat && missingLines(output, run.output).length > 0 && Date.now() < deadline) {
+      await sleep(1000);
+      run = await shell(stack, home, command);
+    }
+    for (const [shown, real] of realMoments(output, run.output)) moments.set(shown, real);
+    const context = `${page}:${line} $ ${command}\n${run.output}`;
+    if (process.env['BELAY_TEST_TRANSCRIPT']) process.stderr.write(context);
     if (exit !== 'any') expect(run.code, context).toBe(exit);
     expect.soft(missingLines(output, run.output), context).toEqual([]);
   }

@@ -32,7 +32,7 @@ import { nextBackup } from '../../support/snapshotRestores.ts';
 import { ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
 import { commandOf, kill, LONG, ROOT, type Stack } from '../../support/stack.ts';
 
-const [COPY = '', IMPORT = '', RESTORE = '', REWRAP = ''] = [
+const [COPY = '', IMPORT = '', , RESTORE = '', REWRAP = ''] = [
   ...read('docs/tasks/bucket-recovery.md').matchAll(/```sh\n(.*?)```/gs),
 ].map(([, script]) => script);
 const Bucket = 'locked';

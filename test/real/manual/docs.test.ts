@@ -1,11 +1,15 @@
 /** The manual on real MongoDB; its pages also use MONGODB_7 and MONGODB_8_3. Select a page with `-t tasks/users.md`. */
 import { test } from 'vitest';
+import { noMongosh } from '../../support/clients.ts';
 import { commandsOf } from '../../support/markdown.ts';
 import { DISASTER_RECOVERY, expectPageToRun, isRun, PAGES, read } from '../../support/pages.ts';
 
 const runnable = PAGES.filter((page) => commandsOf(read(page)).some(({ text }) => isRun(text)));
 
-test.each(runnable.filter((page) => page !== 'README.md' && page !== DISASTER_RECOVERY))(
+test.for(runnable.filter((page) => page !== 'README.md' && page !== DISASTER_RECOVERY))(
   '%s: every command does what the page shows',
-  (page) => expectPageToRun(page),
+  (page, { skip }) => {
+    skip(noMongosh && /^\$ belay connect .*--eval/m.test(read(page)), 'mongosh is not installed');
+    return expectPageToRun(page);
+  },
 );

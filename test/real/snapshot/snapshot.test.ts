@@ -119,7 +119,7 @@ test('deleting the oldest snapshot prunes the repository, and keeps the oplog th
 
 test('the commands of the manual get the data with plain restic and mongod', async () => {
   const [, script = ''] =
-    /```sh\n(.*?)```/s.exec(readFileSync(`${ROOT}/docs/tasks/snapshots.md`, 'utf8')) ?? [];
+    /```sh\n(restic .*?)```/s.exec(readFileSync(`${ROOT}/docs/tasks/bucket-recovery.md`, 'utf8')) ?? [];
   const files = await openStorage(s3.storage(second.prefix), AbortSignal.timeout(LONG));
   const metadata = await readSnapshotMetadata(files, second.pbmName ?? '').finally(() => files.close?.());
   const cwd = mkdtempSync(path.join(stack.dir, 'plain-'));
