@@ -160,6 +160,18 @@ test('the master key is rotated while no control plane runs; the old one opens n
   ).rejects.toMatchObject({ code: 'MasterKeyWrong' });
 });
 
+test('repeated rotations keep every earlier master key', async () => {
+  const dataDir = scratch();
+  await stop(await start(dataDir));
+  const read = (suffix = '') => readFileSync(masterKeyFile(dataDir) + suffix, 'utf8');
+  const keys = [];
+  for (let round = 0; round < 3; round++) {
+    keys.push(read());
+    await rotateMasterKeyOf({ dataDir, clock: systemClock });
+  }
+  expect(['.old.1', '.old.2', '.old'].map(read)).toEqual(keys);
+});
+
 test('ca.pem has the CA of every database, on every control plane and after a restart', async () => {
   const [one, two] = [scratch(), scratch()];
   const first = await start(one);

@@ -1,8 +1,9 @@
 /** Offline rotation of the master key. */
-import { existsSync, renameSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync } from 'node:fs';
 import path from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { atomicWriteFile } from '../../security/files.ts';
 import { createKeyFile, readKeyFile } from '../../security/master-key.ts';
 import { rotateMasterKey } from '../../security/secrets.ts';
 import { openStore } from '../../store/open.ts';
@@ -17,6 +18,13 @@ export interface RotationResult {
   readonly rows: number;
   readonly keyFile: string;
   readonly oldKeyFile: string;
+}
+
+/** Keeps the key of an earlier rotation as `FILE.1`, `FILE.2` and so on, because state backups still need it. */
+function setAside(file: string): void {
+  let number = 1;
+  while (existsSync(`${file}.${number}`)) number++;
+  if (existsSync(file)) renameSync(file, `${file}.${number}`);
 }
 
 /**
@@ -41,7 +49,9 @@ export async function rotateMasterKeyOf(options: {
   try {
     folder = await claimFolder(options.dataDir, store, silent);
     const rows = await rotateMasterKey(store, oldKey, newKey);
-    renameSync(keyFile, oldKeyFile);
+    setAside(oldKeyFile);
+    // A copy, so that an interruption leaves the key file that the next attempt needs.
+    await atomicWriteFile(oldKeyFile, readFileSync(keyFile, 'utf8'), 0o600);
     renameSync(next, keyFile);
     return { rows, keyFile, oldKeyFile };
   } finally {
