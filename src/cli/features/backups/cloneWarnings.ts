@@ -1,5 +1,7 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import { parsePosition } from '../../../base/oplogPosition.ts';
 import { formatMoment } from '../../../base/units.ts';
+import { unsavedWritesText } from '../../../model/kinds/deletion.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
 import { type Candidate, reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
 import { type Options, text } from '../../core/options.ts';
@@ -9,6 +11,7 @@ import { LATEST } from './time.ts';
 export function cloneWarnings(
   all: readonly Candidate[],
   backup: Candidate,
+  database: ApiObject<'MongoDB'> | null,
   spec: Loose,
   options: Options,
 ): readonly string[] {
@@ -27,6 +30,13 @@ export function cloneWarnings(
     warnings.push(
       `the clone stops at ${formatMoment(end)}, but ${source?.name} can be restored up to ${formatMoment(reachOf(best.value))}; for that, clone with --backup ${best.value.name} --time latest`,
     );
+  if (time === LATEST && database !== null && database.metadata.uid === source?.uid) {
+    const cause = database.status?.backup?.restorable.at(-1)?.endReason ?? unsavedWritesText(database);
+    if (cause !== null)
+      warnings.push(
+        `the clone stops at ${formatMoment(end)}, and may differ from the current data of ${source.name}: ${cause}`,
+      );
+  }
   if (
     (options['members'] ?? options['filename']) === undefined &&
     ['mongodsPerShardCount', 'configServerCount'].some((field) => Number(spec[field]) < 3)

@@ -109,6 +109,32 @@ test.each([
 });
 
 test.each([
+  [
+    'Running',
+    'the database was restored',
+    /may differ from the current data of orders: the database was restored/,
+  ],
+  ['Starting', undefined, /may differ .* cannot be restored/],
+  ['Running', undefined, /^$/],
+])(
+  'a clone of the latest time, with an archive that is %s and the end reason %s',
+  async (pitr, endReason, warning) => {
+    const orders = (await stored('MongoDB', 'orders'))!;
+    const restorable = [{ from: '1970-01-01T00:00:00Z', to: '1970-01-01T01:00:00Z', endReason }];
+    const database = {
+      ...orders,
+      spec: { ...orders.spec, backup: { enabled: true, storage: 'main', recoveryWindow: '7d' } },
+      status: { backup: { pitr, restorable } },
+    };
+    const ran = await run('restore clone orders copy --time latest --no-wait', {
+      fetch: async (url, init) =>
+        String(url).endsWith('/orders') ? Response.json(database) : fetch(url, init),
+    });
+    expect(ran).toMatchObject({ code: 0, err: expect.stringMatching(warning) });
+  },
+);
+
+test.each([
   ['default/lost-0123abcd', 'created from backup'],
   ['default/lost-4567abcd', 'several databases named lost'],
 ])('a clone with imports from a second storage in %s: %s', async (second, expected) => {

@@ -224,6 +224,7 @@ async function clone(
   const pointInTime = await pointInTimeOf(context, backup.name, options);
   const file = text(options, 'filename');
   const deleted = await deletedSource(context, backup);
+  const original = await findDatabase(context, source);
   const own = name === source && options['members'] === undefined ? deleted : undefined;
   const document =
     file === undefined
@@ -236,7 +237,7 @@ async function clone(
             specForBackup(
               { type: backup.type, status: backup.status },
               options['members'] as number | undefined,
-              deleted?.spec ?? (await findDatabase(context, source))?.spec,
+              deleted?.spec ?? original?.spec,
               {},
             ),
         }
@@ -256,7 +257,7 @@ async function clone(
     );
   const database = await create(context, { ...document, spec });
   if (!context.quiet)
-    for (const warning of cloneWarnings(await listCandidates(context), backup, spec, options))
+    for (const warning of cloneWarnings(await listCandidates(context), backup, original, spec, options))
       context.terminal.err(inLine(`warning: ${warning}`));
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));
