@@ -152,6 +152,12 @@ const line = (id: number, s: string, msg: string, attr: object = {}) =>
 const judge = (code: number | null, log: readonly string[], output = '', started = false) =>
   judgeExit({ code, signal: code === null ? 'SIGKILL' : null }, { log: log.join('\n'), output }, started);
 
+test("an error's template is filled in", () => {
+  expect(judge(14, [line(23715, 'F', '{str}', { str: 'Failed to mlock', errno: 1 })]).message).toBe(
+    'a fatal error occurred: Failed to mlock',
+  );
+});
+
 test('an exit is explained by its code and the last error after the last start', () => {
   const log = [
     line(20573, 'F', 'Wrong mongod version', { error: 'an old story' }),

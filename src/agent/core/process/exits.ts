@@ -147,7 +147,9 @@ function sentence({ msg, attr = {} }: LogLine): string {
   const detail = ['error', 'message', 'reason', 'expr']
     .map((key) => textOf(attr[key]))
     .find((text) => text !== '');
-  return detail === undefined ? msg : `${msg}: ${detail}`;
+  // Some messages are templates such as "{str}".
+  const text = msg.replace(/\{(\w+)\}/g, (placeholder, key) => textOf(attr[key]) || placeholder);
+  return detail === undefined || (text !== msg && text.includes(detail)) ? text : `${text}: ${detail}`;
 }
 
 /** The text of a string, a server status or a WiredTiger message, without WiredTiger's time and thread prefix. */
