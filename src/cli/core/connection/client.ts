@@ -225,7 +225,7 @@ function unreachable(url: string, failure: unknown): BelayError {
   // A name with several addresses fails with one error each.
   const why = cause?.errors?.[0]?.message ?? cause?.message ?? (failure as Error)?.message ?? String(failure);
   return new BelayError('ServerUnreachable', `no response from ${url}: ${why}`, {
-    fix: 'start the control plane with belay up, or set its address with --server URL or BELAY_SERVER',
+    fix: 'start the control plane with belay up, or set its address with --server URL or BELAY_SERVER; after belay setup server, use sudo belay',
     cause: failure,
   });
 }

@@ -70,9 +70,11 @@ export async function init(context: Context, name: string, options: Options): Pr
   write(file, documents.join('---\n'), 0o666);
   const flags = files.flatMap((one) => ['-f', one]);
   // Unlike apply, create cannot replace the password of existing backups.
-  const next = kubernetes
+  const apply = kubernetes
     ? commandLine('kubectl', 'create', '--save-config', ...flags)
     : commandLine('belay', 'apply', ...flags, '--wait');
+  // After sudo, only root can read the Secrets.
+  const next = context.io.env['SUDO_USER'] ? `sudo ${apply}` : apply;
   const lines = [
     `wrote ${file}`,
     ...(secrets.length > 0 ? [`wrote ${secretsFile}; ${SECRETS_NOTE}`] : []),
