@@ -7,7 +7,7 @@ import { flag, list, named, object, text } from './schema.ts';
 const finding = object({
   message: text,
   fix: text,
-  command: text.optional().describe('Shell command for the fix, if there is one.'),
+  command: text.optional().describe('Shell command for the fix. Only a warning can lack it.'),
 });
 export type ProductionFinding = z.output<typeof finding>;
 
@@ -15,7 +15,8 @@ const check = named('ProductionCheck', {
   id: text.describe('A name such as clocks or drill. More may be added.'),
   requirement: text,
   result: z.enum(['passed', 'failed', 'warning']),
-  findings: list(finding),
+  findings: list(finding).describe('The first 20.'),
+  omitted: z.int().describe('Number of further findings.'),
 });
 export type ProductionCheck = z.output<typeof check>;
 

@@ -53,6 +53,7 @@ const querySchema = z.strictObject({
 });
 
 export const AUTO_LIMIT = 'auto';
+export const DEFAULT_LIMIT = '6h';
 const deadline = durationWithin({ least: SECOND, most: 7 * DAY, text: 'must be from 1s to 7d, or auto' });
 
 const settings = {
@@ -66,7 +67,7 @@ const settings = {
   timeLimit: checkedText('2h', (text) =>
     text === AUTO_LIMIT ? undefined : deadline.safeParse(text).error?.issues[0]?.message,
   )
-    .default('6h')
+    .default(DEFAULT_LIMIT)
     .describe(
       'The drill fails if its checks have not passed this long after it was created. With auto, it fails after 6h without progress.',
     ),

@@ -19,6 +19,8 @@ type Change = 'edit' | 'delete' | 'secret';
 
 /** The name of a user's resource is known only in Kubernetes. */
 const USER_COLUMNS = 'NAME:.metadata.name,USER:.spec.username,SECRET:.spec.passwordSecretKeyRef.name';
+export const listUserResources = (namespace: string): string =>
+  kubectl(namespace, 'get', 'mongodbusers', '-o', `custom-columns=${USER_COLUMNS}`);
 
 function inKubernetes(object: StoredObject, change: Change): string {
   const { namespace, name, annotations } = object.metadata;
@@ -30,7 +32,7 @@ function inKubernetes(object: StoredObject, change: Change): string {
   }
   if (isKind(object, 'MongoDBUser')) {
     const action = change === 'secret' ? 'change the password Secret of' : change;
-    return `${action} the resource of user ${object.spec.username}, which this lists: ${kubectl(namespace, 'get', 'mongodbusers', '-o', `custom-columns=${USER_COLUMNS}`)}`;
+    return `${action} the resource of user ${object.spec.username}, which this lists: ${listUserResources(namespace)}`;
   }
   const plural = `${object.kind.toLowerCase()}s.belay.dev`;
   if (object.kind !== 'BackupStorage')

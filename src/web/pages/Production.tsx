@@ -9,21 +9,18 @@ const RESULTS = {
   failed: <Pill tone="bad">Failed</Pill>,
   warning: <Pill tone="warn">Warning</Pill>,
 };
-const SHOWN_FINDINGS = 20;
 
-const details = ({ requirement, findings }: ProductionCheck): ReactNode => (
+const details = ({ requirement, findings, omitted }: ProductionCheck): ReactNode => (
   <div className="stack">
     <div>{requirement}</div>
-    {findings.slice(0, SHOWN_FINDINGS).map(({ message, fix, command }) => (
+    {findings.map(({ message, fix, command }) => (
       <div key={message + fix}>
         <strong>{message}</strong>
         <div className="muted small">Fix: {fix}</div>
         {command !== undefined && <Copyable text={command} />}
       </div>
     ))}
-    {findings.length > SHOWN_FINDINGS && (
-      <div>The command lists {findings.length - SHOWN_FINDINGS} more.</div>
-    )}
+    {omitted > 0 && <div>And {omitted} more. Fix these, and check again.</div>}
   </div>
 );
 

@@ -62,7 +62,12 @@ export async function makeApi(
   const control = await rig.start('one', rig.store, log);
   const members = new HostMembers(control.engine.informer);
   const tokens = openTokens(rig.store, rig.clock);
-  const objects = new Informer({ store: rig.store, clock: rig.clock, log, kinds: FLEET_KINDS });
+  const objects = new Informer({
+    store: rig.store,
+    clock: rig.clock,
+    log,
+    kinds: [...FLEET_KINDS, 'BackupStorage', 'MongoDBUser'],
+  });
   await objects.open();
   const fleet = new InformerFleet(objects, rig.fleet);
   const maintenance = new MaintenanceService({ store: rig.store, clock: rig.clock, log, source: fleet });

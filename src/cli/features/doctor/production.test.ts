@@ -1,14 +1,14 @@
 /** Each check fails, and passes after its printed fix. The tests build on each other. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { type CliRig, makeCli } from '../../../../test/support/cli/rig.ts';
 import { startReceiver } from '../../../../test/support/receiver.ts';
 import { app, host, orders } from '../../../../test/support/server/rig.ts';
 import { productionWarnings } from '../../../agent/core/host/productionNotes.ts';
 import type { ProductionFinding, ProductionReport } from '../../../api/production.ts';
 import { DAY, formatMoment, GIB, HOUR, MINUTE, SECOND } from '../../../base/units.ts';
-import { keyOf } from '../../../engine/informer.ts';
+import { type Informer, keyOf } from '../../../engine/informer.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
 import { FEATURES } from '../../../protocol/features.ts';
 import { SCHEDULE_KEY } from '../../../server/features/state/schedule.ts';
@@ -35,6 +35,8 @@ async function addHost(name: string, zone: string): Promise<void> {
 
 async function findings(check: string): Promise<readonly ProductionFinding[]> {
   const { checks }: ProductionReport = (await cli.api.call('GET', '/api/v1/production-checks')).body;
+  for (const { result, findings } of checks)
+    if (result === 'failed') expect(findings.filter(({ command }) => !command)).toEqual([]);
   return checks.find(({ id }) => id === check)!.findings;
 }
 
@@ -108,7 +110,7 @@ test('kernel', async () => {
   const report = (): unknown =>
     setFacts('db1', { warnings: productionWarnings(cli.dir, [], (file) => readText(at(file))) });
   report();
-  expect(await findings('kernel')).toMatchObject([{ command: 'sudo belay setup agent --tune-kernel' }]);
+  expect(await findings('kernel')).toMatchObject([{ command: 'sudo belay setup agent --tune-kernel 8.0' }]);
   for (const [series, value] of Object.entries({ '7.0': 'never', '8.0': 'always' })) {
     tuneKernel(series, cli.dir);
     expect(readText(at(pages))).toBe(`${value}\n`);
@@ -148,6 +150,51 @@ test('failure-domains', async () => {
   setFacts('db4', { fingerprint: 'db3' });
   expect((await findings('failure-domains'))[0]?.command).toContain('--avoid db3 --avoid db4');
   setFacts('db4', { fingerprint: 'db4' });
+});
+
+test('members, memory and advisories of a sharded cluster with overrides', async () => {
+  const override = { shardIndexes: [1], members: 1, resources: { memory: '20Gi', cpu: '2' } };
+  const counts = { shardCount: 2, mongodsPerShardCount: 3, configServerCount: 3, mongosCount: 1 };
+  const spec = {
+    type: 'ShardedCluster',
+    members: undefined,
+    ...counts,
+    shardOverrides: [override],
+    configSrv: { resources: { memory: '600Mi' } },
+    maintenance: { interruption: 'Allowed' },
+  };
+  await apply(orders(spec, { name: 'events' }));
+  await untilPassed('databases');
+  await runFix('members');
+  expect((await findings('members'))[0]?.fix).toContain('has not finished');
+  await untilPassed('members', 'databases');
+
+  // orders fits its hosts only without the new database.
+  expect((await findings('memory'))[0]?.message).toMatch(/orders: the members on db. may use/);
+  await runFix('memory');
+  await runFix('memory');
+  await untilPassed('memory', 'databases');
+  expect((await cli.api.store.get({ ...ORDERS, name: 'events' }))?.spec).toMatchObject({
+    configSrv: spec.configSrv,
+    shardOverrides: [{ members: 3, resources: { cpu: '2' } }],
+  });
+
+  expect(await findings('builds')).toMatchObject([
+    {
+      message: expect.stringContaining('SERVER-131805'),
+      fix: expect.stringContaining('available to its hosts'),
+    },
+  ]);
+  const versions = ['8.0.32-14', '8.0.33-15', '8.0.35-15', '8.0.36'];
+  for (const { machine } of cli.api.fleet.runtimes) {
+    machine.versions = versions;
+    setFacts(machine.name, { executables: machine.facts.executables });
+  }
+  expect((await findings('builds'))[0]?.command).toContain('8.0.35-15');
+  await runFix('builds');
+  await untilPassed('builds', 'databases');
+  await cli.api.call('DELETE', '/api/v1/namespaces/default/mongodb/events');
+  await cli.api.clock.advance(MINUTE);
 });
 
 test('alerts, which need a new test after a change', async () => {
@@ -210,6 +257,7 @@ test('passwords', async () => {
 
 test('drill', async () => {
   await runFix('drill');
+  expect((await cli.api.store.get(ORDERS))?.spec).toMatchObject({ backup: { drill: { timeLimit: 'auto' } } });
   const proven = (age: number): object => ({
     name: 'd',
     backup: 'b',
@@ -224,13 +272,13 @@ test('drill', async () => {
   await untilPassed('drill');
 });
 
-test('builds', async () => {
-  const description = "for production, set spec.version to a vendor's release, such as 8.0.32-14";
-  for (const reason of ['DebugBuild', 'CriticalAdvisory']) {
-    await setStatus(ORDERS, { remedies: [{ reason, description, action: 'EditSpec', losesData: false }] });
-    expect((await findings('builds'))[0]?.command).toContain('{"version":"8.0.32-14"}');
-  }
-  await runFix('builds');
+test("a debug build is not replaced by another of conda-forge's", async () => {
+  await setStatus(ORDERS, {
+    remedies: [{ reason: 'DebugBuild', description: '', action: 'EditSpec', losesData: false }],
+  });
+  for (const { facts } of cli.api.fleet.hosts())
+    setFacts(facts.name, { executables: {}, installable: ['8.0.36', '8.0.37'], conda: ['8.0.37'] });
+  expect((await findings('builds'))[0]?.command).toContain('{"version":"8.0.36"}');
   await setStatus(ORDERS, { remedies: [] });
 });
 
@@ -248,4 +296,20 @@ test('state-backup, after which everything passes', async () => {
   await taken(0);
   const { code, out } = await cli.belay(['doctor', '--production', '-o', 'json']);
   expect([code, JSON.parse(out).passed], out).toEqual([0, true]);
+});
+
+test('10,000 databases come from the cache, and the report stays short', async () => {
+  const { informer, store } = cli.api.deps;
+  const [database] = informer.all('MongoDB');
+  for (let index = 0; index < 10_000; index++)
+    (informer as Informer).upsert({
+      ...database!,
+      metadata: { ...database!.metadata, name: `d${index}`, uid: `d${index}` },
+      spec: { ...database!.spec, deletionProtection: false, backup: undefined },
+    });
+  const list = vi.spyOn(store, 'list');
+  const { out } = await cli.belay(['doctor', '--production']);
+  expect(out).toContain('and 9980 more');
+  expect(out.length).toBeLessThan(30_000);
+  expect(list.mock.calls.map(([{ kind }]) => kind)).not.toContain('MongoDB');
 });

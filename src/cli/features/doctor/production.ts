@@ -10,13 +10,14 @@ export async function checkProduction(context: Context): Promise<void> {
   const report = await context.client.call('GET production-checks');
   const failed = report.checks.filter(({ result }) => result === 'failed').length;
   const lines = [
-    ...report.checks.flatMap(({ id, requirement, result, findings }) => [
+    ...report.checks.flatMap(({ id, requirement, result, findings, omitted }) => [
       `${MARKS[result]} ${id.padEnd(16)} ${requirement}`,
       ...findings.flatMap(({ message, fix, command }) => [
         `    ${inLine(message)}`,
         `      fix: ${inLine(fix)}`,
         ...(command === undefined ? [] : [`      $ ${inLine(command)}`]),
       ]),
+      ...(omitted > 0 ? [`    and ${omitted} more; fix these, and check again`] : []),
     ]),
     '\nBelay cannot check these:',
     ...report.unchecked.map((text) => `? ${text}`),

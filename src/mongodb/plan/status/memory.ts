@@ -9,7 +9,7 @@ export const MEMORY_PATH = 'spec.resources.memory';
 /** The rest is for the operating system, the agent and pbm-agent. */
 export const USABLE_SHARE = 0.8;
 /** Twice the smallest WiredTiger cache. */
-const SMALL = 512 * MIB;
+export const SMALL: Bytes = 512 * MIB;
 
 export interface HostLoad {
   readonly name: string;
@@ -35,6 +35,13 @@ function suggestion(host: HostLoad): string {
 const describe = ({ name, memoryBytes, members }: HostLoad): string =>
   `host ${name} has ${formatBytes(memoryBytes)} for ${formatCount(members.length, 'member')}`;
 
+export function hasDefaultCache(desired: Desired, member: ComponentKey): boolean {
+  const { memoryBytes = null, mongodConfig = {} } = componentOf(desired, member) ?? {};
+  if (isRouter(member) || memoryBytes !== null) return false;
+  const engine = mapAt(nestConfig(mongodConfig), 'storage', 'wiredTiger', 'engineConfig');
+  return !('cacheSizeGB' in engine || 'cacheSizePct' in engine);
+}
+
 /** Messages about `MEMORY_PATH`, each for the affected host with the least memory per member. */
 export function memoryWarnings(desired: Desired, loads: readonly HostLoad[]): readonly string[] {
   const hosts = loads
@@ -43,13 +50,7 @@ export function memoryWarnings(desired: Desired, loads: readonly HostLoad[]): re
   const declared = (member: ComponentKey): Bytes | null => componentOf(desired, member)?.memoryBytes ?? null;
   const total = ({ members }: HostLoad): Bytes =>
     members.reduce((sum, member) => sum + (declared(member) ?? 0), 0);
-  const hasDefaultCache = (member: ComponentKey): boolean => {
-    if (isRouter(member) || declared(member) !== null) return false;
-    const config = nestConfig(componentOf(desired, member)?.mongodConfig ?? {});
-    const engine = mapAt(config, 'storage', 'wiredTiger', 'engineConfig');
-    return !('cacheSizeGB' in engine || 'cacheSizePct' in engine);
-  };
-  const unset = hosts.find(({ members }) => members.some(hasDefaultCache));
+  const unset = hosts.find(({ members }) => members.some((m) => hasDefaultCache(desired, m)));
   const small = hosts.find(({ members }) =>
     members.some((m) => !isRouter(m) && (declared(m) ?? SMALL) < SMALL),
   );

@@ -1,21 +1,27 @@
 /** The production checklist. */
 
 import type { ProductionCheck, ProductionFinding, ProductionReport } from '../../../api/production.ts';
+import { batches } from '../metrics/exposition.ts';
 import * as database from './databaseChecks.ts';
 import * as shared from './installationChecks.ts';
-import type { Installation } from './observe.ts';
+import { memory } from './memoryCheck.ts';
+import { fullName, type Installation } from './observe.ts';
 
-type Check = (installation: Installation) => readonly ProductionFinding[];
+const MAX_FINDINGS = 20;
+
+type Findings = readonly ProductionFinding[];
+type Check = (installation: Installation) => Findings | Promise<Findings>;
 
 const each =
   (check: database.Check): Check =>
-  (installation) =>
-    installation.databases.flatMap((one) =>
-      check(one, installation).map((finding) => ({
-        ...finding,
-        message: `${one.metadata.namespace}/${one.metadata.name}: ${finding.message}`,
-      })),
-    );
+  async (installation) => {
+    const findings: ProductionFinding[] = [];
+    for await (const batch of batches(installation.databases))
+      for (const one of batch)
+        for (const finding of check(one, installation))
+          findings.push({ ...finding, message: `${fullName(one)}: ${finding.message}` });
+    return findings;
+  };
 
 const CHECKS: Readonly<Record<string, readonly [requirement: string, ...Check[]]>> = {
   hosts: ['at least three hosts, all connected', shared.hosts],
@@ -24,7 +30,7 @@ const CHECKS: Readonly<Record<string, readonly [requirement: string, ...Check[]]
   databases: ['every database is healthy', shared.anyDatabase, each(database.health)],
   members: ['at least three voting members', each(database.members)],
   'failure-domains': ['members are spread over machines and failure domains', each(database.placement)],
-  memory: ['memory is set and fits the hosts', each(database.memory)],
+  memory: ['memory is set and fits the hosts', each(memory)],
   tls: ['TLS is required', each(database.tls)],
   builds: ['no debug build and no critical advisory', each(database.builds)],
   passwords: ['no placeholder password', shared.userPasswords, each(database.storagePassword)],
@@ -52,12 +58,15 @@ const unchecked = ({ databases, storages }: Installation): readonly string[] => 
     : []),
 ];
 
-export function productionReport(installation: Installation): ProductionReport {
-  const checks = Object.entries(CHECKS).map(([id, [requirement, ...parts]]): ProductionCheck => {
-    const findings = parts.flatMap((check) => check(installation));
+export async function productionReport(installation: Installation): Promise<ProductionReport> {
+  const checks: ProductionCheck[] = [];
+  for (const [id, [requirement, ...parts]] of Object.entries(CHECKS)) {
+    const all = (await Promise.all(parts.map((check) => check(installation)))).flat();
+    const findings = all.slice(0, MAX_FINDINGS);
     const otherwise = id === 'advice' ? 'warning' : 'failed';
-    return { id, requirement, result: findings.length === 0 ? 'passed' : otherwise, findings };
-  });
+    const result = all.length === 0 ? 'passed' : otherwise;
+    checks.push({ id, requirement, result, findings, omitted: all.length - findings.length });
+  }
   return {
     passed: checks.every(({ result }) => result !== 'failed'),
     checks,

@@ -1,37 +1,53 @@
 /** The production checks of one database. */
 
-import type { ProductionFinding } from '../../../api/production.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { DAY, formatCount, HOUR, type Millis } from '../../../base/units.ts';
 import { needsAttention, nextSteps, summarize } from '../../../model/display/summary.ts';
+import { AUTO_LIMIT, DEFAULT_LIMIT } from '../../../model/kinds/drill.ts';
 import { windowStorages } from '../../../model/kinds/recoveryWindow.ts';
+import { advisoriesFor } from '../../../model/mongodb/advisories.ts';
+import { chooseBuild } from '../../../model/mongodb/builds.ts';
+import { newestOfSeries } from '../../../model/mongodb/catalog.ts';
+import { compareVersions, seriesOf } from '../../../model/mongodb/series.ts';
 import { kubectlCreate } from '../../../model/remedies/kubectl.ts';
 import { backUpText } from '../../../mongodb/plan/core/remedyScope.ts';
-import { desiredFrom, groupsOf } from '../../../mongodb/plan/index.ts';
-import { MEMORY_PATH } from '../../../mongodb/plan/status/memory.ts';
-import { kubernetesNamespaceOf, patch, withNewStorage } from './fixes.ts';
-import type { Database, Installation } from './observe.ts';
+import { groupsOf } from '../../../mongodb/plan/index.ts';
+import {
+  change,
+  describe,
+  type Failure,
+  kubernetesNamespaceOf,
+  patch,
+  pending,
+  RESTART_AGENT,
+  withNewStorage,
+} from './fixes.ts';
+import type { Database, Installation, Storage } from './observe.ts';
 
-export type Check = (database: Database, installation: Installation) => readonly ProductionFinding[];
+export type Check = (database: Database, installation: Installation) => readonly Failure[];
 
 /** PBM saves the oplog every ten minutes by default. An archive that is behind fails BackupReady much sooner. */
 const MAX_RECOVERY_POINT_AGE: Millis = HOUR;
 /** Allows a monthly drill. */
 const MAX_DRILL_AGE: Millis = 35 * DAY;
+/** Reasons of BackupReady that end by themselves once backups are enabled. */
+const IN_PROGRESS = ['NotConfigured', 'Starting', 'WaitingForBase', 'Restoring'];
 
-const describe = ({ metadata }: Database): string =>
-  belay(metadata.namespace, 'describe', 'mongodb', metadata.name);
-
-const change = (database: Database, message: string, spec: object): ProductionFinding => ({
-  message,
-  fix: 'run this, and make the same change in your file',
-  command: patch(database, spec),
-});
-
-export const health: Check = (database) => {
+export const health: Check = (database, { hostsByName }) => {
+  if (database.spec.paused)
+    return [change(database, 'it is paused, so Belay neither changes nor repairs it', { paused: false })];
   const shown = { metadata: database.metadata, status: database.status ?? {} };
   const { label, message } = summarize(shown);
   if (label === 'Ready' || (!needsAttention(label) && shown.status.health?.state === 'Healthy')) return [];
+  const down = database.placed.find(({ host }) => hostsByName.get(host)?.facts === null);
+  if (down)
+    return [
+      {
+        message: `${label}: ${message}`,
+        fix: `start ${down.host}, and run this there`,
+        command: RESTART_AGENT,
+      },
+    ];
   const step = needsAttention(label) ? nextSteps(shown).find(({ losesData }) => !losesData) : undefined;
   return [
     {
@@ -52,29 +68,36 @@ export const members: Check = (database) => {
         command: belay(metadata.namespace, 'init', `${metadata.name}-rs`),
       },
     ];
-  return groupsOf(desiredFrom(database)).flatMap(({ name, role, component }) => {
+  return groupsOf(database.desired).flatMap(({ name, role, shardIndex, component }) => {
     const voters = component.members.filter(({ votes }) => votes === 1).length;
-    if (role === 'router' || voters >= 3) return [];
-    const message = `${name} has ${formatCount(voters, 'voting member')}`;
-    if (
-      role === 'shardServer' &&
-      spec.type === 'ShardedCluster' &&
-      spec.shardOverrides?.some((one) => one.members)
-    )
-      return { message, fix: 'raise mongodsPerShardCount, or members in spec.shardOverrides' };
+    if (role === 'router') return [];
+    const has = (count: number): string => `${name} has ${formatCount(count, 'voting member')}`;
+    if (voters >= 3) {
+      const { length } = (database.status?.members ?? []).filter(
+        (one) => one.replicaSet === name && one.votes === 1,
+      );
+      return length >= 3 ? [] : pending(database, has(length));
+    }
+    const count = component.members.length + 3 - voters;
+    const overrides = (spec.type === 'ShardedCluster' && spec.shardOverrides) || [];
+    const own = overrides.find((one) => one.members && one.shardIndexes.includes(shardIndex ?? -1));
+    if (own) {
+      const shardOverrides = overrides.map((one) => (one === own ? { ...one, members: count } : one));
+      return change(database, has(voters), { shardOverrides });
+    }
     const field = {
       replicaSet: 'members',
       shardServer: 'mongodsPerShardCount',
       configServer: 'configServerCount',
     }[role];
-    return change(database, message, { [field]: component.members.length + 3 - voters });
+    return change(database, has(voters), { [field]: count });
   });
 };
 
 /** Names a member to move, which the warnings of the status do not. */
-export const placement: Check = ({ metadata, spec, status }, { hosts }) => {
+export const placement: Check = ({ metadata, spec, status }, { hostsByName }) => {
   const placesOf = (name: string | undefined): readonly string[] => {
-    const host = hosts.find((one) => one.metadata.name === name);
+    const host = hostsByName.get(name ?? '');
     if (host === undefined) return [];
     const labels = Object.entries(host.metadata.labels).filter(([key]) => key === spec.placement.spreadLabel);
     const domains = Object.entries({ ...Object.fromEntries(labels), ...host.spec.failureDomains });
@@ -88,37 +111,30 @@ export const placement: Check = ({ metadata, spec, status }, { hosts }) => {
     const count = (place: string): number => places.filter((own) => own.includes(place)).length;
     const crowded = places.flat().find((place) => count(place) > 1 && 2 * count(place) >= set.length);
     if (crowded === undefined) return [];
-    const inside = set.filter((_, index) => places[index]?.includes(crowded)).map(({ name }) => name);
+    const inside = set.filter((_, index) => places[index]?.includes(crowded));
     const isDomain = crowded.includes('=');
     const avoid = isDomain
       ? ['--avoid-domain', crowded]
-      : hosts.flatMap(({ metadata: { name } }) =>
-          placesOf(name).includes(crowded) ? ['--avoid', name] : [],
-        );
-    const where = isDomain ? `failure domain ${crowded}` : 'one machine';
+      : [...new Set(inside.flatMap(({ hostName }) => hostName ?? []))]
+          .sort()
+          .flatMap((host) => ['--avoid', host]);
+    const where = isDomain
+      ? `failure domain ${crowded}`
+      : 'one machine (their hosts have the same /etc/machine-id)';
     return {
-      message: `${inside.join(', ')} share ${where}, and losing it stops writes`,
+      message: `${inside.map(({ name }) => name).join(', ')} share ${where}, and losing it stops writes`,
       fix: 'add a host elsewhere if none is free, and move a member',
-      command: belay(metadata.namespace, 'move', metadata.name, inside.at(-1) ?? '', ...avoid),
+      command: belay(metadata.namespace, 'move', metadata.name, inside.at(-1)?.name ?? '', ...avoid),
     };
   });
 };
 
-export const memory: Check = (database) =>
-  (database.status?.warnings ?? [])
-    .filter((message) => message.startsWith(MEMORY_PATH))
-    .map((message) => {
-      const size = /set it to (\w+)/.exec(message)?.[1];
-      if (size === undefined)
-        return { message, fix: 'correct the host or the size', command: describe(database) };
-      const own = { resources: { memory: size } };
-      const parts = database.spec.type === 'ShardedCluster' && { shard: own, configSrv: own, mongos: own };
-      return change(database, message, { ...own, ...parts });
-    });
-
 export const tls: Check = (database) => {
   const { mode } = database.spec.security.tls;
-  if (mode === 'requireTLS') return [];
+  if (mode === 'requireTLS') {
+    const behind = database.status?.members?.find(({ tlsMode = mode }) => tlsMode !== mode);
+    return behind ? [pending(database, `the TLS mode of ${behind.name} is ${behind.tlsMode}`)] : [];
+  }
   const inPods = kubernetesNamespaceOf(database) !== undefined;
   return [
     {
@@ -131,25 +147,54 @@ export const tls: Check = (database) => {
   ];
 };
 
-const BUILD_PROBLEMS: Readonly<Record<string, string>> = {
-  DebugBuild: 'members run a debug build',
-  CriticalAdvisory: 'its version has a critical advisory',
+/** The best build without an advisory that the database's hosts offer. conda-forge's may be debug builds. */
+function offeredBuild({ desired, placed }: Database, { hostsByName }: Installation): string | undefined {
+  const current = desired.version;
+  const hosts = placed
+    .flatMap(({ host }) => hostsByName.get(host)?.facts ?? [])
+    .map((facts) => {
+      const better = (versions: readonly string[]): readonly string[] =>
+        versions.filter(
+          (one) =>
+            compareVersions(one, current) > 0 &&
+            !facts.conda?.includes(one) &&
+            advisoriesFor(one, desired.sharded !== null).length === 0,
+        );
+      return {
+        ...facts,
+        installed: better(facts.executables['mongod'] ?? []),
+        installable: better(facts.installable ?? []),
+      };
+    });
+  const choice = chooseBuild({ series: seriesOf(current) ?? '', current }, hosts);
+  return choice.kind === 'chosen' ? choice.version : undefined;
+}
+
+export const builds: Check = (database, installation) => {
+  const { desired, status } = database;
+  const running = (status?.members ?? []).flatMap(({ version }) => version ?? []);
+  const [advisory] = running.flatMap((one) => advisoriesFor(one, desired.sharded !== null));
+  if (!advisory && !status?.remedies?.some(({ reason }) => reason === 'DebugBuild')) return [];
+  const message = advisory
+    ? `its version is under the critical advisory ${advisory.id}: ${advisory.risk}`
+    : 'members run a debug build';
+  if (running.some((one) => one !== desired.version)) return [pending(database, message)];
+  const offered = offeredBuild(database, installation);
+  if (offered !== undefined) return [change(database, message, { version: offered })];
+  const version = newestOfSeries(seriesOf(desired.version) ?? '')?.version ?? advisory?.fixedIn ?? 'VERSION';
+  const fix = `make the vendor's release ${version} available to its hosts; then change your file, or run`;
+  return [{ message, fix, command: patch(database, { version }) }];
 };
 
-export const builds: Check = (database) =>
-  (database.status?.remedies ?? []).flatMap(({ reason, description }) => {
-    const message = BUILD_PROBLEMS[reason];
-    const version = /such as (\S+)$/.exec(description)?.[1];
-    return message === undefined
-      ? []
-      : { message, fix: description, command: version && patch(database, { version }) };
-  });
+const storageOf = (
+  { metadata }: Database,
+  { storagesByName }: Installation,
+  name = '',
+): Storage | undefined => storagesByName.get(`${metadata.namespace}/${name}`);
 
 export const storagePassword: Check = (database, installation) =>
-  installation.placeholderStorages
-    .filter(({ metadata }) => metadata.namespace === database.metadata.namespace)
-    .map(({ metadata }) => metadata.name)
-    .filter((name) => name === database.spec.backup?.storage || windowStorages(database.spec).includes(name))
+  [...new Set([database.spec.backup?.storage, ...windowStorages(database.spec)])]
+    .filter((name) => installation.placeholderStorages.has(storageOf(database, installation, name)))
     .map((name) => ({
       message: `the password of BackupStorage ${name} is a placeholder`,
       fix: 'its snapshots need that password, so continue on a new storage',
@@ -165,13 +210,11 @@ export const deletion: Check = (database) =>
     ? []
     : [change(database, 'one command can delete it', { deletionProtection: true })];
 
-function enableWindow(database: Database, installation: Installation): ProductionFinding {
+function enableWindow(database: Database, installation: Installation): Failure {
   const { metadata, spec } = database;
-  const usable = installation.storages
-    .filter((one) => one.metadata.namespace === metadata.namespace && one.spec.encryption !== undefined)
-    .filter((one) => !installation.placeholderStorages.includes(one))
-    .map((one) => one.metadata.name);
-  const existing = usable.find((name) => name === spec.backup?.storage) ?? usable[0];
+  const own = storageOf(database, installation, spec.backup?.storage);
+  const isUsable = own?.spec.encryption !== undefined && !installation.placeholderStorages.has(own);
+  const existing = (isUsable ? own : installation.encryptedStorages.get(metadata.namespace))?.metadata.name;
   const recoveryWindow = spec.backup?.recoveryWindow ?? '14d';
   const use = (storage: string): string =>
     patch(database, { backup: { ...(spec.backup && { enabled: true }), storage, recoveryWindow } });
@@ -196,26 +239,38 @@ export const recoveryPoint: Check = (database, installation) => {
   if (isRecent && ready?.status === 'True') return [];
   const remedy = status?.remedies?.find(({ source, losesData }) => source === 'BackupReady' && !losesData);
   const point = latest === undefined ? 'no time can be restored' : `the last restorable time is ${latest}`;
+  const message = ready?.status === 'False' ? `${point}: ${ready.message}` : point;
+  if (remedy === undefined && IN_PROGRESS.includes(ready?.reason ?? '')) {
+    const { namespace, name } = database.metadata;
+    const command = belay(namespace, 'wait', 'mongodb', name, '--for', 'condition=BackupReady');
+    return [{ message, fix: 'wait; Belay takes the backup that it needs', command }];
+  }
   return [
     {
-      message: ready?.status === 'False' ? `${point}: ${ready.message}` : point,
+      message,
       fix: remedy?.description ?? 'correct any cause, and take a backup',
-      command: remedy?.command ?? backUpText(desiredFrom(database)) ?? describe(database),
+      command: remedy?.command ?? backUpText(database.desired) ?? describe(database),
     },
   ];
 };
 
-export const drill: Check = (database, { now }) => {
+export const drill: Check = (database, installation) => {
   const {
     metadata: { namespace, name },
     spec,
     status,
   } = database;
-  if (!spec.backup?.enabled) return [{ message: 'it has no backups', fix: 'fix recovery-point first' }];
-  const schedule = { backup: { drill: { cron: '0 4 * * sun' } } };
+  if (!spec.backup?.enabled)
+    return [{ ...enableWindow(database, installation), message: 'it has no backups' }];
+  // The default limit is too short for a large database. Another one was the user's choice.
+  const { timeLimit = DEFAULT_LIMIT } = spec.backup.drill ?? {};
+  const schedule = {
+    backup: { drill: { cron: '0 4 * * sun', ...(timeLimit === DEFAULT_LIMIT && { timeLimit: AUTO_LIMIT }) } },
+  };
   const unscheduled = spec.backup.drill?.cron ? [] : [change(database, 'no drill is scheduled', schedule)];
   const { lastProven, lastFailed } = status?.drills ?? {};
-  if (!lastFailed && lastProven && now - Date.parse(lastProven.at) < MAX_DRILL_AGE) return unscheduled;
+  if (!lastFailed && lastProven && installation.now - Date.parse(lastProven.at) < MAX_DRILL_AGE)
+    return unscheduled;
   const inKubernetes = kubernetesNamespaceOf(database);
   return [
     ...unscheduled,

@@ -3,11 +3,23 @@
 import { belay } from '../../../base/commandLine.ts';
 import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
-import { desiredFrom } from '../../../mongodb/plan/index.ts';
 import type { Database, Installation } from './observe.ts';
 
+/** Every failure has a command. */
+export interface Failure {
+  readonly message: string;
+  readonly fix: string;
+  readonly command: string;
+}
+
+export const RESTART_AGENT = 'sudo systemctl restart belay-agent';
+export const ADD_HOST: string = belay(null, 'host', 'token', '--setup');
+
+export const describe = ({ metadata }: Database): string =>
+  belay(metadata.namespace, 'describe', 'mongodb', metadata.name);
+
 export const kubernetesNamespaceOf = (database: Database): string | undefined =>
-  scopeOf(desiredFrom(database)).kubernetesNamespace;
+  scopeOf(database.desired).kubernetesNamespace;
 
 export function patch(database: Database, spec: object): string {
   const { namespace, name } = database.metadata;
@@ -16,16 +28,29 @@ export function patch(database: Database, spec: object): string {
   return inKubernetes ? kubectl(inKubernetes, ...words, '--type', 'merge') : belay(namespace, ...words);
 }
 
+export const change = (database: Database, message: string, spec: object): Failure => ({
+  message,
+  fix: 'run this, and make the same change in your file',
+  command: patch(database, spec),
+});
+
+/** The spec is right already. */
+export const pending = (database: Database, message: string): Failure => ({
+  message,
+  fix: 'the change has not finished; see its progress, or what it waits for',
+  command: describe(database),
+});
+
 /** A command that asks for a bucket, creates a BackupStorage, and continues with `use`. */
 export function withNewStorage(
-  { storages }: Installation,
+  { storagesByName }: Installation,
   database: Database | undefined,
   use: (storage: string) => string,
 ): string {
   const { namespace = 'default', name: base = 'state' } = database?.metadata ?? {};
-  const taken = new Set(storages.map(({ metadata }) => metadata.name));
   let name = base;
-  for (let number = 2; taken.has(`${name}-backups`); number++) name = `${base}-${number}`;
+  for (let number = 2; storagesByName.has(`${namespace}/${name}-backups`); number++)
+    name = `${base}-${number}`;
   const storage = `${name}-backups`;
   const files = ['-f', `${storage}.secrets.yaml`, '-f', `${storage}.yaml`];
   const inKubernetes = database && kubernetesNamespaceOf(database);

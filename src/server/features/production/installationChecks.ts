@@ -4,19 +4,23 @@ import type { ProductionFinding } from '../../../api/production.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatCount, formatDuration, formatList, type Millis, SECOND } from '../../../base/units.ts';
 import { catalogAgeWarning } from '../../../model/mongodb/catalog.ts';
-import { managerOf } from '../../objects/managed.ts';
+import { compareSeries, DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
+import type { HostWarning } from '../../../protocol/facts.ts';
+import { lacks } from '../../../protocol/features.ts';
+import { listUserResources, managerOf } from '../../objects/managed.ts';
 import { isTested } from '../notifications/destinations.ts';
 import { needsIdentity } from '../state/folder.ts';
 import { scheduleCommand, scheduleProblem } from '../state/schedule.ts';
-import { withNewStorage } from './fixes.ts';
-import type { Installation } from './observe.ts';
+import { ADD_HOST, type Failure, RESTART_AGENT, withNewStorage } from './fixes.ts';
+import type { Host, Installation } from './observe.ts';
 
-type Findings = readonly ProductionFinding[];
+type Findings = readonly Failure[];
 
 const MAX_CLOCK_OFFSET: Millis = 2 * SECOND;
 const KERNEL_CODES = ['KernelSetting', 'ProcessLimit'];
+const RAISE_LIMITS = `printf '[Service]\\nLimitNOFILE=64000\\nLimitNPROC=64000\\n' | sudo install -D -m 644 /dev/stdin /etc/systemd/system/belay-agent.service.d/zz-limits.conf && sudo systemctl daemon-reload && ${RESTART_AGENT}`;
 
-const when = (applies: boolean, finding: ProductionFinding): Findings => (applies ? [finding] : []);
+const when = (applies: boolean, finding: Failure): Findings => (applies ? [finding] : []);
 
 export function hosts({ hosts: all, databases }: Installation): Findings {
   const needed = databases.length === 0 || databases.some(({ spec }) => spec.platform === 'hosts');
@@ -24,46 +28,68 @@ export function hosts({ hosts: all, databases }: Installation): Findings {
     ...when(needed && all.length < 3, {
       message: `the installation has ${formatCount(all.length, 'host')}`,
       fix: 'on each new host, run the command that this prints',
-      command: belay(null, 'host', 'token', '--setup'),
+      command: ADD_HOST,
     }),
     ...all.flatMap(({ metadata: { name }, facts }) =>
       when(facts === null, {
         message: `${name} is not connected`,
         fix: 'start its agent on that host',
-        command: 'sudo systemctl restart belay-agent',
+        command: RESTART_AGENT,
       }),
     ),
   ];
 }
 
 export const clocks = (installation: Installation): Findings =>
-  installation.hosts.flatMap(({ metadata: { name }, clockOffset }) =>
+  installation.hosts.flatMap(({ metadata: { name }, facts, clockOffset }) =>
     clockOffset === null
-      ? { message: `${name} did not report its time`, fix: 'run an agent of Belay 0.4.0 or later there' }
+      ? {
+          message: `${name} did not report its time`,
+          fix: `${facts && lacks(facts, 'clock') ? 'upgrade Belay and ' : ''}restart the agent on that host`,
+          command: RESTART_AGENT,
+        }
       : when(Math.abs(clockOffset) > MAX_CLOCK_OFFSET, {
           message: `${name} is ${formatDuration(Math.abs(clockOffset))} ${clockOffset > 0 ? 'ahead' : 'behind'}`,
-          fix: "turn on NTP on that host and on the control plane's machine",
+          fix: "turn on NTP on that host and on the control plane's machine; this needs chrony or systemd-timesyncd",
           command: 'sudo timedatectl set-ntp true',
         }),
   );
 
-/** One finding for each distinct warning of the agents. */
-function hostWarnings(installation: Installation, selects: (code: string) => boolean): Findings {
-  const warnings = installation.hosts.flatMap(({ metadata, facts }) =>
-    (facts?.warnings ?? [])
-      .filter(({ code }) => selects(code))
-      .map((one) => ({ ...one, host: metadata.name })),
+/** Turns the agents' warnings into findings, and merges those that several hosts have. */
+function hostWarnings<T extends ProductionFinding>(
+  installation: Installation,
+  findingsOf: (warning: HostWarning, host: Host) => readonly T[],
+): readonly T[] {
+  const all = installation.hosts.flatMap((host) =>
+    (host.facts?.warnings ?? [])
+      .flatMap((one) => findingsOf(one, host))
+      .map((finding) => ({ finding, name: host.metadata.name })),
   );
-  return [...Map.groupBy(warnings, ({ message }) => message)].map(([message, same]) => ({
-    message: `${formatList(same.map(({ host }) => host))}: ${message}`,
-    ...(same[0]?.code === 'KernelSetting'
-      ? { fix: 'run this on those hosts', command: 'sudo belay setup agent --tune-kernel' }
-      : { fix: same[0]?.fix ?? '' }),
-  }));
+  return [...Map.groupBy(all, ({ finding }) => JSON.stringify(finding)).values()].flatMap((same) =>
+    same.slice(0, 1).map(({ finding }) => ({
+      ...finding,
+      message: `${formatList(same.map(({ name }) => name))}: ${finding.message}`,
+    })),
+  );
 }
 
-export const kernel = (installation: Installation): Findings =>
-  hostWarnings(installation, (code) => KERNEL_CODES.includes(code));
+/** Huge pages harm the series before 8.0, so the oldest one decides. */
+const oldestSeries = (hosts: readonly Host[]): string | undefined =>
+  [...new Set(hosts.flatMap(({ members }) => members.flatMap(({ series }) => series ?? [])))].sort(
+    compareSeries,
+  )[0];
+
+export function kernel(installation: Installation): Findings {
+  const forEmptyHost = oldestSeries(installation.hosts) ?? DEFAULT_SERIES;
+  return hostWarnings(installation, ({ code, message, fix }, host) => [
+    ...when(code === 'KernelSetting', {
+      message,
+      fix: `${fix}, or run this on each host`,
+      command: `sudo belay setup agent --tune-kernel ${oldestSeries([host]) ?? forEmptyHost}`,
+    }),
+    ...when(code === 'ProcessLimit', { message, fix, command: RAISE_LIMITS }),
+  ]);
+}
 
 export const anyDatabase = ({ databases }: Installation): Findings =>
   when(databases.length === 0, {
@@ -76,7 +102,12 @@ export const userPasswords = ({ placeholderUsers }: Installation): Findings =>
   placeholderUsers.map((user) => {
     const { namespace, name } = user.metadata;
     const message = `the password of MongoDBUser ${namespace}/${name} is a placeholder`;
-    if (managerOf(user) !== undefined) return { message, fix: 'change its Secret in Kubernetes' };
+    if (managerOf(user) !== undefined)
+      return {
+        message,
+        fix: `change the Secret that this lists for user ${user.spec.username}`,
+        command: listUserResources(namespace),
+      };
     return {
       message,
       fix: 'remove the Secret from your file, and give the application a generated password',
@@ -124,18 +155,20 @@ export function stateBackup(installation: Installation): Findings {
   const problem = scheduleProblem(schedule, now);
   return when(problem !== null || newer.length > 0, {
     message: problem ?? `the last state backup lacks the credentials of ${formatList(newer)}`,
-    fix: 'take one now',
+    fix: schedule.status?.failure ? 'correct the cause, and take one now' : 'take one now',
     command: scheduleCommand(schedule.spec),
   });
 }
 
-export function advice(installation: Installation): Findings {
+export function advice(installation: Installation): readonly ProductionFinding[] {
   const outdated = catalogAgeWarning(installation.now);
   const unplaced = installation.hosts
     .filter(({ spec }) => Object.keys(spec.failureDomains ?? {}).length === 0)
     .map(({ metadata }) => metadata.name);
   return [
-    ...hostWarnings(installation, (code) => !KERNEL_CODES.includes(code)),
+    ...hostWarnings(installation, ({ code, message, fix }) =>
+      KERNEL_CODES.includes(code) ? [] : [{ message, fix }],
+    ),
     ...when(unplaced.length > 0, {
       message: `${formatList(unplaced)}: the rack or zone is unknown`,
       fix: 'declare it for each host',

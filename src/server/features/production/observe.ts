@@ -1,35 +1,63 @@
-/** Reads what the production checks need. */
+/** Reads what the production checks need. Kinds that can have many objects come from the informer's cache. */
 
-import type { Millis } from '../../../base/units.ts';
+import type { Bytes, Millis } from '../../../base/units.ts';
 import type { HostReport } from '../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { SELFTEST_LABEL } from '../../../model/kinds/selftest.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
+import { seriesOf } from '../../../model/mongodb/series.ts';
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { passwordSecretOf } from '../../../mongodb/effects/protection/backup/storages.ts';
+import { type Group, isRouter } from '../../../mongodb/plan/core/topology.ts';
+import type { Desired } from '../../../mongodb/plan/core/types.ts';
+import { desiredFrom, groupsOf } from '../../../mongodb/plan/index.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
+import { SMALL } from '../../../mongodb/plan/status/memory.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
 import type { ApiDeps } from '../../deps.ts';
+import { batches } from '../metrics/exposition.ts';
 import { DESTINATION_KIND, type StoredDestination } from '../notifications/destinations.ts';
 import { SCHEDULE_KEY, type StoredSchedule } from '../state/schedule.ts';
 
-export type Database = StoredObject<'MongoDB'>;
+export type Storage = StoredObject<'BackupStorage'>;
+
+export interface Database extends StoredObject<'MongoDB'> {
+  readonly desired: Desired;
+  readonly placed: readonly Placed[];
+}
+
+/** A member that has a host. */
+export interface Placed {
+  readonly host: string;
+  readonly group: Group;
+  /** As declared, or what a member with the default cache needs. */
+  readonly memory: Bytes;
+  readonly series: string | undefined;
+}
 
 export interface Host extends StoredObject<'Host'> {
   /** Null unless the agent is connected. */
   readonly facts: HostReport['facts'] | null;
   /** The least by which its clock is ahead of the control plane's. Null if the agent did not answer. */
   readonly clockOffset: Millis | null;
+  /** The members of all checked databases on this host, and their total memory. */
+  readonly members: readonly Placed[];
+  readonly memoryTaken: Bytes;
 }
 
 export interface Installation {
   readonly now: Millis;
   readonly hosts: readonly Host[];
+  readonly hostsByName: ReadonlyMap<string, Host>;
   readonly databases: readonly Database[];
-  readonly storages: readonly StoredObject<'BackupStorage'>[];
-  readonly placeholderStorages: readonly StoredObject<'BackupStorage'>[];
+  readonly storages: readonly Storage[];
+  /** By `namespace/name`. */
+  readonly storagesByName: ReadonlyMap<string, Storage>;
+  readonly placeholderStorages: ReadonlySet<Storage | undefined>;
+  /** For each namespace, a storage that is encrypted with a proper password. */
+  readonly encryptedStorages: ReadonlyMap<string, Storage>;
   readonly placeholderUsers: readonly StoredObject<'MongoDBUser'>[];
   readonly destinations: readonly StoredDestination[];
   readonly stateSchedule: StoredSchedule | null;
@@ -38,14 +66,37 @@ export interface Installation {
 const PLACEHOLDER =
   /^(change|replace)[-_ ]?(me|this|it)|^(your|my)[-_ ]?(password|secret)|^<.*>$|^(password|secret|admin|example|test|mongo(db)?)[\d!]*$/i;
 
-const isInService = (database: Database): boolean =>
+const isInService = (database: StoredObject<'MongoDB'>): boolean =>
   !isWatched(database) &&
   !database.spec.suspend &&
   database.metadata.deletionTimestamp === null &&
   !(SELFTEST_LABEL in database.metadata.labels) &&
   !isScratchDatabase(database.metadata.annotations);
 
-async function observeHost({ agents, clock }: ApiDeps, host: StoredObject<'Host'>): Promise<Host> {
+export const fullName = ({ metadata }: Pick<StoredObject, 'metadata'>): string =>
+  `${metadata.namespace}/${metadata.name}`;
+
+function observeDatabase(database: StoredObject<'MongoDB'>): Database {
+  const desired = desiredFrom(database);
+  const series = seriesOf(desired.version);
+  const placed = (database.status?.members ?? []).flatMap(
+    ({ hostName: host, role, replicaSet, replaces, external }) => {
+      const group = groupsOf(desired).find((one) =>
+        role === 'router' ? isRouter(one) : one.name === replicaSet,
+      );
+      if (host === undefined || group === undefined || replaces !== undefined || external) return [];
+      return { host, group, series, memory: group.component.memoryBytes ?? SMALL };
+    },
+  );
+  return { ...database, desired, placed };
+}
+
+async function observeHost(
+  { agents, clock }: ApiDeps,
+  stored: StoredObject<'Host'>,
+  members: readonly Placed[] = [],
+): Promise<Host> {
+  const host = { ...stored, members, memoryTaken: totalMemory(members) };
   const { name } = host.metadata;
   const report = agents.host(name);
   if (!report?.connected) return { ...host, facts: null, clockOffset: null };
@@ -58,31 +109,56 @@ async function observeHost({ agents, clock }: ApiDeps, host: StoredObject<'Host'
   return { ...host, facts: report.facts, clockOffset };
 }
 
-export async function observeInstallation(deps: ApiDeps): Promise<Installation> {
-  const { store, secrets, clock } = deps;
-  async function withPlaceholder<T>(
-    objects: readonly T[],
-    secretOf: (object: T) => string | null,
-  ): Promise<T[]> {
-    const found: T[] = [];
-    for (const object of objects) {
+export const totalMemory = (members: readonly Placed[]): Bytes =>
+  members.reduce((sum, { memory }) => sum + memory, 0);
+
+async function withPlaceholder<T>(
+  { secrets }: ApiDeps,
+  objects: readonly T[],
+  secretOf: (object: T) => string | null,
+): Promise<T[]> {
+  const found: T[] = [];
+  for await (const batch of batches(objects))
+    for (const object of batch) {
       const name = secretOf(object);
       const password = name === null ? null : await secrets.get(name);
       if (password !== null && PLACEHOLDER.test(password.reveal().trim())) found.push(object);
     }
-    return found;
-  }
-  const hosts = (await listAll(store, 'Host')).filter(
-    ({ metadata, spec }) => !spec.lost && !isDedicatedHost(metadata.name),
+  return found;
+}
+
+export async function observeInstallation(deps: ApiDeps): Promise<Installation> {
+  const { store, informer, clock } = deps;
+  const databases: Database[] = [];
+  for await (const batch of batches(informer.all('MongoDB')))
+    databases.push(...batch.filter(isInService).map(observeDatabase));
+  const members = Map.groupBy(
+    databases.flatMap(({ placed }) => placed),
+    ({ host }) => host,
   );
-  const storages = await listAll(store, 'BackupStorage');
+  const hosts = await Promise.all(
+    informer
+      .all('Host')
+      .filter(({ metadata, spec }) => !spec.lost && !isDedicatedHost(metadata.name))
+      .sort((a, b) => a.metadata.name.localeCompare(b.metadata.name))
+      .map((host) => observeHost(deps, host, members.get(host.metadata.name))),
+  );
+  const storages = informer.all('BackupStorage');
+  const placeholderStorages = new Set(await withPlaceholder(deps, storages, passwordSecretOf));
+  const encrypted = storages.filter(
+    (one) => one.spec.encryption !== undefined && !placeholderStorages.has(one),
+  );
   return {
-    hosts: await Promise.all(hosts.map((host) => observeHost(deps, host))),
-    databases: (await listAll(store, 'MongoDB')).filter(isInService),
+    hosts,
+    hostsByName: new Map(hosts.map((host) => [host.metadata.name, host])),
+    databases,
     storages,
-    placeholderStorages: await withPlaceholder(storages, passwordSecretOf),
+    storagesByName: new Map(storages.map((one) => [fullName(one), one])),
+    placeholderStorages,
+    encryptedStorages: new Map(encrypted.map((one) => [one.metadata.namespace, one])),
     placeholderUsers: await withPlaceholder(
-      await listAll(store, 'MongoDBUser'),
+      deps,
+      informer.all('MongoDBUser'),
       ({ metadata, spec: { passwordSecretKeyRef: given } }) =>
         given ? namedSecret(metadata.namespace, given.name, given.key) : null,
     ),
