@@ -27,8 +27,16 @@ function missingRequirement(): string | null {
   return has('unshare', ...UNSHARE, 'true') ? null : 'this environment does not allow new namespaces';
 }
 
-/** Declares one test that runs `suite`, the tests of `file`, in isolation. Where that is impossible it skips, except in CI. */
-export function isolated(title: string, file: string, suite: () => void): void {
+/**
+ * Declares one test that runs `suite`, the tests of `file`, in isolation. Where that is impossible it skips, except in CI.
+ * `prepare` runs first and can download; it returns environment variables for the suite.
+ */
+export function isolated(
+  title: string,
+  file: string,
+  suite: () => void,
+  prepare?: () => Promise<NodeJS.ProcessEnv>,
+): void {
   if (process.env[INSIDE] !== undefined) {
     suite();
     return;
@@ -51,7 +59,7 @@ export function isolated(title: string, file: string, suite: () => void): void {
       ['--pdeathsig', 'KILL', 'unshare', ...UNSHARE, 'sh', '-c', '"$@"; exit $?', 'sh', ...vitest],
       {
         cwd: ROOT,
-        env: { ...process.env, [INSIDE]: '1' },
+        env: { ...process.env, ...(await prepare?.()), [INSIDE]: '1' },
         stdio: ['ignore', 'inherit', 'inherit'],
       },
     );

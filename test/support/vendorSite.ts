@@ -23,7 +23,7 @@ export interface VendorSite {
 }
 
 /** The programs, and the libraries that the build brings. */
-async function archiveOf(version: string): Promise<Buffer> {
+export async function archiveOf(version: string): Promise<Buffer> {
   const programs = ['mongod', 'mongos'].map((name) => path.join(MONGODB_DIR, version, 'bin', name));
   const libraries = (await run('ldd', programs)).stdout.match(/(?<=\/bin\/\.\.\/lib\/)\S+/g) ?? [];
   const files = new Set([

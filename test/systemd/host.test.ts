@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import type { ProductionReport } from '../../src/api/production.ts';
 import { HOUR } from '../../src/base/units.ts';
 import { Guest } from '../support/systemd/guest.ts';
 import { buildImage } from '../support/systemd/image.ts';
@@ -87,6 +88,28 @@ test('doctor reports kernel settings and startup warnings', async () => {
   expect(await guest.run(`${BELAY} doctor`)).toMatch(/host +db1: vm.swappiness is 60.*mongod +db1: /s);
 });
 
+async function kernelCheck() {
+  const { checks }: ProductionReport = JSON.parse(
+    await guest.run('belay doctor --production -o json || true'),
+  );
+  return checks.find(({ id }) => id === 'kernel');
+}
+
+async function expectTunedKernel() {
+  const settings =
+    await guest.run(`cd /proc/sys; cat vm/swappiness vm/max_map_count net/ipv4/tcp_keepalive_time
+    cd /sys/kernel/mm/transparent_hugepage; grep -ho '\\[.*]' enabled defrag; cat khugepaged/max_ptes_none`);
+  expect(settings.split('\n')).toEqual(['1', '262144', '120', '[always]', '[defer+madvise]', '0']);
+  expect(await kernelCheck()).toMatchObject({ result: 'passed' });
+}
+
+test("the production check's fix tunes the kernel", async () => {
+  const command = (await kernelCheck())?.findings[0]?.command ?? '';
+  expect(await guest.run(command.replace('sudo ', ''))).toContain('tuned the kernel for MongoDB 8.0');
+  await guest.until(`belay get host db1 -o json | grep '"connected": true'`);
+  await expectTunedKernel();
+});
+
 test('setting the host up again restarts the agent, keeps its settings and leaves mongod running', async () => {
   const read = async () => ({
     agent: await guest.run('systemctl show --property=MainPID belay-agent'),
@@ -118,11 +141,12 @@ test('upgrading the package restarts both services, and not mongod', async () =>
   expect(await guest.run('systemctl cat belay-agent')).toContain('# revision 2');
 });
 
-test('a reboot shuts mongod down cleanly, and the database returns with its limits', async () => {
+test('a reboot shuts mongod down cleanly, and the database returns with its limits and kernel settings', async () => {
   await guest.reboot();
   await guest.until(`[ $(grep -c 'Transition to primary complete' ${LOG}) -ge 2 ] && ${STATUS}`);
   await guest.run(`${BELAY} wait mongodb orders --for Ready`);
   await expectLimits();
+  await expectTunedKernel();
   expect(await guest.run(`grep -c 'mongod shutdown complete' ${LOG}`)).toBe('1');
   expect(await guest.run('systemctl --failed --no-legend')).toBe('');
 });

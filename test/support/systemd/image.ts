@@ -29,15 +29,15 @@ rm linux-image-*.deb
 chroot . depmod $(ls lib/modules)`;
 
 /** Cached between runs. */
-export async function debianRoot(): Promise<string> {
-  const root = path.join(CACHE, 'bookworm');
+export async function debianRoot(name: string, packages: string, finish = ''): Promise<string> {
+  const root = path.join(CACHE, name);
   if (fs.existsSync(`${root}.complete`)) return root;
   fs.rmSync(root, { recursive: true, force: true });
   fs.mkdirSync(root, { recursive: true });
   // In its own mount namespace, an interrupted debootstrap leaves nothing mounted.
-  const options = ['--variant=minbase', `--include=${PACKAGES}`];
+  const options = ['--variant=minbase', `--include=${packages}`];
   await run('unshare', ['--mount', 'debootstrap', ...options, 'bookworm', root]);
-  await run('sh', ['-ec', KERNEL], { cwd: root });
+  await run('sh', ['-ec', finish], { cwd: root });
   fs.rmSync(path.join(root, 'var/cache/apt'), { recursive: true });
   fs.writeFileSync(`${root}.complete`, '');
   return root;
@@ -49,7 +49,7 @@ export interface Image {
 }
 
 export async function buildImage(scratch: string): Promise<Image> {
-  const [debian, root] = [await debianRoot(), path.join(scratch, 'root')];
+  const [debian, root] = [await debianRoot('bookworm', PACKAGES, KERNEL), path.join(scratch, 'root')];
   await run('cp', ['-a', debian, root]);
   const at = (file: string): string => {
     fs.mkdirSync(path.dirname(path.join(root, file)), { recursive: true });
