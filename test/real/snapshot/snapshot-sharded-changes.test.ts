@@ -108,7 +108,10 @@ test('resharding ends the range, and a snapshot waits for its end', async () => 
   const pointInTime = new Date(Date.parse(restorableUntil) + 1000).toISOString();
   expect(await refusal({ backup: wider, pointInTime })).toContain(RESHARDED);
   await backups.request('later', SNAPSHOT);
-  await backups.until('later', ({ message = '' }) => message.includes('resharding'));
+  // The end of the range also starts a base backup, which can be first in the queue.
+  const queued = await backups.until('later', ({ message = '' }) => /resharding|for backup /.test(message));
+  const first = /for backup (\S+)/.exec(queued.message ?? '')?.[1] ?? 'later';
+  await backups.until(first, ({ message = '' }) => message.includes('resharding'));
   await db.command({ abortReshardCollection: 'bank.indexed' });
   await resharding;
   expect(await backups.finished('later')).toMatchObject({ state: 'Succeeded' });
