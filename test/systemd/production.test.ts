@@ -11,7 +11,7 @@ import { type Receiver, startReceiver } from '../support/receiver.ts';
 import { installWeed, startS3, type TestS3 } from '../support/s3.ts';
 import { boot, prepareHosts, shell } from '../support/systemd/containers.ts';
 
-const PAGE = read('docs/tasks/production.md');
+const PAGE = read('docs/tutorials/production.md');
 /** The last command is the optional self-test. */
 const COMMANDS = commandsOf(PAGE).slice(0, -1);
 const PATIENCE = { timeout: 180_000, interval: 2_000 };

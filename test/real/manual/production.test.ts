@@ -85,7 +85,7 @@ describe.runIf(canMount())('production', () => {
   afterAll(() => Promise.all([stack?.stop(), s3?.close(), receiver?.close()]));
 
   test('twelve commands satisfy the checks', async () => {
-    const commands = commandsOf(read('docs/tasks/production.md')).slice(0, -1);
+    const commands = commandsOf(read('docs/tutorials/production.md')).slice(0, -1);
     expect(commands).toHaveLength(12);
     for (const { text, output } of commands.filter(({ text }) => !/apt |belay setup/.test(text))) {
       const command = text

@@ -59,7 +59,7 @@ test.for(['without PBM', 'for all types'])(
     onTestFinished(() => stack.stop());
     for (const [index, host] of HOSTS.entries())
       await stack.startAgent(host, { address: os.hostname(), portsFrom: index * 4 });
-    const [{ text = '', output = [] } = {}] = commandsOf(read('docs/tasks/production.md')).slice(-1);
+    const [{ text = '', output = [] } = {}] = commandsOf(read('docs/tutorials/production.md')).slice(-1);
     const file = path.join(stack.dir, 'selftest.json');
     const own: Record<string, string> = { 'orders-backups': 'disk', 'selftest.json': file };
     const args = (all ? text.replace(' --recovery-window', '') : text)
