@@ -224,6 +224,14 @@ test("wait shows the members' progress and ends when the condition holds", async
   );
 });
 
+test('a wait for another condition of a Ready database says why it does not hold', async () => {
+  await ready();
+  const { code, err } = await cli.belay(['wait', 'mongodb/orders', '--for=Blocked', '--timeout=2s']);
+  expect(code).toBe(3);
+  expect(err).toMatch(/^ {2}Blocked is False: \w/m);
+  expect(err).toMatch(/WaitTimedOut: .*; Blocked is False: \w/);
+});
+
 test('a wait that times out exits with 3 and names the condition', async () => {
   await cli.close();
   cli = await makeCli(undefined, []);

@@ -162,6 +162,8 @@ export interface FollowOptions {
   readonly reached: (object: ApiObject | null) => boolean;
   /** The goal, for error messages. */
   readonly goal: string;
+  /** Why the goal is not reached, if the phase does not say so. */
+  readonly obstacle?: (object: ApiObject) => string | undefined;
 }
 
 /**
@@ -180,7 +182,8 @@ export async function follow(context: Context, options: FollowOptions): Promise<
   let database: ApiObject | null = null;
   const done = (): boolean => {
     if (last !== null && !context.quiet) {
-      const own = progressLines(last);
+      const obstacle = options.obstacle?.(last);
+      const own = [...progressLines(last), ...(obstacle ? [`  ${obstacle}`] : [])];
       paint(
         database === null || database === last ? own : [...own, ...problemLines(database, 5, own.join())],
       );
@@ -223,7 +226,7 @@ const deletedError = ({ kind, name, goal }: FollowOptions): BelayError =>
   permanent('Deleted', `${kind.plural}/${name} was deleted while waiting for ${goal}`);
 
 function timedOut(
-  { kind, namespace, name, goal, timeoutMillis }: FollowOptions,
+  { kind, namespace, name, goal, timeoutMillis, obstacle }: FollowOptions,
   last: ApiObject | null,
   database: ApiObject | null,
 ): BelayError {
@@ -236,7 +239,7 @@ function timedOut(
       : `${jobState === undefined ? `phase ${phase ?? 'Pending'}` : jobState}: ${inLine(message ?? now ?? 'no status yet')}`;
   return new BelayError(
     'WaitTimedOut',
-    `timed out after ${formatLimit(timeoutMillis)} waiting for ${goal}; ${state}`,
+    `timed out after ${formatLimit(timeoutMillis)} waiting for ${goal}; ${inLine((last && obstacle?.(last)) ?? state)}`,
     {
       retry: 'later',
       fix: `${remedy}for details, run: ${belay(kind.namespaced ? namespace : null, 'describe', kind.plural, name)}`,

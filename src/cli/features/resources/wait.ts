@@ -37,6 +37,7 @@ export async function waitFor(
       // As in kubectl, the timeout covers all the objects.
       timeoutMillis: Math.max(1, until - context.now()),
       reached,
+      obstacle: (current) => unmetCondition(goal, current),
       goal: `${goal} on ${kind.plural}/${name}`,
     });
     const reference = `${kind.plural}/${name}`;
@@ -88,6 +89,14 @@ export function goalTest(goal: string): (object: ApiObject | null) => boolean {
     return condition !== undefined && equalsIgnoreCase(condition.status, value ?? 'True');
   };
   return (object) => object !== null && isCurrent(object) && holds(object);
+}
+
+/** A Ready object shows no activity, so only the awaited condition can say why the wait continues. */
+function unmetCondition(goal: string, object: ApiObject): string | undefined {
+  const { phase, conditions = [] } = statusOf(object);
+  const { name, value = 'True' } = parseGoal(goal) ?? {};
+  const unmet = conditions.find((c) => equalsIgnoreCase(name, c.type) && !equalsIgnoreCase(c.status, value));
+  return phase === 'Ready' && unmet ? `${unmet.type} is ${unmet.status}: ${unmet.message}` : undefined;
 }
 
 const STATUSES = ['True', 'False', 'Unknown'];
