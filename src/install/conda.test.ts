@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../test/support/agent/scratch.ts';
-import { condaSource } from './conda.ts';
+import { causeOf, condaSource } from './conda.ts';
 
 test.each([
   { home: '.', kept: false },
@@ -26,3 +26,17 @@ test.each([
     expect(existsSync(readFileSync(join(folder.path, 'used'), 'utf8'))).toBe(kept);
   },
 );
+
+test("a failure shows micromamba's cause, without its log, its advice or a URL", () => {
+  const message = [
+    'Download error (6) Could not resolve hostname [https://user:secret@example.com/repodata.json.zst]',
+    'If you run into this error repeatedly, your package cache may be corrupted.',
+    'Please try running `mamba clean -a` to remove this cache before retrying the operation.',
+  ].join('\n    ');
+  const log = [
+    { level: 'warning', message: 'Retrying in 2 seconds', source: 'libmamba' },
+    { level: 'critical', message, source: 'libmamba' },
+  ];
+  for (const output of [message, JSON.stringify({ log_history: log }, null, 4)])
+    expect(causeOf(output)).toBe('Download error (6) Could not resolve hostname <url>');
+});

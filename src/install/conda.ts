@@ -81,14 +81,25 @@ async function run(
     const child = execFile(client, args, { env, maxBuffer: 64 * MIB }, (error, stdout, stderr) => {
       signal.removeEventListener('abort', stop);
       if (error === null) return resolve(stdout);
-      const output = (stderr || stdout)
-        .replace(/\w+:\/\/\S+/g, '<url>')
-        .replace(/\s+/g, ' ')
-        .trim();
-      reject(new Error(`${client} ${args[0]} failed: ${output.slice(-300) || (error.signal ?? error.code)}`));
+      reject(
+        new Error(
+          `${client} ${args[0]} failed: ${causeOf(stderr || stdout) || (error.signal ?? error.code)}`,
+        ),
+      );
     });
     // Not execFile's `signal` option, which reports the abort before the client has stopped writing.
     const stop = (): boolean => child.kill('SIGKILL');
     signal.addEventListener('abort', stop);
   });
+}
+
+/** With `--json`, mamba prints its log as a document. Its errors end with general advice, which would displace the cause. */
+export function causeOf(output: string): string {
+  const logged = /"level": "critical",.*?"message": "((?:[^"\\]|\\.)*)"/s.exec(output)?.[1];
+  return (logged?.replaceAll('\\n', ' ') ?? output)
+    .replace(/If you run into this error repeatedly.*/s, '')
+    .replace(/\[?\w+:\/\/\S+/g, '<url>')
+    .replace(/\s+/g, ' ')
+    .trim()
+    .slice(-300);
 }
