@@ -66,13 +66,10 @@ export function Adoption({ database }: DatabaseProps): ReactNode {
           rowKey={({ address, application }) => `${address} ${application}`}
           empty={
             <Empty
-              title={
-                clients
-                  ? 'No client has used the old member in the last hour'
-                  : 'The old member does not respond'
-              }
+              title={clients ? 'No client of the old member was found' : 'The old member does not respond'}
             >
-              An application that has been running for longer may still have the old connection string.
+              The member's recent log may cover only minutes, so unlisted applications may still have the old
+              connection string.
             </Empty>
           }
           columns={{

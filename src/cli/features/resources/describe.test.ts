@@ -93,3 +93,12 @@ test('the cause and the remedies of an outage come first, and once', async () =>
   ]);
   for (const once of [message, block.message]) expect(text.split(once)).toHaveLength(2);
 });
+
+test.each([
+  ['Moving', ['db1:27017', 'db2:27017'], 'Moving; old members: db1:27017, db2:27017'],
+  ['Finished', [], 'Finished'],
+])('an adoption shows the stage %s and its old members', async (stage, externalMembers, text) => {
+  expect(await described('MongoDB', { adoption: { stage, externalMembers } })).toMatch(
+    new RegExp(`^Adoption +${text}$`, 'm'),
+  );
+});

@@ -182,7 +182,11 @@ function phaseLines(
   ];
 }
 
+const adoptionText = ({ stage, externalMembers }: NonNullable<AnyStatus['adoption']>): string =>
+  externalMembers.length === 0 ? stage : `${stage}; old members: ${externalMembers.join(', ')}`;
+
 const detailLines = (status: AnyStatus, summary: Summary | null): readonly string[] => [
+  ...(status.adoption ? [pair('Adoption', adoptionText(status.adoption))] : []),
   ...(status.connectionString ? [pair('Connect', status.connectionString)] : []),
   ...(status.publicConnectionString ? [pair('Public', status.publicConnectionString)] : []),
   ...(status.newerVersion
