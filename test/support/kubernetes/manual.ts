@@ -2,19 +2,30 @@
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { commandsOf, missingLines, type ShownCommand } from '../markdown.ts';
+import { blocksOf, commandsOf, missingLines, type ShownCommand } from '../markdown.ts';
 import { read } from '../pages.ts';
 import { ROOT } from '../stack.ts';
 import { setting } from './kubectl.ts';
 import { run } from './tools.ts';
 
+function section(page: string, heading: string): string {
+  const part = read(page)
+    .split(/^## /m)
+    .find((one) => one.startsWith(`${heading}\n`));
+  if (part === undefined) throw new Error(`${page} has no section ${heading}`);
+  return part;
+}
+
 /** The commands of a page, or of its section with this heading. */
 export function clusterCommands(page: string, heading?: string): readonly ShownCommand[] {
-  const text = read(page);
-  const part =
-    heading === undefined ? text : text.split(/^## /m).find((one) => one.startsWith(`${heading}\n`));
-  if (part === undefined) throw new Error(`${page} has no section ${heading}`);
+  const part = heading === undefined ? read(page) : section(page, heading);
   return commandsOf(part).filter((command) => /^(kubectl|helm|vault) /.test(command.text));
+}
+
+/** The `sh` blocks of a section, as one script that stops at the first failure. */
+export function scripts(page: string, heading: string): string {
+  const blocks = blocksOf(section(page, heading)).filter(({ language }) => language === 'sh');
+  return ['set -e', ...blocks.flatMap(({ lines }) => lines)].join('\n');
 }
 
 /** A working directory like a checkout, in which the namespace `mongodb` stands for another. */
@@ -33,7 +44,9 @@ export class Shell {
 
   run(text: string): Promise<string> {
     const env = [`KUBECONFIG=${setting('BELAY_TEST_KUBECONFIG')}`, `IMAGE=${setting('BELAY_TEST_IMAGE')}`];
-    const command = text.replace(/(-n|namespaces?) mongodb\b/g, `$1 ${this.#namespace}`);
+    const command = text
+      .replace(/(-n|namespaces?) mongodb\b/g, `$1 ${this.#namespace}`)
+      .replaceAll('.mongodb.svc', `.${this.#namespace}.svc`);
     return run('env', [...env, ...this.#env, 'bash', '-o', 'pipefail', '-c', command], {
       cwd: this.directory,
     });
