@@ -144,12 +144,11 @@ function sinceLastStart(lines: readonly string[]): readonly string[] {
 }
 
 function sentence({ msg, attr = {} }: LogLine): string {
+  if (msg === '{str}') return textOf(attr['str']);
   const detail = ['error', 'message', 'reason', 'expr']
     .map((key) => textOf(attr[key]))
     .find((text) => text !== '');
-  // Some messages are templates such as "{str}".
-  const text = msg.replace(/\{(\w+)\}/g, (placeholder, key) => textOf(attr[key]) || placeholder);
-  return detail === undefined || (text !== msg && text.includes(detail)) ? text : `${text}: ${detail}`;
+  return detail === undefined ? msg : `${msg}: ${detail}`;
 }
 
 /** The text of a string, a server status or a WiredTiger message, without WiredTiger's time and thread prefix. */
