@@ -44,6 +44,11 @@ test.skipIf(!ownCluster())(
 
     await shell.run(scripts(RECOVERY, 'Back up'));
     expect(await s3.keys('ledger-backups/_control-plane/')).not.toEqual([]);
+    const report = await shell.run(
+      'kubectl -n mongodb exec belay-server-0 -- belay doctor --production || true',
+    );
+    expect(report).toContain('✔ tls');
+    expect(report).not.toMatch(/✔ (hosts|clocks|kernel|failure-domains|memory)/);
     await belay.upgrade({ server: { restoreMode: true } });
     expect(await shell.run(scripts(RECOVERY, 'Restore a state backup'))).toContain(
       `paused mongodb ${belay.namespace}/ledger`,

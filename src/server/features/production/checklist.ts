@@ -42,6 +42,9 @@ const CHECKS: Readonly<Record<string, readonly [requirement: string, ...Check[]]
   advice: ['further recommendations, which fail nothing', shared.advice],
 };
 
+/** Without hosts, these would pass although nothing was read. */
+const NEED_HOSTS = ['hosts', 'clocks', 'kernel', 'failure-domains', 'memory'];
+
 const unchecked = ({ databases, storages }: Installation): readonly string[] => [
   'You have copies of the master key and of the keys and passwords of the storages, away from these machines.',
   ...(storages.some(({ spec }) => spec.type === 'Filesystem')
@@ -62,6 +65,7 @@ export async function productionReport(installation: Installation): Promise<Prod
   const checks: ProductionCheck[] = [];
   for (const [id, [requirement, ...parts]] of Object.entries(CHECKS)) {
     const all = (await Promise.all(parts.map((check) => check(installation)))).flat();
+    if (all.length === 0 && installation.hosts.length === 0 && NEED_HOSTS.includes(id)) continue;
     const findings = all.slice(0, MAX_FINDINGS);
     const otherwise = id === 'advice' ? 'warning' : 'failed';
     const result = all.length === 0 ? 'passed' : otherwise;

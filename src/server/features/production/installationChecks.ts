@@ -11,7 +11,7 @@ import { listUserResources, managerOf } from '../../objects/managed.ts';
 import { isTested } from '../notifications/destinations.ts';
 import { needsIdentity } from '../state/folder.ts';
 import { scheduleCommand, scheduleProblem } from '../state/schedule.ts';
-import { ADD_HOST, type Failure, RESTART_AGENT, withNewStorage } from './fixes.ts';
+import { ADD_HOST, type Failure, kubernetesNamespaceOf, RESTART_AGENT, withNewStorage } from './fixes.ts';
 import type { Host, Installation } from './observe.ts';
 
 type Findings = readonly Failure[];
@@ -116,7 +116,7 @@ export const userPasswords = ({ placeholderUsers }: Installation): Findings =>
   });
 
 /** A destination for some namespaces gets no alert about hosts or the control plane. */
-export function alerts({ destinations }: Installation): Findings {
+export function alerts({ destinations, databases }: Installation): Findings {
   const general = destinations.filter(
     ({ spec }) => spec.format !== 'heartbeat' && spec.namespaces === undefined,
   );
@@ -126,7 +126,7 @@ export function alerts({ destinations }: Installation): Findings {
   return [
     ...when(general.length === 0, {
       message: 'no destination covers the whole installation',
-      fix: "put a webhook's URL into the file webhook.url, and run",
+      fix: `${databases.some(kubernetesNamespaceOf) ? 'declare one in the chart value notifications, or ' : ''}put a webhook's URL into the file webhook.url, and run`,
       command: `${belay(null, 'notifications', 'set', free, '--url-file', 'webhook.url', '--group-alerts')} && ${test(free)}`,
     }),
     ...general.map(({ metadata: { name }, status }) => ({
