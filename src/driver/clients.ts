@@ -1,7 +1,7 @@
 /** Lists the applications that use a member. */
 import type { Db, Document } from 'mongodb';
 import { attempt } from '../base/attempt.ts';
-import { HOUR } from '../base/units.ts';
+import { HOUR, type Millis } from '../base/units.ts';
 import { type Client, clientKey, MOST_CLIENTS } from '../protocol/clients.ts';
 import type { ExternalClient } from '../protocol/external.ts';
 
@@ -23,18 +23,34 @@ export async function readConnected(admin: Db): Promise<readonly Client[]> {
   return unique(open.flatMap((op) => clientOf(op['client'], op['clientMetadata'])));
 }
 
-/** A driver disconnects from a hidden member once it has discovered the others, so the log counts too. */
-export async function readClients(admin: Db, now: Date): Promise<readonly ExternalClient[]> {
+/** When each client of one member was last seen, by the member's clock. */
+export type SeenClients = Map<string, { readonly client: Client; readonly at: Millis }>;
+
+/**
+ * The clients of the last hour. A driver disconnects from a hidden member once it has discovered the others, so the log
+ * counts too. getLog keeps only 1,024 entries, so `seen` carries the clients from one call to the next.
+ */
+export async function readClients(
+  admin: Db,
+  now: Date,
+  seen: SeenClients,
+): Promise<readonly ExternalClient[]> {
   const open = await readConnected(admin);
   const { log = [] } = await admin.command({ getLog: 'global' });
-  const recent = (log as readonly string[])
+  const logged = (log as readonly string[])
     .flatMap(parseEntry)
-    .filter(({ id, t }) => id === CLIENT_METADATA_LOG_ID && now.getTime() - Date.parse(t.$date) < HOUR)
-    .flatMap(({ attr }) => clientOf(attr?.remote, attr?.doc));
-  return unique([
-    ...recent.map((client) => ({ ...client, connected: false })),
-    ...open.map((client) => ({ ...client, connected: true })),
-  ]).slice(0, MOST_CLIENTS);
+    .filter(({ id }) => id === CLIENT_METADATA_LOG_ID)
+    .flatMap(({ t, attr }) =>
+      clientOf(attr?.remote, attr?.doc).map((client) => ({ client, at: Date.parse(t.$date) })),
+    );
+  const newestFirst = [...seen.values(), ...logged, ...open.map((client) => ({ client, at: now.getTime() }))]
+    .filter(({ at }) => now.getTime() - at < HOUR)
+    .sort((a, b) => b.at - a.at);
+  seen.clear();
+  for (const one of newestFirst)
+    if (seen.size < MOST_CLIENTS && !seen.has(clientKey(one.client))) seen.set(clientKey(one.client), one);
+  const connected = new Set(open.map(clientKey));
+  return unique([...seen].map(([key, { client }]) => ({ ...client, connected: connected.has(key) })));
 }
 
 /** Sorted. The last entry of a client wins. */

@@ -66,10 +66,11 @@ export function Adoption({ database }: DatabaseProps): ReactNode {
           rowKey={({ address, application }) => `${address} ${application}`}
           empty={
             <Empty
-              title={clients ? 'No client of the old member was found' : 'The old member does not respond'}
+              title={
+                clients ? 'No recent client of the old member was found' : 'The old member does not respond'
+              }
             >
-              The member's recent log may cover only minutes, so unlisted applications may still have the old
-              connection string.
+              An application that connected earlier may still have the old connection string.
             </Empty>
           }
           columns={{

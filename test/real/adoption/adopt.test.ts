@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { MongoClient } from 'mongodb';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { adopt } from '../../support/external/adopt.ts';
 import { Adoption, onEachHost, startSite } from '../../support/external/adoption.ts';
@@ -107,6 +107,27 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
     );
     const { code, err } = await stack.belay(['adopt', 'finish', 'orders']);
     expect([code, err]).toEqual([2, expect.stringMatching(/192\.0\.2\.1 +checkout/)]);
+  });
+
+  test("the application stays listed after it has left the seed's recent log", async () => {
+    const [seed] = (await orders.progress())?.externalMembers ?? [];
+    const auth = { username: '__system', password: set.key.replace(/\s/g, '') };
+    const connect = (appName: string) => {
+      const client = new MongoClient(`mongodb://${seed}/?authSource=local`, {
+        auth,
+        appName,
+        directConnection: true,
+      });
+      onTestFinished(() => client.close());
+      return client.db('admin');
+    };
+    const admin = connect('noise');
+    for (let line = 0; line < 1100; line++) await admin.command({ setParameter: 1, logLevel: 0 });
+    expect(String((await admin.command({ getLog: 'global' }))['log'])).not.toContain('checkout');
+    await connect('billing').command({ ping: 1 });
+    const listed = async () => (await orders.progress())?.clients?.map((one) => one.application) ?? [];
+    await stack.until(async () => (await listed()).includes('billing'), 'a refreshed list');
+    expect(await listed()).toContain('checkout');
   });
 
   test('finish removes the seed and the old key, stops no old member, and loses no write', async () => {

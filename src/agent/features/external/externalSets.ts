@@ -5,7 +5,7 @@ import { readCollations } from '../../../backup/settings/collations.ts';
 import { readEffectiveSettings } from '../../../backup/settings/effective.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import { readClients, readConnected } from '../../../driver/clients.ts';
+import { readClients, readConnected, type SeenClients } from '../../../driver/clients.ts';
 import { codeOf } from '../../../driver/command.ts';
 import { readDataSize } from '../../../driver/dataSize.ts';
 import { readExternalMember, servesClients } from '../../../driver/member.ts';
@@ -53,6 +53,8 @@ export class ExternalSets {
   readonly #clients: ClientPool;
   /** By the members that were compared. */
   readonly #direct = new Map<string, { readonly at: Millis; readonly found: readonly DirectClient[] }>();
+  /** By member. */
+  readonly #seen = new Map<string, SeenClients>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -165,8 +167,10 @@ export class ExternalSets {
   async #inspectMember(request: InspectRequest, host: string): Promise<Report> {
     const { login, tls } = request;
     const endpoint = endpointOf(host, tls);
+    const seen: SeenClients = this.#seen.get(host) ?? new Map();
+    if (request.depth === 'clients') this.#seen.set(host, seen);
     const attempt = (): Promise<Report> =>
-      readMember(this.#clients.get(endpoint, login).db('admin'), request, this.#clock);
+      readMember(this.#clients.get(endpoint, login).db('admin'), request, this.#clock, seen);
     const read = attempt().catch((failure: unknown) => {
       if (codeOf(failure) === AUTHENTICATION_FAILED || codeOf(failure) === USER_NOT_FOUND)
         return explainRejection(this.#clients.get(endpoint, null).db('admin'));
@@ -222,14 +226,19 @@ const measureData = backgroundReading(
   },
 );
 
-async function readMember(admin: Db, { depth, oplog }: InspectRequest, clock: Clock): Promise<Report> {
+async function readMember(
+  admin: Db,
+  { depth, oplog }: InspectRequest,
+  clock: Clock,
+  seen: SeenClients,
+): Promise<Report> {
   const hello = await admin.command({ hello: 1 });
   const topology = wrongTopology(hello);
   if (topology !== null) return topology;
   const ask = (name: string, command: Document): Promise<Document> => admin.client.db(name).command(command);
   const { database } = await readExternalMember(ask, hello, new ReplicationMonitor());
   if (hello['arbiterOnly'] === true) return { database };
-  if (depth === 'clients') return { database, clients: await readClients(admin, hello['localTime']) };
+  if (depth === 'clients') return { database, clients: await readClients(admin, hello['localTime'], seen) };
   const report = { database, ...(oplog && servesClients(database) && (await oplogOf(admin, hello))) };
   if (depth !== 'details' || !database.writablePrimary) return report;
   const { parsed } = await admin.command({ getCmdLineOpts: 1 });

@@ -32,9 +32,8 @@ function clientsText({ externalMembers, clients }: Adoption): string {
   const seed = inLine(externalMembers.join(', '));
   if (externalMembers.length === 0) return 'No old member is left in the replica set.';
   if (clients === undefined) return `The seed ${seed} does not respond, so its clients are unknown.`;
-  const caveat =
-    "The seed's recent log may cover only minutes, so unlisted applications may still have the old connection string.";
-  if (clients.length === 0) return `No client of the seed ${seed} was found. ${caveat}`;
+  const caveat = 'An application that connected earlier may still have the old connection string.';
+  if (clients.length === 0) return `No recent client of the seed ${seed} was found. ${caveat}`;
   const rows = clients.map(({ address, application = '', connected }) =>
     [address, application, connected ? 'now' : 'in the last hour'].map(inLine),
   );
