@@ -84,6 +84,8 @@ export class Stack {
       XDG_CACHE_HOME: path.join(this.dir, 'cache'),
       // Compiling the source again for every installation would cost seconds per test.
       NODE_COMPILE_CACHE: path.join(ROOT, 'node_modules/.cache/compile'),
+      // Node writes that cache on exit, and tests end their agents with SIGKILL.
+      NODE_OPTIONS: `--import="data:text/javascript,import m from 'node:module';setTimeout(m.flushCompileCache,20e3).unref()"`,
       ...options.env,
     } as Record<string, string>;
   }
