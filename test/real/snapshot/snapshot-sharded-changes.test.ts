@@ -122,7 +122,9 @@ test('a shard that is removed by hand ends the range, and snapshots fail until i
   const remove = async (): Promise<boolean> =>
     (await db.command({ removeShard: 'bank-s2' }))['state'] === 'completed';
   await stack.until(remove, 'the shard is removed');
-  expect((await rangeEnd('later')).rangeEndReason).toBe(REMOVED);
+  const removedAt = Date.now();
+  const first = await backups.until('later', ({ rangeEndReason }) => rangeEndReason !== undefined);
+  expect(first.rangeEndReason).toBe(REMOVED);
   await backups.request('without', SNAPSHOT);
   expect(await backups.finished('without')).toMatchObject({
     state: 'Failed',
@@ -133,6 +135,10 @@ test('a shard that is removed by hand ends the range, and snapshots fail until i
   await backups.take('again', SNAPSHOT);
   expect((await continued('again')).rangeEndReason).toBeUndefined();
   expect((await continued(kept)).restorableUntil).toBe(ended[0]?.restorableUntil);
+  // The removed shard's last oplog chunk can arrive late and extend the range, but not past the removal.
+  const { rangeEndReason, restorableUntil = '' } = await rangeEnd('later');
+  expect([rangeEndReason, restorableUntil >= first.restorableUntil!]).toEqual([REMOVED, true]);
+  expect(Date.parse(restorableUntil)).toBeLessThanOrEqual(removedAt);
 });
 
 test('an import finds the same ranges, and the pruned oplog still restores the kept snapshot', async () => {
