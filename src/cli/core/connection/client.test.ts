@@ -189,6 +189,25 @@ test('after Gone, a watch lists again and reports the deleted objects', async ()
   expect(asked).toEqual([null, '2', null, null]);
 });
 
+test('a watch waits about two minutes for the control plane to restart', async () => {
+  async function afterOutage(seconds: number) {
+    let waited = 0;
+    const watch = new TestClient('127.0.0.1:1', null, {
+      sleep: async (millis) => {
+        waited += millis;
+      },
+      fetcher: async () => {
+        if (waited > 0 && waited < seconds * 1000) throw new Error('connection refused');
+        return new Response(line('ADDED', '1', named(waited === 0 ? 'before' : 'after', '1')));
+      },
+    }).watch('/x', {}, new AbortController().signal);
+    await watch.next();
+    return text((await watch.next()).value);
+  }
+  expect(await afterOutage(110)).toBe('ADDED after');
+  await expect(afterOutage(130)).rejects.toMatchObject({ code: 'ServerUnreachable' });
+});
+
 test('a watch that is refused or never connects fails immediately', async () => {
   await expect(collect('127.0.0.1:1', 'x')).rejects.toMatchObject({ code: 'ServerUnreachable' });
   const { url, asked } = await scripted([

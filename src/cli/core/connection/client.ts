@@ -29,14 +29,15 @@ type Query = Readonly<Record<string, string | undefined>>;
 
 /** The timeout of requests other than watches. */
 const REQUEST_TIMEOUT: Millis = 60 * SECOND;
-/** An established watch fails after this many consecutive failed connections. */
-const MAX_RECONNECTS = 8;
+/** An established watch fails after this many consecutive failed connections. Two minutes outlast a restart. */
+const MAX_RECONNECTS = 64;
 /** The first and the longest delay before reconnecting. */
 const RECONNECT_AFTER: Millis = 100;
 const RECONNECT_LIMIT: Millis = 2 * SECOND;
 
 export interface ClientOptions {
   readonly fetcher?: typeof fetch;
+  readonly sleep?: typeof sleep;
   /** A CA to trust in addition to the system's. */
   readonly caFile?: string;
 }
@@ -46,6 +47,7 @@ export class ApiClient {
   readonly url: string;
   readonly #token: () => Secret<string> | null;
   readonly #fetch: typeof fetch;
+  readonly #sleep: typeof sleep;
   readonly #caFile: string | undefined;
   #trusted = false;
 
@@ -57,6 +59,7 @@ export class ApiClient {
     this.url = serverUrl(url);
     this.#token = typeof token === 'function' ? token : () => token;
     this.#fetch = options.fetcher ?? fetch;
+    this.#sleep = options.sleep ?? sleep;
     this.#caFile = options.caFile;
   }
 
@@ -127,7 +130,7 @@ export class ApiClient {
         else if (!established || (error instanceof BelayError && error.retry === 'never')) throw error;
         if (++failures > MAX_RECONNECTS) throw error;
       }
-      await sleep(backoff(failures + 1, RECONNECT_AFTER, RECONNECT_LIMIT), signal);
+      await this.#sleep(backoff(failures + 1, RECONNECT_AFTER, RECONNECT_LIMIT), signal);
     }
   }
 
