@@ -96,6 +96,10 @@ test('a missing or old Node is reported with a fix', async () => {
   expect((await start(join(root, 'bin/belay'), ['version'], only).ended).out).toContain(
     `ran --disable-warning=ExperimentalWarning --no-concurrent-sparkplug --no-concurrent-recompilation ${root}/src/cli/main.ts version`,
   );
+  for (const agent of ['agent', 'pod-agent'])
+    expect((await start(join(root, 'bin/belay'), [agent], only).ended).out).toContain(
+      '--max-semi-space-size=4 --no-allocation-site-pretenuring --expose-gc',
+    );
   rmSync(join(tools, 'node'));
   for (const name of ['sh', 'readlink', 'dirname', 'uname', 'cat']) {
     const real = ['/usr/bin', '/bin'].map((folder) => join(folder, name)).find((file) => existsSync(file));
