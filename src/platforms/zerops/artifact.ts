@@ -10,7 +10,8 @@ import { usage } from '../../base/error.ts';
 
 const READY_FILE = '/tmp/belay-agent.pid';
 const SCRIPTS = {
-  start: `rm -f ${READY_FILE}\nexport BELAY_READY_FILE=${READY_FILE}\nhere=$(dirname "$0")\nexec "$here/node" "$here/agent/main.mjs"`,
+  // bin/belay explains the flag.
+  start: `rm -f ${READY_FILE}\nexport BELAY_READY_FILE=${READY_FILE}\nhere=$(dirname "$0")\nexec "$here/node" --no-allocation-site-pretenuring "$here/agent/main.mjs"`,
   ready: `test -s ${READY_FILE} && kill -0 "$(cat ${READY_FILE})"`,
 };
 
