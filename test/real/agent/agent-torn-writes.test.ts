@@ -1,4 +1,5 @@
 /** What a crash between two writes leaves behind: the member starts all the same. */
+import { createHash, X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -44,12 +45,12 @@ async function afterCrash(left: () => void): Promise<void> {
 
 test('TLS-04 A2.6 a config that was kept before its files were written: the member starts with the new certificate', async () => {
   const certificatePem = await certificate();
-  const before = member.facts()?.certificate?.fingerprint;
+  const digest = createHash('sha256').update(new X509Certificate(certificatePem.reveal()).raw).digest('hex');
   const next = { ...member.goalConfig, configVersion: 2, certificatePem };
   await afterCrash(() => writeFileSync(paths().goalConfig, JSON.stringify(encodeGoalConfig(next))));
   expect(readFileSync(paths().certificate, 'utf8')).toBe(certificatePem.reveal());
   await until(() => expect(member.facts()?.configVersion).toBe(2));
-  expect(member.facts()?.certificate?.fingerprint).not.toBe(before);
+  await until(() => expect(member.facts()?.certificate?.fingerprint).toContain(digest));
 });
 
 test('TLS-04 files of a newer certificate without its config, or half of one: the member starts with the one it was given', async () => {
