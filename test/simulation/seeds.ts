@@ -370,4 +370,5 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     found: 'the A13 check gave no time to detect that an isolated primary had stepped down',
   },
   { seed: 202_612_852, found: 'the A13 check required the restart of a replaced member' },
+  { seed: 161_229_017, found: 'a password rotation, a move and a changed option waited for each other' },
 ];

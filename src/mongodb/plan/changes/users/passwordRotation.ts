@@ -3,6 +3,7 @@ import { agentCredentialPhase, rotationUnderWay } from '../../core/activity/pass
 import { nextVersion } from '../../core/configDelivery.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import { type MemberView, primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
+import { isStale } from '../../core/pendingChange.ts';
 import {
   about,
   act,
@@ -66,9 +67,12 @@ function updateNextAgents(input: PlannerInput): readonly Decision[] {
     ];
   }
   const lacking = running.filter((v) => !has(v));
-  // A member with a pending change gets them with its restart, or after its new settings.
+  // A member with a pending change gets them with its restart, or after its new settings. One that is being
+  // replaced gets no such change, so the rotation continues after it has left.
   const isFree = ({ member }: (typeof running)[number]): boolean =>
-    pendingOf(input.state, member.name) === null && !CHANGES_CONFIG.has(needOf(input, member));
+    pendingOf(input.state, member.name) === null &&
+    !isStale(input.state, member) &&
+    !CHANGES_CONFIG.has(needOf(input, member));
   const batch = nextBatch(input, lacking.filter(isFree), ({ member }) => member.shardIndex);
   if (batch.length > 0 || lacking.length === 0)
     return batch.map((view) => updateAgent(input, view, logins.both));

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { desired } from '../../../../../test/support/plan/fixtures.ts';
+import { desired, host } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
 import { agentCredentialPhase } from '../../core/activity/passwordRotation.ts';
 import type { Step } from '../../core/decisions.ts';
@@ -210,4 +210,27 @@ test('A2.4 A13.4 who is being taken away is given no passwords, and nobody’s c
     set.state,
   );
   expect(next(all)).toMatch(/^(OperationRunning|WaitingForMembers)$/);
+});
+
+test.each([
+  ['returns', true],
+  ['stays down', false],
+])('a rotation and a changed option finish while a failed member is replaced, which %s', (_, returns) => {
+  const spec = { type: 'Replace', mongodbResourceRef: { name: 'orders' }, member: 'orders-2' } as const;
+  for (let failsAt = 1; failsAt < 9; failsAt++)
+    for (const changeAt of [failsAt, failsAt + 2, failsAt + 5]) {
+      const set = new Play(desired());
+      set.hosts = ['db1', 'db2', 'db3', 'db4'].map((name) => host(name));
+      set.requests = [asked()];
+      for (let pass = 0; pass < 45; pass++) {
+        if (pass === failsAt) {
+          set.down.add(2);
+          set.requests = [...set.requests, asked([], { uid: 'op-2', name: 'replace', spec })];
+        } else if (returns) set.down.clear();
+        if (pass === changeAt) set.desired = desired({ mongodConfig: { a: 1 }, generation: 2 });
+        set.pass();
+      }
+      expect(set.pass(), `failure at ${failsAt}, change at ${changeAt}`).toBe('converged');
+      expect(set.state.ended).toMatchObject([{ state: 'Succeeded' }, { state: 'Succeeded' }]);
+    }
 });
