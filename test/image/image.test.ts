@@ -56,8 +56,9 @@ test('the Dockerfile builds, and any user can run its programs', { timeout: 3_60
 test('a change of the source replaces only the last layer', { timeout: 3_600_000 }, async () => {
   fs.appendFileSync(at('source/src/cli/main.ts'), `process.env['BELAY_CHANGED'] = '${Date.now()}';\n`);
   const log = await build(`${IMAGE}-changed`);
+  // PBM, restic, rclone and MongoDB.
   const installations = log.match(/(?<=RUN .*node \/opt\/installer\/main\.mjs.*\n).*/g);
-  expect(installations).toEqual(Array(3).fill(expect.stringContaining('Using cache')));
+  expect(installations).toEqual(Array(4).fill(expect.stringContaining('Using cache')));
   const [before, after] = [await layersOf(IMAGE), await layersOf(`${IMAGE}-changed`)];
   expect(after.filter((layer) => !before.includes(layer))).toEqual(after.slice(-1));
 });
