@@ -21,11 +21,13 @@ const CONTAINER = 'mongodb-enterprise-database';
 let belay: Installation;
 let ca: TestCertificate;
 
-/** backup.test.ts, x509.test.ts and adopt.test.ts check these. */
+/** backup.test.ts, x509.test.ts, adopt.test.ts, archive.test.ts and parallel-shards.test.ts check these. */
 const checked = new Set([
   ...['backup', 'dataSource'],
   'security.authentication.internalCluster',
   ...['adoption', 'replicaSetName'],
+  ...['deletionProtection', 'initialSync'],
+  'maintenance.maxParallelShards',
 ]);
 /** A test of the rows whose paths it names. */
 function field(paths: string, check: () => Promise<unknown>): void {

@@ -34,7 +34,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/(shardCount|mongosCount)$/, 2],
   [/\.votes$/, 1],
   [/\.priority$/, '2'],
-  [/\.(hidden|arbiterOnly)$|^(paused|suspend)$/, true],
+  [/\.(hidden|arbiterOnly)$|^(paused|suspend|deletionProtection)$/, true],
   [/secondaryDelaySecs$/, 60],
   [/shardNames$/, ['NAME-0']],
   [/(cluster|external)Domain$/, 'example.com'],
@@ -57,6 +57,8 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^backup\.schedules$/, [{ name: 'daily', cron: '0 2 * * *' }]],
   [/^backup\.compression$/, 'zstd'],
   [/^backup\.maxWriteStall$/, '5s'],
+  [/^backup\.recoveryWindow$/, '14d'],
+  [/^backup\.archiveInterval$/, '30s'],
   [/^backup\.pitr$/, { enabled: true }],
   [/^backup\.drill$/, { cron: '0 4 * * 0' }],
   [/^backup\.replacePbmConfig$/, true],
@@ -89,6 +91,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
 /** Other fields without which a change would be refused or never published. */
 const COMPANIONS: readonly (readonly [RegExp, Loose])[] = [
   [/Horizons$|\.tls\.|ClientTLS/, { security: { certsSecretPrefix: 'prod', tls: { enabled: true } } }],
+  [/^backup\.(recoveryWindow|archiveInterval)$/, { backup: { storage: 's3', recoveryWindow: '7d' } }],
 ];
 
 const sampleAt = (at: Path): unknown =>
