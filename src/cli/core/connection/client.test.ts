@@ -190,21 +190,24 @@ test('after Gone, a watch lists again and reports the deleted objects', async ()
 });
 
 test('a watch waits about two minutes for the control plane to restart', async () => {
-  async function afterOutage(seconds: number) {
+  async function afterOutage(seconds: number, timeout = Number.POSITIVE_INFINITY) {
+    const abort = new AbortController();
     let waited = 0;
     const watch = new TestClient('127.0.0.1:1', null, {
       sleep: async (millis) => {
         waited += millis;
+        if (waited > timeout * 1000) abort.abort(new DOMException('', 'TimeoutError'));
       },
       fetcher: async () => {
         if (waited > 0 && waited < seconds * 1000) throw new Error('connection refused');
         return new Response(line('ADDED', '1', named(waited === 0 ? 'before' : 'after', '1')));
       },
-    }).watch('/x', {}, new AbortController().signal);
+    }).watch('/x', {}, abort.signal);
     await watch.next();
     return text((await watch.next()).value);
   }
   expect(await afterOutage(110)).toBe('ADDED after');
+  await expect(afterOutage(110, 30)).rejects.toMatchObject({ code: 'ServerUnreachable' });
   await expect(afterOutage(130)).rejects.toMatchObject({ code: 'ServerUnreachable' });
 });
 

@@ -31,6 +31,8 @@ type Query = Readonly<Record<string, string | undefined>>;
 const REQUEST_TIMEOUT: Millis = 60 * SECOND;
 /** An established watch fails after this many consecutive failed connections. Two minutes outlast a restart. */
 const MAX_RECONNECTS = 64;
+/** After this many, a timeout is reported as the connection's error, which has another exit code. */
+const UNREACHABLE_AFTER = 8;
 /** The first and the longest delay before reconnecting. */
 const RECONNECT_AFTER: Millis = 100;
 const RECONNECT_LIMIT: Millis = 2 * SECOND;
@@ -96,6 +98,7 @@ export class ApiClient {
     let since: string | undefined;
     let established = false;
     let failures = 0;
+    let lastError: unknown;
     while (!signal.aborted) {
       const listed = new Set<string>();
       try {
@@ -125,13 +128,15 @@ export class ApiClient {
           yield event;
         }
       } catch (error) {
-        if (signal.aborted) return;
+        if (signal.aborted) break;
+        lastError = error;
         if (error instanceof BelayError && error.code === 'Gone') since = undefined;
         else if (!established || (error instanceof BelayError && error.retry === 'never')) throw error;
         if (++failures > MAX_RECONNECTS) throw error;
       }
       await this.#sleep(backoff(failures + 1, RECONNECT_AFTER, RECONNECT_LIMIT), signal);
     }
+    if (failures > UNREACHABLE_AFTER && signal.reason?.name === 'TimeoutError') throw lastError;
   }
 
   async #send(method: string, path: string, options: RequestOptions): Promise<Response> {
