@@ -5,7 +5,15 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 import { MONGOSH } from './clients.ts';
-import { commandsOf, filesOf, MOMENT, missingLines, realMoments, trackedFiles } from './markdown.ts';
+import {
+  commandsOf,
+  filesOf,
+  MOMENT,
+  missingLines,
+  realMoments,
+  type ShownCommand,
+  trackedFiles,
+} from './markdown.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 import { resticEnvironment } from './restic.ts';
 import { LONG, ROOT, Stack } from './stack.ts';
@@ -16,6 +24,8 @@ export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
 );
 /** Its commands need damage, so test/real/control-plane/disaster-recovery.test.ts runs them. */
 export const DISASTER_RECOVERY = 'docs/tasks/disaster-recovery.md';
+/** Their commands need an external replica set, so test/real/manual/adoption.test.ts runs them. */
+export const [WATCH, ADOPT] = ['docs/tasks/watch.md', 'docs/tasks/adopt.md'] as const;
 export const read = (name: string): string => readFileSync(path.join(ROOT, name), 'utf8');
 
 /** Commands that run until they are stopped, or need a terminal or a stopped control plane. */
@@ -68,10 +78,6 @@ function shell(
   });
 }
 
-/**
- * Checks the exit code of each command, and that it prints the lines the page shows. A command that copies a time or an
- * oplog position from earlier output gets the real one.
- */
 export async function expectPageToRun(page: string): Promise<void> {
   const stack = await installation(read(page));
   const home = path.join(stack.dir, 'home');
@@ -82,7 +88,24 @@ export async function expectPageToRun(page: string): Promise<void> {
   // Backups must not outlive the test.
   for (const [name, text] of files)
     writeFileSync(path.join(home, name), text.replaceAll('/var/tmp', stack.dir));
-  const commands = commandsOf(read(page)).filter(({ text }) => isRun(text));
+  await expectCommandsToRun(
+    stack,
+    home,
+    page,
+    commandsOf(read(page)).filter(({ text }) => isRun(text)),
+  );
+}
+
+/**
+ * Checks the exit code of each command, and that it prints the lines the page shows. A command that copies a time or an
+ * oplog position from earlier output gets the real one.
+ */
+export async function expectCommandsToRun(
+  stack: Stack,
+  home: string,
+  page: string,
+  commands: readonly ShownCommand[],
+): Promise<void> {
   expect(commands).not.toEqual([]);
   const moments = new Map<string, string>();
   for (const { line, text, exit, repeat, output } of commands) {
