@@ -102,8 +102,8 @@ export const ALLOWED: readonly Allowed[] = [
     when: isGone,
   },
   {
-    reason: 'a shard removes the pre-images that are older than its new oplog',
-    keys: /^s\d+ config\.system\.preimages document /,
+    reason: 'mongod removes the pre-images that are older than its new oplog',
+    keys: /^\w+ config\.system\.preimages document /,
     after: ['snapshot'],
     when: isGone,
   },
