@@ -1,5 +1,6 @@
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { MINUTE } from '../../../src/base/units.ts';
 import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, stateOf, untilSaved } from '../../support/comparison/restores.ts';
@@ -19,6 +20,8 @@ const moments = {} as Record<'backup' | 'middle' | 'last', Moment>;
 
 beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
+  // PBM needs about three minutes to replay the workload on a debug build.
+  stack.patience = 8 * MINUTE;
   let source: Database;
   [source, copy] = await Promise.all([
     Database.create(stack, 'source', { ...SPEC, ...WITH_PITR }),
