@@ -61,8 +61,9 @@ async function adopt(directory: string, self = NEWCOMER, into = set): Promise<vo
   await open(directory, (files) => adoptFiles(files, primary, self)).finally(() => primary.close());
 }
 
+/** Until the next journal flush, `oplogTruncateAfterPoint` is before the write, and recovery of a copy would discard it. */
 const write = (w: number | 'majority'): Promise<Document> =>
-  set.command({ insert: 'orders', documents: [{}], writeConcern: { w } }, 'shop');
+  set.command({ insert: 'orders', documents: [{}], writeConcern: { w, j: true } }, 'shop');
 
 test('files are refused for a member that has not left the replica set', async () => {
   await expect(adopt(await copyFiles(), first.host)).rejects.toThrow('already in the replica set');
