@@ -24,6 +24,7 @@ const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
   '0.2.0': [/^lost: Ops Manager GET \S*\/groups\/byName\/:name$/],
   '0.2.0-d9a6a3c': [],
   '0.3.0': [],
+  '0.4.0': [],
 };
 
 let current: Interfaces;
