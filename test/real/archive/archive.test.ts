@@ -1,3 +1,4 @@
+// @module-tag core
 /** A recovery window from its first snapshot to its retention, on a host that cannot install PBM. */
 import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag core
 /** Backups that are taken under the busy workload restore exactly. BELAY_SEEDS=20 runs that many seeds, from BELAY_SEED on. */
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
