@@ -17,6 +17,8 @@ export interface RunOptions {
   /** Both outputs are terminals. */
   readonly tty?: boolean;
   readonly ask?: (question: string) => Promise<boolean>;
+  /** With `ask`: a script that has a terminal on standard input. */
+  readonly script?: boolean;
   readonly prompt?: Io['prompt'];
   readonly signal?: AbortSignal;
   /** A second Ctrl-C. */
@@ -50,6 +52,7 @@ export async function belay(args: readonly string[], options: RunOptions = {}): 
     rows: 40,
     stdin: () => (typeof options.stdin === 'string' ? [Buffer.from(options.stdin)] : (options.stdin ?? [])),
     ask: options.ask ?? null,
+    isInteractive: () => options.ask !== undefined && options.script !== true,
     ...(options.prompt && { prompt: options.prompt }),
     interrupted: () => options.signal ?? never,
     interruptedAgain: () => options.insist ?? never,

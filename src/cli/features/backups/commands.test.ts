@@ -165,7 +165,7 @@ test('apply asks on a terminal before a change deletes backups, and warns a scri
   const loss = expect.stringContaining('permanently deletes 1 backup (monday)');
   expect((await run('apply -f -', { ...keeping(1), ...answers(false) })).code).toBe(1);
   expect(await run('plan -q -f -', keeping(1))).toMatchObject({ out: loss });
-  expect(await run('apply -f -', keeping(1))).toMatchObject({
+  expect(await run('apply -f -', { ...keeping(1), ...answers(false), script: true })).toMatchObject({
     code: 0,
     out: 'mongodb/orders configured\n',
     err: loss,

@@ -156,7 +156,7 @@ async function confirmLosses(
   for (const { value } of documents)
     if (textAt(value, 'kind') === 'Restore') await confirmRestore(context, value);
   // A script gets only the warning, because earlier releases needed no --yes.
-  if (context.io.ask === null) return;
+  if (!context.io.isInteractive()) return;
   for (const { name, deletes } of dryRuns.flatMap((result) => ('answer' in result ? result.answer : [])))
     if (deletes !== undefined)
       await confirm(context, `change of ${name?.name} permanently deletes ${deletes}`, 'add --yes');

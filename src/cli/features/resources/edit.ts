@@ -121,10 +121,13 @@ const identity = (document: Loose): string =>
     '/',
   );
 
-/** On a terminal, a change that interrupts something, deletes backups or would be blocked needs a confirmation. */
+/**
+ * On a terminal, a change that interrupts something or would be blocked needs a confirmation. So does one that deletes
+ * backups, except in a script, which needed no answer for that before 0.4.0.
+ */
 async function accepts({ io, terminal }: Context, plan: PlanAnswer, yes: boolean): Promise<boolean> {
   const harmless =
-    plan.deletes === undefined &&
+    (plan.deletes === undefined || !io.isInteractive()) &&
     plan.refusals.length === 0 &&
     plan.steps.every(({ impact }) => impact === NO_IMPACT);
   if (harmless || yes || io.ask === null) return true;
