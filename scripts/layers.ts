@@ -294,7 +294,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['core/connection/', 'the REST client and the profile'],
     ['core/context.ts', 'what every action receives'],
     ['core/options.ts', 'parsers and readers of options'],
-    ['core/pastTime.ts', 'the values of `--since` and `--until`'],
+    ['core/time.ts', 'the parser of times and ages'],
     ['core/help.ts', '`belay help`'],
     ['core/input/', 'files, secrets and confirmations'],
     ['core/display/', 'progress, errors of documents and JSONPath'],

@@ -1,6 +1,7 @@
 /** Helpers for declaring subcommands. */
 import { InvalidArgumentError, Option } from 'commander';
 import { usage } from '../../base/error.ts';
+import { parseDuration } from '../../model/schema/quantity.ts';
 import type { Context } from './context.ts';
 
 /** A subcommand's options, merged with its parents'. */
@@ -8,13 +9,16 @@ export type Options = Readonly<Record<string, unknown>>;
 /** A subcommand's handler. `words` are the positional arguments. */
 export type Action = (context: Context, options: Options, words: readonly string[]) => Promise<void> | void;
 
-/** `90`, `90s`, `2m`, `1h`, `500ms` as milliseconds. */
+/** A duration such as `90s` or `1h30m`, in milliseconds. A number without a unit means seconds. */
+export function parseMillis(text: string): number {
+  const duration = parseDuration(/^[\d.]+$/.test(text) ? `${text}s` : text);
+  if (duration.ok) return duration.value;
+  throw new InvalidArgumentError('Expected a duration such as 90s, 2m or 1h30m.');
+}
+
+/** A duration that fits Node's timers. */
 export function parseTimeout(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text);
-  if (match === null) throw new InvalidArgumentError('Expected a duration such as 90s, 2m or 1h.');
-  const unit = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }[match[2] ?? 's'] ?? 1000;
-  const millis = Number(match[1]) * unit;
-  // The limit of Node's timers.
+  const millis = parseMillis(text);
   if (millis > 2 ** 31 - 1) throw new InvalidArgumentError('The maximum is 24 days.');
   return millis;
 }

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { POSITION_EXAMPLE, parsePosition } from '../../base/oplogPosition.ts';
 import type { Result } from '../../base/result.ts';
 import { isCidr, isDnsLabel, isDnsName, MAX_LABEL_LENGTH, MAX_NAME_LENGTH } from './network.ts';
-import { parseBytes, parseCpuMillis, parseDuration } from './quantity.ts';
+import { isTimestamp, parseBytes, parseCpuMillis, parseDuration } from './quantity.ts';
 import { isTimeZone, parseCron } from './schedule.ts';
 
 /** All fields of a type, and everything below them, made read-only: objects are values, changed by copying. */
@@ -100,11 +100,7 @@ export const positionText = (): z.ZodString =>
 /** A moment in RFC 3339 form, `2026-11-29T10:00:00Z`. Ranges of the parts are checked, the calendar is not. */
 export const timestampText = (): z.ZodString =>
   checkedText('2026-11-29T10:00:00Z', (text) =>
-    /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])T([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$/.test(
-      text,
-    )
-      ? undefined
-      : 'must be a timestamp such as "2026-11-29T10:00:00Z"',
+    isTimestamp(text) ? undefined : 'must be an existing date and time such as "2026-11-29T10:00:00Z"',
   );
 
 /** A whole number within bounds; the message names them, or what else `error` says of the allowed ones. */

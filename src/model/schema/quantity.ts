@@ -38,6 +38,17 @@ export function parseCpuMillis(text: string): Result<number, string> {
   return ok(Math.round(millis));
 }
 
+const TIMESTAMP =
+  /^(\d{4})-(\d\d)-(\d\d)T([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$/;
+
+/** Whether the text is an RFC 3339 time on a day that exists. `Date.parse` would read 30 February as a day in March. */
+export function isTimestamp(text: string): boolean {
+  const [, year = 0, month = 0, day = 0] = TIMESTAMP.exec(text)?.map(Number) ?? [];
+  const isLeapYear = year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0);
+  const days = [31, isLeapYear ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month - 1] ?? 0;
+  return day >= 1 && day <= days;
+}
+
 const DURATION_UNITS: Readonly<Record<string, Millis>> = { ms: 1, s: SECOND, m: MINUTE, h: HOUR, d: DAY };
 
 /** Reads a duration (`1h30m`, `90s`, `7d`; units d, h, m, s, ms). Zero is accepted as `0s`. */

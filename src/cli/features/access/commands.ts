@@ -1,8 +1,9 @@
 /** `belay console` and `belay audit`. */
-import { parseDuration } from '../../../model/index.ts';
+
 import { type Context, printData, structured, targetOf } from '../../core/context.ts';
 import { type Options, text } from '../../core/options.ts';
 import { table } from '../../core/output.ts';
+import { timestampOf } from '../../core/time.ts';
 
 export async function consoleLink(context: Context): Promise<void> {
   const { client, terminal } = context;
@@ -20,14 +21,18 @@ const WIDE_COLUMNS = ['id', 'api', 'credential', 'address'] as const;
 export async function audit(context: Context, options: Options, words: readonly string[]): Promise<void> {
   const { client, terminal } = context;
   const object = words.length === 0 ? undefined : await targetOf(words);
+  const given = (option: string): string | undefined => {
+    const value = text(options, option);
+    return value === undefined ? undefined : timestampOf(option, value, context.now());
+  };
   const page = await client.call('GET audit', {
     query: {
       namespace: (object?.kind.namespaced ?? 'namespace' in options) ? context.namespace : undefined,
       target: object && `${object.kind.kind}/${object.name}`,
       actor: text(options, 'actor'),
       type: text(options, 'type'),
-      since: timeOf(text(options, 'since'), context.now()),
-      until: timeOf(text(options, 'until'), context.now()),
+      since: given('since'),
+      until: given('until'),
       limit: String(options['limit']),
       continue: text(options, 'continue'),
     },
@@ -40,10 +45,4 @@ export async function audit(context: Context, options: Options, words: readonly 
   else terminal.out(table(headings, rows));
   if (page.continue !== null && !context.quiet)
     terminal.err(`for older records, add --continue ${page.continue}`);
-}
-
-/** Converts an age to a time. The server checks anything else. */
-function timeOf(given: string | undefined, now: number): string | undefined {
-  const age = parseDuration(given ?? '');
-  return given && age.ok ? new Date(Math.max(0, now - age.value)).toISOString() : given;
 }

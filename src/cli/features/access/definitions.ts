@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import { AUDIT_TYPES, type Role } from '../../../base/access.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { flag, parseCount, parseTimeout, text } from '../../core/options.ts';
+import { flag, parseCount, parseMillis, text } from '../../core/options.ts';
 
 export function accessCommands(program: CliCommand): void {
   program
@@ -30,7 +30,7 @@ export function tokenCommands(program: CliCommand): void {
         .default('viewer'),
     )
     .option('--namespaces <a,b>', 'limit the role to these namespaces (default: the whole installation)')
-    .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseTimeout)
+    .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseMillis)
     .run(async (c, o, [name = '']) =>
       (await import('./tokens.ts')).createToken(c, name, o['role'] as Role, o['ttl'] as number | undefined, {
         namespaces: text(o, 'namespaces'),

@@ -17,7 +17,8 @@ const action =
     const { ACTIONS: actions } = await import('./commands.ts');
     const backup = text(options, 'backup');
     const given = text(options, 'time');
-    const time = given === undefined ? undefined : (await import('./time.ts')).parseTime(given);
+    const time =
+      given === undefined ? undefined : (await import('./time.ts')).parseTime(given, context.now());
     await actions[name](context, { ...options, time, backup: backup && bare(backup) }, words.map(bare));
   };
 
@@ -146,7 +147,7 @@ export function restoreCommands(program: CliCommand): void {
   const time = (): Option =>
     new Option(
       '--time <timestamp>',
-      'point in time to restore to, such as 2026-11-29T10:00:00Z, or latest for the end of the saved oplog',
+      'point in time to restore to, such as 2026-11-29T10:00:00Z, an age such as 15m, or latest for the end of the saved oplog',
     );
   replacing(restore.subcommand('create <database>', "replace a database's data with a backup"))
     .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')

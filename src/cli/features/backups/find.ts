@@ -6,7 +6,7 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { inLine, table } from '../../core/output.ts';
-import { timeOf } from '../../core/pastTime.ts';
+import { timeOf } from '../../core/time.ts';
 import { findDatabase } from './commands.ts';
 
 type Write = DestructiveWrites['items'][number];

@@ -1,18 +1,8 @@
-import { usage } from '../../../base/error.ts';
-import { timestampText } from '../../../model/schema/fields.ts';
-
-const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)? ?(?:Z|UTC|([+-]\d\d):?(\d\d)?)$/i;
+import { type Millis, SECOND } from '../../../base/units.ts';
+import { timestampOf } from '../../core/time.ts';
 
 export const LATEST = 'latest';
 
-/** Converts the value of --time to RFC 3339 or `LATEST`. A time without a zone is ambiguous, and is refused. */
-export function parseTime(text: string): string {
-  if (text.trim().toLowerCase() === LATEST) return LATEST;
-  const [, date, minute, seconds = ':00', hours, minutes = '00'] = TIME.exec(text.trim()) ?? [];
-  const time = `${date}T${minute}${seconds}${hours === undefined ? 'Z' : `${hours}:${minutes}`}`;
-  if (timestampText().safeParse(time).success) return time;
-  throw usage(
-    `invalid value for --time: ${text}`,
-    'use a time with a zone, such as 2026-11-29T10:00:00Z, or latest',
-  );
-}
+/** Converts the value of --time to RFC 3339 or `LATEST`. An age counts from a whole second, which is a restore's resolution. */
+export const parseTime = (text: string, now: Millis): string =>
+  text.trim().toLowerCase() === LATEST ? LATEST : timestampOf('time', text, now - (now % SECOND));

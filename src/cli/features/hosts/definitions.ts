@@ -1,13 +1,13 @@
 import { Option } from 'commander';
 import type { CliCommand } from '../../core/command.ts';
-import { flag, timeOption } from '../../core/options.ts';
+import { flag, parseMillis, timeOption } from '../../core/options.ts';
 
 export function hostCommands(program: CliCommand): void {
   const host = program.command('host').description('add, drain and give up hosts');
   host
     .subcommand('token [name]', 'create a single-use join token for an agent')
     .option('--setup', 'print a command that installs the agent as a systemd service')
-    .addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'))
+    .addOption(timeOption('--ttl <duration>', 'token lifetime', '1h').argParser(parseMillis))
     .run(async (c, o, [name]) =>
       (await import('./joinToken.ts')).hostToken(c, name, o['ttl'] as number, flag(o, 'setup')),
     );

@@ -6,7 +6,7 @@ import { DAY, formatLimit, formatMoment } from '../../../base/units.ts';
 import { type Context, databaseName, printData, printResult, structured } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { table } from '../../core/output.ts';
-import { periodOf } from '../../core/pastTime.ts';
+import { periodOf } from '../../core/time.ts';
 
 const durationOf = ({ startedAt, endedAt }: Incident, now: number): string =>
   formatLimit(Math.max(0, (endedAt === undefined ? now : Date.parse(endedAt)) - Date.parse(startedAt)));

@@ -1,19 +1,21 @@
 import { InvalidArgumentError } from 'commander';
+import { DAY, HOUR, SECOND } from '../../../base/units.ts';
+import { parseDuration } from '../../../model/schema/quantity.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { flag, parseCount, parseTimeout, text } from '../../core/options.ts';
-
-const HOUR = 3_600_000;
+import { flag, parseCount, text } from '../../core/options.ts';
 
 function parseHours(value: string): number {
-  if (/^([1-9]|1\d|2[0-4])h$|^1d$/.test(value)) return parseTimeout(value) / HOUR;
+  const period = parseDuration(value);
+  const hours = period.ok ? period.value / HOUR : 0;
+  if (Number.isInteger(hours) && hours >= 1 && hours <= 24) return hours;
   throw new InvalidArgumentError('Expected whole hours from 1h to 24h.');
 }
 
-function parsePeriod(value: string): number {
-  const [, count, unit = ''] = /^([1-9]\d{0,7})([smhd])$/.exec(value) ?? [];
-  const seconds = Number(count) * ({ s: 1, m: 60, h: 3_600, d: 86_400 }[unit] ?? 0);
-  if (seconds <= 400 * 86_400) return seconds;
-  throw new InvalidArgumentError('Expected a duration such as 12h or 35d, of at most 400d.');
+function parsePeriodSeconds(value: string): number {
+  const period = parseDuration(value);
+  if (period.ok && period.value >= SECOND && period.value <= 400 * DAY)
+    return Math.round(period.value / SECOND);
+  throw new InvalidArgumentError('Expected a duration such as 12h or 35d, from 1s to 400d.');
 }
 
 export function queryCommands(program: CliCommand): void {
@@ -45,7 +47,7 @@ export function queryCommands(program: CliCommand): void {
     .option(
       '--unused-for <duration>',
       'time without use after which an index is unused (default: 7d)',
-      parsePeriod,
+      parsePeriodSeconds,
     )
     .examples(
       'belay queries orders --since 1h',

@@ -6,7 +6,7 @@ import type { LogPage } from '../../../protocol/monitor.ts';
 import { getObject } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
-import { timeOf } from '../../core/pastTime.ts';
+import { timeOf } from '../../core/time.ts';
 
 const LOG = 'GET namespaces/{ns}/mongodb/{name}/members/{member}/log';
 const POLL: Millis = SECOND;

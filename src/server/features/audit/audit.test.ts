@@ -58,7 +58,7 @@ test('S8 changes, secret reads and denials are recorded without secrets; reads, 
   ]);
   expect(JSON.parse(next.out)).toMatchObject([{ detail: 'created' }]);
   expect((await belay(['audit', '-n', 'other'])).err).toContain('no audit records match');
-  expect((await belay(['audit', '--since', 'yesterday'])).err).toContain('since must be a time');
+  expect((await belay(['audit', '--since', 'yesterday'])).err).toContain('--since yesterday is not a time');
 });
 
 test('when the record cannot be stored, a password is withheld', async () => {
