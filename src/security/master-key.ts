@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto';
-import { existsSync, readFileSync, statSync } from 'node:fs';
-import { link, readFile, rm } from 'node:fs/promises';
+import { existsSync, statSync } from 'node:fs';
+import { link, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { BelayError, permanent } from '../base/error.ts';
 import { atomicWriteFile, syncFolder } from './files.ts';
 import { generateMasterKeyText, type MasterKey, parseMasterKey } from './seal.ts';
+import { readSecretFile } from './secretFile.ts';
 
 /** Name of the systemd credential (`LoadCredential=belay-master-key:…`). */
 const CREDENTIAL_NAME = 'belay-master-key';
@@ -33,8 +34,7 @@ export async function loadMasterKey(sources: MasterKeySources): Promise<MasterKe
   delete environment[MASTER_KEY_VARIABLE];
   const folder = environment['CREDENTIALS_DIRECTORY'];
   const credential = folder === undefined ? undefined : join(folder, CREDENTIAL_NAME);
-  if (credential !== undefined && existsSync(credential))
-    return parseMasterKey(readFileSync(credential, 'utf8'));
+  if (credential !== undefined && existsSync(credential)) return keyIn(credential);
   if (variable !== undefined && variable !== '') return parseMasterKey(variable);
   if (file === undefined) throw missing(`no key file, no ${MASTER_KEY_VARIABLE}, no systemd credential`);
   if (sources.create === true) await createKeyFile(file);
@@ -52,7 +52,17 @@ export async function readKeyFile(file: string): Promise<MasterKey> {
       `Run: chmod 600 ${file} (and rotate the key if other users may have read it)`,
     );
   }
-  return parseMasterKey(await readFile(file, 'utf8'));
+  return keyIn(file);
+}
+
+async function keyIn(file: string): Promise<MasterKey> {
+  const text = await readSecretFile(file, 'key');
+  if (text.ok) return parseMasterKey(text.value);
+  throw permanent(
+    'MasterKeyInvalid',
+    `the master key cannot be used: ${file} ${text.error}`,
+    'Check that this user can read the file, and that it contains only the key',
+  );
 }
 
 /** Makes a new key file (0600) unless there is one; of two processes that try at once, one makes it and both use it. */

@@ -172,6 +172,6 @@ test('invalid settings name their flag', async () => {
   );
   await expect(start('other', { url: 'ftp://127.0.0.1' })).rejects.toThrow('--zerops-url');
   await expect(start('other', { tokenFile: fake.token })).rejects.toThrow(
-    /^--zerops-token-file must name a readable file \(ENOENT\)$/,
+    /^the file of --zerops-token-file does not exist$/,
   );
 });

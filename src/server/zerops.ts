@@ -1,7 +1,6 @@
 /** Connects the Zerops platform to the control plane. */
 
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { asBelayError, usage } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
@@ -15,6 +14,7 @@ import { isSecureUrl } from '../platforms/zerops/api.ts';
 import { agentArtifact } from '../platforms/zerops/artifact.ts';
 import type { Enrollment } from '../platforms/zerops/deploy.ts';
 import { type ZeropsDeps, ZeropsPlatform } from '../platforms/zerops/platform.ts';
+import { readSecretFile } from '../security/secretFile.ts';
 import type { Tokens } from '../security/tokens.ts';
 import type { CertificateAuthority } from '../security/types.ts';
 
@@ -65,11 +65,10 @@ function checkOptions({ url, project, publicName, namespaces = [], node }: Zerop
 
 /** Read for each request, so that the token can be replaced without a restart. */
 async function readToken(file: string): Promise<Secret<string>> {
-  const text = await readFile(file, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
-    throw usage(`--zerops-token-file must name a readable file (${code})`);
-  });
-  if (!/^[!-~]{8,4096}$/.test(text.trim())) throw usage('--zerops-token-file must contain only the token');
-  return new Secret(text.trim());
+  const token = await readSecretFile(file, 'key');
+  if (!token.ok) throw usage(`the file of --zerops-token-file ${token.error}`, 'write only the token to it');
+  if (!/^[!-~]{8,4096}$/.test(token.value)) throw usage('--zerops-token-file must contain only the token');
+  return new Secret(token.value);
 }
 
 function enrollment({ store, tokens, ca, agentUrls: urls }: Deps): Enrollment {

@@ -1,14 +1,16 @@
 /** The agent as a container's main process: it registers with a project, serves probes, and stops its members on exit. */
+
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { backoff } from '../../base/backoff.ts';
-import { asBelayError, BelayError } from '../../base/error.ts';
+import { asBelayError, BelayError, usage } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import { POD_UID_LABEL, registerPod } from '../../channel/registration.ts';
 import { controlPlaneCas } from '../../channel/serverIdentity.ts';
+import { parseSecret } from '../../model/input/secretText.ts';
 import { isLoopback } from '../../model/schema/network.ts';
 import { derivedWriteIfChanged } from '../../system/files.ts';
 import { type AgentOptions, type LocalAgent, startAgent } from '../agent.ts';
@@ -150,7 +152,9 @@ class PodAgent {
     this.#registerAt = Number.POSITIVE_INFINITY;
     let delay = backoff(++this.#attempts, SECOND / 2, REGISTER_AFTER);
     try {
-      const key = new Secret(readFileSync(keyFile, 'utf8').trim());
+      const text = parseSecret(readFileSync(keyFile), 'token');
+      if (!text.ok) throw usage(`${keyFile} ${text.error}`, "write only the project's agent key to it");
+      const key = new Secret(text.value);
       const ca = caFile ? controlPlaneCas(readFileSync(caFile, 'utf8')).join('\n') : undefined;
       const { listed, ...membership } = await registerPod({ baseUrl, ca, project, key, hostname });
       if (this.#stopping) return;

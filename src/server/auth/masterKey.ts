@@ -51,7 +51,7 @@ export async function rotateMasterKeyOf(options: {
     const rows = await rotateMasterKey(store, oldKey, newKey);
     setAside(oldKeyFile);
     // A copy, so that an interruption leaves the key file that the next attempt needs.
-    await atomicWriteFile(oldKeyFile, readFileSync(keyFile, 'utf8'), 0o600);
+    await atomicWriteFile(oldKeyFile, readFileSync(keyFile), 0o600);
     renameSync(next, keyFile);
     return { rows, keyFile, oldKeyFile };
   } finally {

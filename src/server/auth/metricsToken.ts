@@ -1,7 +1,7 @@
 /** The token of `--metrics-token-file`, which is not in the store and opens only the databases' metrics. */
 import { hash, timingSafeEqual } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { permanent } from '../../base/error.ts';
+import { readSecretFile } from '../../security/secretFile.ts';
 
 const MIN_LENGTH = 16;
 
@@ -9,7 +9,8 @@ const MIN_LENGTH = 16;
 export const metricsTokenIn =
   (file: string) =>
   async (bearer: string): Promise<boolean> => {
-    const token = (await readFile(file, 'utf8').catch(() => '')).trim();
+    const read = await readSecretFile(file, 'token');
+    const token = read.ok ? read.value : '';
     if (!timingSafeEqual(hash('sha256', token, 'buffer'), hash('sha256', bearer, 'buffer'))) return false;
     if (token.length >= MIN_LENGTH) return true;
     throw permanent(

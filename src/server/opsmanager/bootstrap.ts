@@ -1,8 +1,9 @@
 /** Creates an organisation and its API key from the files of a mounted Secret. */
-import { readFile } from 'node:fs/promises';
+
 import path from 'node:path';
 import { equalValues } from '../../base/equal.ts';
 import { usage } from '../../base/error.ts';
+import { readSecretFile } from '../../security/secretFile.ts';
 import { isId } from '../core/records.ts';
 import { reloadFiles } from '../core/reloadFiles.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -33,8 +34,7 @@ export async function bootstrapKey(deps: ApiDeps, directory: string): Promise<()
 }
 
 async function readFiles(directory: string): Promise<KeyFiles> {
-  const read = (name: string): Promise<string> =>
-    readFile(path.join(directory, name), 'utf8').then((text) => text.trim());
+  const read = (name: string) => readSecretFile(path.join(directory, name), 'token');
   const required = async (
     name: string,
     isValid: (text: string) => boolean,
@@ -46,10 +46,9 @@ async function readFiles(directory: string): Promise<KeyFiles> {
         `write ${form} to that file`,
       );
     };
-    const text = await read(name).catch(({ code }: NodeJS.ErrnoException) =>
-      fail(`cannot be read (${code})`),
-    );
-    return isValid(text) ? text : fail('is not valid');
+    const text = await read(name);
+    if (!text.ok) return fail(text.error);
+    return isValid(text.value) ? text.value : fail('is not valid');
   };
   const orgId = await required('orgId', isId, '24 lower-case hexadecimal digits');
   const publicKey = await required('publicKey', isPublicKey, '4 to 64 letters, digits, dots or dashes');
@@ -58,7 +57,8 @@ async function readFiles(directory: string): Promise<KeyFiles> {
     (text) => text.length >= 16,
     'at least 16 random characters',
   );
-  return { orgId, publicKey, privateKey, orgName: (await read('orgName').catch(() => '')) || 'default' };
+  const orgName = await read('orgName');
+  return { orgId, publicKey, privateKey, orgName: orgName.ok ? orgName.value : 'default' };
 }
 
 /** Revokes the previous bootstrap key. */

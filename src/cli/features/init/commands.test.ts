@@ -1,6 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parseAllDocuments } from 'yaml';
 import { type CliRig, makeCli } from '../../../../test/support/cli/rig.ts';
 import { host } from '../../../../test/support/server/rig.ts';
 import { GIB, MINUTE } from '../../../base/units.ts';
@@ -28,6 +29,45 @@ test('the files apply without warnings, and only the private one has secrets', a
   expect(statSync(join(dir, 'orders.secrets.yaml')).mode & 0o777).toBe(0o600);
   expect(await cli.belay(['apply', '-f', dir])).toMatchObject({ code: 0, err: '' });
   expect((await init(`orders ${BUCKET}`, dir)).err).toContain('orders.yaml already exists');
+});
+
+async function keysFrom(file: string | Buffer) {
+  const dir = mkdtempSync(join(cli.dir, 'init-'));
+  const args = ['init', 'keys', ...BUCKET.split(' '), '--storage-only', '--dir', dir];
+  const { code, err } = await cli.belay(args, { stdin: [Buffer.from(file)] });
+  if (code !== 0) return { code, err };
+  const [keys] = parseAllDocuments(readFileSync(join(dir, 'keys-backups.secrets.yaml'), 'utf8'));
+  return { err, ...keys?.toJS().stringData };
+}
+
+test.each([
+  'KEY:SECRET \n\n',
+  'KEY : SECRET',
+  Buffer.from('KEY:SECRET', 'utf16le'),
+  Buffer.from('\uFEFFKEY:SECRET\r\n', 'utf16le'),
+])('the keys are read from %j', async (file) => {
+  expect(await keysFrom(file)).toEqual({ accessKeyId: 'KEY', secretAccessKey: 'SECRET', err: '' });
+});
+
+test('the key ID ends at the first colon, with a warning', async () => {
+  expect(await keysFrom('KEY:sec:ret')).toEqual({
+    accessKeyId: 'KEY',
+    secretAccessKey: 'sec:ret',
+    err: expect.stringContaining('first colon'),
+  });
+});
+
+test.each([
+  ['"KEY:canary"', 'has quotes'],
+  ['KEY:"canary"', 'the secret key has quotes'],
+  ['KEY canary', 'no colon'],
+  [':canary', 'the access key ID is missing'],
+  ['KEY:canary # production', 'the secret key contains a space'],
+  ['KEY\ncanary\n', 'has 2 lines'],
+])('the keys %j are refused', async (file, cause) => {
+  const { code, err } = await keysFrom(file);
+  expect({ code, err }).toEqual({ code: 2, err: expect.stringContaining(cause) });
+  expect(err).not.toContain('canary');
 });
 
 test('memory fits the smallest host, beside its members and a drill', async () => {

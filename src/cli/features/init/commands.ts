@@ -6,6 +6,7 @@ import { parse } from 'yaml';
 import { commandLine } from '../../../base/commandLine.ts';
 import { permanent, usage } from '../../../base/error.ts';
 import { isDnsLabel, validate } from '../../../model/index.ts';
+import { isQuoted } from '../../../model/input/secretText.ts';
 import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/specRevision.ts';
 import { DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
 import { ignoring } from '../../../server/core/records.ts';
@@ -56,7 +57,7 @@ export async function init(context: Context, name: string, options: Options): Pr
   if (options.storage === undefined) {
     documents.unshift(storageDocument(target, storage, await bucketOf(context.io, options)));
     secrets.push(
-      secretDocument(target, `${storage}-keys`, await keysOf(context.io, options)),
+      secretDocument(target, `${storage}-keys`, await keysOf(context, options)),
       secretDocument(target, `${storage}-password`, newPassword()),
     );
   } else if (!kubernetes)
@@ -113,17 +114,44 @@ async function bucketOf({ prompt }: Io, { bucket, endpointUrl, region }: Options
   };
 }
 
-async function keysOf(io: Io, { credentialsFile }: Options): Promise<object> {
-  const line =
-    credentialsFile === undefined
-      ? io.prompt && `${await io.prompt('Access key ID')}:${await io.prompt('Secret key (not shown)', true)}`
-      : await readSecretLine(credentialsFile, io, 'keys');
-  const [, accessKeyId, secretAccessKey] = /^(\S+):(\S+)$/.exec(line ?? '') ?? [];
-  if (accessKeyId !== undefined) return { accessKeyId, secretAccessKey };
-  throw usage(
-    'the bucket needs an access key ID and a secret key',
-    'pass --credentials-file with a file that contains ACCESS_KEY_ID:SECRET_KEY',
-  );
+const KEYS_FIX = 'pass --credentials-file with a file that contains ACCESS_KEY_ID:SECRET_KEY';
+
+interface AccessKeys {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+}
+
+async function keysOf(context: Context, { credentialsFile }: Options): Promise<AccessKeys> {
+  const keys =
+    credentialsFile === undefined ? await askForKeys(context.io) : await readKeys(context, credentialsFile);
+  for (const [name, key] of [
+    ['access key ID', keys.accessKeyId],
+    ['secret key', keys.secretAccessKey],
+  ] as const) {
+    if (key === '') throw usage(`the ${name} is missing`, KEYS_FIX);
+    if (isQuoted(key)) throw usage(`the ${name} has quotes around it`, 'remove the quotes');
+    if (/\s/.test(key)) throw usage(`the ${name} contains a space`, KEYS_FIX);
+  }
+  return keys;
+}
+
+async function askForKeys({ prompt }: Io): Promise<AccessKeys> {
+  if (prompt === undefined) throw usage('the bucket needs an access key ID and a secret key', KEYS_FIX);
+  return {
+    accessKeyId: await prompt('Access key ID'),
+    secretAccessKey: await prompt('Secret key (not shown)', true),
+  };
+}
+
+async function readKeys({ io, terminal }: Context, file: string): Promise<AccessKeys> {
+  const [id = '', ...rest] = (await readSecretLine(file, io, 'keys')).split(':');
+  if (rest.length === 0) throw usage('the keys have no colon between them', KEYS_FIX);
+  // Some S3 servers have key IDs of the form TENANT:KEY.
+  if (rest.length > 1)
+    terminal.err(
+      'warning: the access key ID ends at the first colon; if yours contains a colon, correct both keys in the .secrets.yaml file',
+    );
+  return { accessKeyId: id.trim(), secretAccessKey: rest.join(':').trim() };
 }
 
 /** Applying the files must replace nothing, least of all the password of existing backups. */

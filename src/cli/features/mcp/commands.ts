@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { tokenCommand } from '../../../base/commandLine.ts';
 import { refused, usage } from '../../../base/error.ts';
+import { readSecretFile } from '../../../security/secretFile.ts';
 import { getObject, objectPath } from '../../core/connection/client.ts';
 import { type Context, databaseName, printData } from '../../core/context.ts';
 
@@ -26,7 +26,7 @@ export async function printConfig(
     type: 'http',
     url: `${client.url}${path}/mcp${write ? '/read-write' : ''}`,
     headers: {
-      Authorization: `Bearer ${tokenFile === undefined ? `\${${TOKEN_VARIABLE}}` : readToken(tokenFile)}`,
+      Authorization: `Bearer ${tokenFile === undefined ? `\${${TOKEN_VARIABLE}}` : await readToken(tokenFile)}`,
     },
   };
   const mcpServers = { [write ? `${name}-read-write` : name]: server };
@@ -41,17 +41,11 @@ export async function printConfig(
     );
 }
 
-function readToken(file: string): string {
-  let cause = 'it does not contain one token';
-  try {
-    const token = readFileSync(file, 'utf8').trim();
-    if (/^belay_\S+$/.test(token)) return token;
-  } catch (error) {
-    // The message would repeat the argument, which may be a token.
-    cause = String((error as NodeJS.ErrnoException).code);
-  }
+async function readToken(file: string): Promise<string> {
+  const token = await readSecretFile(file, 'key');
+  if (token.ok && /^belay_\S+$/.test(token.value)) return token.value;
   throw usage(
-    `cannot read the file in --embed-token: ${cause}`,
+    `cannot read the file in --embed-token: it ${token.ok ? 'does not contain one token' : token.error}`,
     'write the output of belay token create to a file, and pass its path',
   );
 }

@@ -28,7 +28,7 @@ export async function setDestination(
   if (files.url === '-' && files.routingKey === '-')
     throw usage('only one of the URL and the routing key can come from standard input');
   const read = async (file: string | undefined, what: string): Promise<string | undefined> =>
-    file === undefined ? undefined : (await readSecretLine(file, context.io, what)).trim();
+    file === undefined ? undefined : readSecretLine(file, context.io, what);
   const body = {
     ...settings,
     url: await read(files.url, 'URL'),

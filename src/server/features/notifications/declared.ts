@@ -1,4 +1,5 @@
 /** Keeps the destinations of `--notifications-file` in the store, with the URLs and routing keys of the files that it names. */
+
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { parse } from 'yaml';
@@ -8,6 +9,7 @@ import { equalValues } from '../../../base/equal.ts';
 import { asBelayError, usage } from '../../../base/error.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import { isDnsLabel } from '../../../model/index.ts';
+import { readSecretFile } from '../../../security/secretFile.ts';
 import { reloadFiles } from '../../core/reloadFiles.ts';
 import type { ApiDeps } from '../../deps.ts';
 import {
@@ -118,16 +120,14 @@ async function withCredentials(name: string, entry: Entry, directory: string): P
     if (given === undefined) return undefined;
     const file = path.resolve(directory, given);
     const source = entry[`${field}Source`] ?? file;
-    try {
-      const text = (await readFile(file, 'utf8')).trim();
-      const expected = problemOf(text);
-      if (expected !== null) problems.push(`${source} is not ${expected}`);
-      return text;
-    } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
-      problems.push(`${source} ${code === 'ENOENT' ? 'does not exist' : `cannot be read (${code})`}`);
+    const text = await readSecretFile(file, 'key');
+    if (!text.ok) {
+      problems.push(`${source} ${text.error}`);
       return undefined;
     }
+    const expected = problemOf(text.value);
+    if (expected !== null) problems.push(`${source} is not ${expected}`);
+    return text.value;
   };
   const credentials = {
     url: await read('url', (url) => urlProblem(url, formatOf(unread(entry)))),
