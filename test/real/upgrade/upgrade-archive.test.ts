@@ -1,0 +1,268 @@
+// @module-tag archive
+// @module-tag restore
+/**
+ * Upgrades an installation of Belay 0.4.0 under a writer, and opens what that release added to the stored data: the oplog
+ * archive, the metric history and scheduled state backups. The tests run in order.
+ */
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import Sqlite from 'better-sqlite3';
+import { type MongoClient, MongoServerError } from 'mongodb';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { MetricHistory } from '../../../src/api/history.ts';
+import { MINUTE } from '../../../src/base/units.ts';
+import { storeUrlOf } from '../../../src/server/auth/masterKey.ts';
+import { compareWithOplog, windowPolicy } from '../../support/archive.ts';
+import { Backups, documentOf } from '../../support/backups.ts';
+import { nextSecond } from '../../support/bank.ts';
+import { Database } from '../../support/database.ts';
+import { startHost } from '../../support/hosts.ts';
+import { breaks } from '../../support/interfaces.ts';
+import { MONGODB_7 } from '../../support/mongodb.ts';
+import { printedFields } from '../../support/outputs.ts';
+import { installRelease } from '../../support/release.ts';
+import { resticEnvironment } from '../../support/restic.ts';
+import { contents, range } from '../../support/restores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
+import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
+import { BELAY, Stack, terminate } from '../../support/stack.ts';
+
+const HOSTS = ['db1', 'db2', 'db3'];
+const COMMANDS = ['get mongodb', 'get backups', 'get backupstorages'];
+const SPEC = { type: 'ReplicaSet', version: MONGODB_7 };
+const DUPLICATE_KEY = 11000;
+
+/** A time, and the number of writes that were acknowledged before it. */
+interface Mark {
+  readonly time: string;
+  readonly writes: number;
+}
+
+/** Inserts the ids 0, 1, 2 … in order, and repeats an insert until a majority has acknowledged it. */
+class Writer {
+  #writes = 0;
+  #running = false;
+  #loop: Promise<void> = Promise.resolve();
+  readonly #client: MongoClient;
+
+  constructor(client: MongoClient) {
+    this.#client = client;
+  }
+
+  start(): void {
+    this.#running = true;
+    this.#loop = this.#write();
+  }
+
+  /** Stops until the next second begins, so that every write is clearly before or after the mark. */
+  async stop(): Promise<Mark> {
+    this.#running = false;
+    await this.#loop;
+    return { writes: this.#writes, time: await nextSecond() };
+  }
+
+  async mark(): Promise<Mark> {
+    const mark = await this.stop();
+    this.start();
+    return mark;
+  }
+
+  async #write(): Promise<void> {
+    const writes = this.#client.db('live').collection<{ _id: number }>('writes');
+    for (let pending = false; this.#running || pending; await sleep(100)) {
+      pending = await writes.insertOne({ _id: this.#writes }, { writeConcern: { w: 'majority' } }).then(
+        () => false,
+        (error: unknown) => !(error instanceof MongoServerError && error.code === DUPLICATE_KEY),
+      );
+      if (!pending) this.#writes++;
+    }
+  }
+}
+
+let stack: Stack;
+let db: Database;
+let backups: Backups;
+let client: MongoClient;
+let writer: Writer;
+let storage: unknown;
+let snapshot: string;
+let pids: readonly number[];
+let rangeStart: string | undefined;
+let history: MetricHistory;
+let historyReadAt: number;
+/** The host whose agent is upgraded first, and one that still has the old agent then. */
+let newHost: string;
+let oldHost: string;
+const marks = new Map<string, Mark>();
+let clones = 0;
+
+const at = (name: string): string => path.join(stack.dir, name);
+
+/** Reads one point for each minute. */
+const readHistory = (since: number): Promise<MetricHistory> =>
+  stack.server.api.get('/api/v1/namespaces/default/mongodb/shop/metric-history', {
+    since: String(since),
+    points: '3000',
+  });
+
+function hasStoredMetrics(): boolean {
+  const store = new Sqlite(storeUrlOf(at('server')).replace('sqlite:', ''), { readonly: true });
+  try {
+    return store.prepare('select id from metric_blocks').get() !== undefined;
+  } finally {
+    store.close();
+  }
+}
+
+/** Waits until a mark is restorable, and checks that the first snapshot and range continue without a restart. */
+async function expectUnbrokenUntil({ time }: Mark): Promise<void> {
+  const { restorable, lastSuccessful } = await backups.untilSummary((summary) =>
+    summary.restorable.some(({ to }) => Date.parse(to) >= Date.parse(time)),
+  );
+  expect(restorable).toEqual([{ from: rangeStart, to: expect.any(String) }]);
+  expect(lastSuccessful?.name).toBe(snapshot);
+  expect(stack.mongods()).toEqual(pids);
+  await backups.condition('Configured');
+}
+
+async function markPhase(name: string): Promise<Mark> {
+  const mark = await writer.mark();
+  expect(mark.writes).toBeGreaterThan([...marks.values()].at(-1)?.writes ?? 0);
+  marks.set(name, mark);
+  await expectUnbrokenUntil(mark);
+  return mark;
+}
+
+async function upgradeAgent(host: string): Promise<void> {
+  await terminate(stack.agents.get(host));
+  await stack.until(
+    async () => (await stack.object('hosts', host))?.status?.['connected'] === false,
+    `${host} disconnected`,
+  );
+  await startHost(stack, host);
+  await db.ready();
+}
+
+async function makePrimary(hostName: string): Promise<void> {
+  await db.operate({ type: 'Switchover', member: (await db.member({ hostName })).name });
+}
+
+async function expectClone({ time, writes }: Mark, host: string): Promise<void> {
+  const copy = new Database(stack, `copy${++clones}`, { ...SPEC, members: 1, placement: { hosts: [host] } });
+  const { code, out, err } = await stack.belay(
+    ['restore', 'clone', 'shop', copy.name, '--time', time, '--timeout', '5m', '-f', '-'],
+    JSON.stringify(copy.document()),
+  );
+  expect(code, out + err).toBe(0);
+  expect(await contents(copy)).toEqual({ 'live.writes': range(writes) });
+  await stack.run('delete', 'mongodb', copy.name, '--yes');
+  await stack.untilGone(copy.name);
+}
+
+beforeAll(async () => {
+  const [executable, env] = await Promise.all([installRelease('0.4.0'), resticEnvironment()]);
+  stack = await Stack.start({ executable, env, agents: [] });
+  await Promise.all(HOSTS.map((host) => startHost(stack, host)));
+  await applyPassword(stack);
+  storage = documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: at('backups'), ...ENCRYPTION });
+  await stack.apply(storage);
+  db = await Database.create(stack, 'shop', { ...SPEC, members: 3, ...windowPolicy() });
+  backups = new Backups(db);
+  client = await stack.connect('shop', 'shop-app');
+  writer = new Writer(client);
+  writer.start();
+
+  snapshot = await nextBackup(db);
+  const { restorable } = await backups.untilSummary((summary) => summary.restorable.length > 0);
+  rangeStart = restorable[0]?.from;
+  pids = stack.mongods();
+  await stack.until(hasStoredMetrics, 'stored metrics');
+  await stack.run('state', 'schedule', 'disk');
+  await markPhase('before the upgrade');
+  historyReadAt = Date.now();
+  history = await readHistory(historyReadAt - 120 * MINUTE);
+});
+afterAll(async () => {
+  await writer?.stop();
+  await client?.close();
+  await stack?.stop();
+});
+
+test('the old agents continue the archive under the new control plane', async () => {
+  const [release, fields] = [stack.executable, await printedFields(stack, COMMANDS)];
+  await terminate(stack.server.process);
+  stack.executable = BELAY;
+  stack.server = await stack.startServer('server');
+  await markPhase('with the old agents');
+  stack.executable = release;
+  expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
+  stack.executable = BELAY;
+});
+
+test("the primary's new agent continues the archive, and an old agent continues after it", async () => {
+  newHost = (await db.member({ state: 'PRIMARY' })).hostName ?? '';
+  oldHost = HOSTS.find((host) => host !== newHost) ?? '';
+  await upgradeAgent(newHost);
+  await markPhase('with the new agent on the primary');
+  await makePrimary(oldHost);
+  await markPhase('with an old agent on the primary');
+});
+
+test('an old agent restores the oplog that both releases archived', async () => {
+  await expectClone(marks.get('with an old agent on the primary')!, oldHost);
+});
+
+test('after the upgrade of all agents, the archive equals the oplog', async () => {
+  for (const host of HOSTS.filter((host) => host !== newHost)) await upgradeAgent(host);
+  await markPhase('after the upgrade');
+  const { destination = '' } = await backups.finished(snapshot);
+  const comparison = await db.withClient(
+    (backupClient) => compareWithOplog({ type: 'filesystem', path: destination }, 'shop', backupClient),
+    'backup',
+  );
+  expect(comparison).toMatchObject({ chains: 1, differing: 0 });
+});
+
+test.for(['before the upgrade', 'with the new agent on the primary', 'after the upgrade'])(
+  'a clone to a time %s has exactly the earlier writes',
+  (name) => expectClone(marks.get(name)!, newHost),
+);
+
+test('a clone to latest has every write', async () => {
+  const last = await writer.stop();
+  await expectUnbrokenUntil(last);
+  await expectClone({ ...last, time: 'latest' }, newHost);
+});
+
+test('the metric history keeps the points of 0.4.0', async () => {
+  const { members } = await readHistory(history.start);
+  const points = history.members.flatMap(({ name, values }) => {
+    const later = members.find((member) => member.name === name)?.values.connections ?? [];
+    return values.connections.flatMap((before, i) => (before ? { before, after: later[i] ?? 0 } : []));
+  });
+  expect(points).not.toEqual([]);
+  // A point is the highest sample of its minute, and the last minute was still open.
+  expect(points.filter(({ before, after }) => after < before)).toEqual([]);
+});
+
+test('a state backup of 0.4.0 restores the database, its snapshot and its metric history', async () => {
+  const { last } = await stack.server.api.get<{ last: { name: string; at: string } }>(
+    '/api/v1/state-schedule',
+  );
+  expect(Date.parse(last.at)).toBeLessThan(historyReadAt);
+  const { spec } = (await stack.object('mongodb', 'shop'))!;
+  await terminate(stack.server.process);
+  const args = ['--master-key-file', at('server/master.key')];
+  const { code, out, err } = await stack.belay(
+    ['state', 'restore', last.name, '-f', '-', '--data', at('restored'), ...args],
+    JSON.stringify(storage),
+  );
+  expect(code, out + err).toBe(0);
+
+  // No agent knows this control plane's address, so everything below comes from the backup.
+  stack.server = await stack.startServer('restored', { args });
+  expect(await stack.object('mongodb', 'shop')).toMatchObject({ spec: { ...spec, paused: true } });
+  expect(await stack.object('backups', snapshot)).toMatchObject({ status: { state: 'Succeeded' } });
+  const { members } = await readHistory(history.start);
+  expect(members.flatMap(({ values }) => values.connections).filter(Boolean)).not.toEqual([]);
+});
