@@ -1,0 +1,108 @@
+/** Turns a seed into a database and a sequence of events. */
+import { globSync } from 'node:fs';
+import path from 'node:path';
+import { makeRng } from '../../src/base/rng.ts';
+import { type Event, isFault, type Shape } from './event.ts';
+
+/** One event, or two that overlap. The second starts a few seconds after the first. */
+export type Step = readonly Event[];
+
+export interface Script {
+  readonly seed: number;
+  readonly shape: Shape;
+  readonly steps: readonly Step[];
+}
+
+const DIRECTORY = path.join(import.meta.dirname, 'events');
+
+export const EVENTS: readonly Event[] = await Promise.all(
+  globSync('*/*.ts', { cwd: DIRECTORY })
+    .sort()
+    .map(async (file) => ({
+      ...(await import(path.join(DIRECTORY, file))).default,
+      name: path.basename(file, '.ts'),
+      group: path.dirname(file),
+    })),
+);
+
+const fits = (event: Event, shape: Shape): boolean => event.needs?.(shape) ?? true;
+
+export const shapeAfter = (step: Step, shape: Shape): Shape =>
+  step.reduce((before, event) => (isFault(event) ? before : (event.leaves?.(before) ?? before)), shape);
+
+function drawShape(seed: number): Shape {
+  const rng = makeRng(seed).fork('shape');
+  return {
+    shards: rng.chance(0.3) ? 2 : 0,
+    storage: rng.chance(0.65) ? 'disk' : 's3',
+    series: rng.pick(['7.0', '8.0']),
+  };
+}
+
+/** Each event has its own rank in a seed, so a new event changes only the seeds in which it occurs. */
+export function draw(seed: number, length: number): Script {
+  const rng = makeRng(seed);
+  const rank = ({ name }: Event): number => rng.fork(name).next();
+  const unused = new Set(EVENTS.toSorted((a, b) => rank(a) - rank(b)));
+  const steps: Step[] = [];
+  let shape = drawShape(seed);
+  while (steps.length < length) {
+    const [first, ...others] = [...unused].filter((event) => fits(event, shape));
+    if (first === undefined) break;
+    // Two events of one group would compete for the same mount, clock or operation queue.
+    const second = rng.chance(0.8) ? others.find(({ group }) => group !== first.group) : undefined;
+    const step = second === undefined ? [first] : [first, second];
+    for (const event of step) unused.delete(event);
+    steps.push(step);
+    shape = shapeAfter(step, shape);
+  }
+  return { seed, shape: drawShape(seed), steps };
+}
+
+/** Reads steps in the form `snapshot+kill-agent,undo`, for the database that the seed draws. */
+export function parseSteps(seed: number, text: string, overrides: Partial<Shape> = {}): Script {
+  const start = { ...drawShape(seed), ...overrides };
+  let shape = start;
+  const eventNamed = (name: string): Event => {
+    const event = EVENTS.find((candidate) => candidate.name === name);
+    if (event === undefined) throw new Error(`no event ${name}; choose from ${stepText(EVENTS, ', ')}`);
+    if (!fits(event, shape)) throw new Error(`${name} cannot happen to ${JSON.stringify(shape)}`);
+    return event;
+  };
+  const steps = text.split(',').map((names) => {
+    const step = names.split('+').map(eventNamed);
+    shape = shapeAfter(step, shape);
+    return step;
+  });
+  return { seed, shape: start, steps };
+}
+
+export const stepText = (step: Step, separator = '+'): string => step.map(({ name }) => name).join(separator);
+
+/** The arguments of `npm run life` that repeat the script. */
+export const argumentsOf = ({ seed, shape, steps }: Script): string =>
+  `--seed ${seed} --shards ${shape.shards} --storage ${shape.storage} --series ${shape.series} --events ${steps.map((step) => stepText(step)).join(',')}`;
+
+const SEEDS_TO_SEARCH = 3_000;
+
+/** Few seeds in which every event occurs twice, at least once overlapping another. */
+export function coveringScripts(length: number): readonly Script[] {
+  const candidates = Array.from({ length: SEEDS_TO_SEARCH }, (_, index) => draw(index + 1, length));
+  const occurrences = new Map(EVENTS.map((event) => [event, 0]));
+  const overlapped = new Set<Event>();
+  const isWanted = (event: Event, step: Step): boolean =>
+    occurrences.get(event)! < 2 || (step.length > 1 && !overlapped.has(event));
+  const gain = ({ steps }: Script): number =>
+    steps.flatMap((step) => step.filter((event) => isWanted(event, step))).length;
+  const chosen: Script[] = [];
+  for (;;) {
+    const best = candidates.reduce((a, b) => (gain(b) > gain(a) ? b : a));
+    if (gain(best) === 0) return chosen;
+    chosen.push(...candidates.splice(candidates.indexOf(best), 1));
+    for (const step of best.steps)
+      for (const event of step) {
+        occurrences.set(event, occurrences.get(event)! + 1);
+        if (step.length > 1) overlapped.add(event);
+      }
+  }
+}

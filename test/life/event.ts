@@ -1,0 +1,40 @@
+/** The two kinds of event. Each file in `events/GROUP/` exports one as its default. */
+import type { Scenario } from './scenario.ts';
+
+/** What an event may depend on. The draw follows it, so a seed's events are known before any server starts. */
+export interface Shape {
+  /** 0 for a replica set. */
+  readonly shards: number;
+  readonly storage: 'disk' | 's3';
+  readonly series: '7.0' | '8.0';
+}
+
+interface Common {
+  readonly needs?: (shape: Shape) => boolean;
+}
+
+/** Something that a user asks for. If it throws `Refusal` because of a fault, it runs again after that fault. */
+export interface Change extends Common {
+  readonly leaves?: (shape: Shape) => Shape;
+  readonly run: (scenario: Scenario) => Promise<void>;
+}
+
+export interface Fault extends Common {
+  /**
+   * `none`: protection continues as usual. `delay`: writes may become restorable late. `loss`: some times may never become
+   * restorable, which an alert must report. `shared`: a delay that may also affect the other database.
+   */
+  readonly allows: 'none' | 'delay' | 'loss' | 'shared';
+  /** The processes that must start with an adjustable clock. */
+  readonly clock?: 'control-plane' | 'agent' | 'mongod';
+  /** Causes the fault, and ends it unless it is permanent. */
+  readonly cause: (scenario: Scenario) => Promise<void>;
+}
+
+export type Event = (Change | Fault) & { readonly name: string; readonly group: string };
+
+export const isFault = (event: Event): event is Event & Fault => 'cause' in event;
+
+export const isReplicaSet = ({ shards }: Shape): boolean => shards === 0;
+export const isOnDisk = ({ storage }: Shape): boolean => storage === 'disk';
+export const isOnS3 = ({ storage }: Shape): boolean => storage === 's3';

@@ -1,0 +1,10 @@
+/** Damages the metadata file of the newest snapshot. */
+
+import { damageNewest } from '../../damage.ts';
+import { type Fault, isOnDisk } from '../../event.ts';
+
+export default {
+  needs: isOnDisk,
+  allows: 'loss',
+  cause: (scenario) => damageNewest(scenario, '*.snapshot.json'),
+} satisfies Fault;

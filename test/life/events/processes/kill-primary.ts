@@ -1,0 +1,8 @@
+/** Kills a primary, which its agent starts again. */
+import type { Fault } from '../../event.ts';
+import { memberIn } from '../../requests.ts';
+
+export default {
+  allows: 'delay',
+  cause: async (scenario) => scenario.site.killMember(memberIn(scenario, 'PRIMARY')?.serviceId),
+} satisfies Fault;

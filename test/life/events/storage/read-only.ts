@@ -1,0 +1,15 @@
+/** Makes the storage read-only. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MINUTE } from '../../../../src/base/units.ts';
+import { type Fault, isOnDisk } from '../../event.ts';
+
+export default {
+  needs: isOnDisk,
+  allows: 'delay',
+  async cause({ site }) {
+    await site.disk.cover('read-only');
+    await sleep(MINUTE);
+    await site.disk.uncover();
+  },
+} satisfies Fault;

@@ -1,0 +1,10 @@
+export type PromiseName = 'Exact' | 'Protected or told' | 'Contained' | 'Recovers';
+
+export class Violation extends Error {
+  constructor(promise: PromiseName, evidence: string) {
+    super(`"${promise}" is broken: ${evidence}`);
+  }
+}
+
+/** Belay has said that it did not do what was asked. Only a fault makes that acceptable. */
+export class Refusal extends Error {}

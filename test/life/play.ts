@@ -1,0 +1,77 @@
+/** Plays one script, and checks the four promises after each step. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { SECOND } from '../../src/base/units.ts';
+import { argumentsOf, type Script, type Step, stepText } from './draw.ts';
+import { type Change, isFault } from './event.ts';
+import { checkLatest, checkLiveData, checkPosition, checkTime } from './judge/exact.ts';
+import { checkProtection, untilJudged } from './judge/protection.ts';
+import { untilAlertsResolve, untilRecovered } from './judge/recovery.ts';
+import { Refusal, Violation } from './judge/violation.ts';
+import { Scenario, type ScenarioOptions } from './scenario.ts';
+
+export interface Result {
+  readonly acknowledgedWrites: number;
+  readonly comparedRestores: number;
+}
+
+/** A change that a fault has defeated must work once that fault has ended. */
+async function runChange(scenario: Scenario, change: Change, faultsEnded: Promise<unknown>): Promise<void> {
+  try {
+    await change.run(scenario);
+  } catch (error) {
+    const hasCause = scenario.period.faults.length > 0 || scenario.damagedAt !== undefined;
+    if (!(error instanceof Refusal && hasCause)) throw error;
+    scenario.say(`will repeat after the fault: ${error.message}`);
+    await faultsEnded;
+    await untilRecovered(scenario, scenario.shop);
+    await change.run(scenario);
+  }
+}
+
+async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promise<void> {
+  const { rng, shop, other } = scenario;
+  const period = scenario.beginStep(step);
+  const starts = step.map((_, index) => sleep(index * (1 + rng.below(6)) * SECOND));
+  const faultsEnded = Promise.all(
+    step.map((event, index) => isFault(event) && starts[index]!.then(() => event.cause(scenario))),
+  );
+  const changes = step.map(
+    (event, index) => !isFault(event) && starts[index]!.then(() => runChange(scenario, event, faultsEnded)),
+  );
+  await Promise.all([faultsEnded, ...changes]);
+  scenario.say('the events have ended');
+  await Promise.all([untilRecovered(scenario, shop), untilRecovered(scenario, other)]);
+  await checkLiveData(scenario);
+  // Each comparison costs a clone, so an uneventful step gets only one.
+  const needsLatest = isLast || period.faults.includes('loss');
+  if (needsLatest) await checkLatest(scenario);
+  await rng.pick([checkTime, checkTime, checkPosition, ...(needsLatest ? [] : [checkLatest])])(scenario);
+  await untilRecovered(scenario, shop);
+  period.until = Date.now();
+  checkProtection(scenario);
+}
+
+/** Throws if a promise is broken. The message has the arguments that repeat the script. */
+export async function play(script: Script, options: ScenarioOptions): Promise<Result> {
+  const scenario = await Scenario.start(script, options);
+  let place = 'the set-up';
+  try {
+    await scenario.createDatabases();
+    await Promise.all([scenario.shop, scenario.other].map((subject) => untilRecovered(scenario, subject)));
+    for (const [index, step] of script.steps.entries()) {
+      place = `step ${index + 1}, ${stepText(step)}`;
+      scenario.say(place);
+      await playStep(scenario, step, index === script.steps.length - 1);
+    }
+    place = 'the end';
+    await untilJudged(scenario);
+    await untilAlertsResolve(scenario);
+    const acknowledgedWrites = scenario.shop.ledger.acknowledged().length;
+    return { acknowledgedWrites, comparedRestores: scenario.comparedRestores };
+  } catch (error) {
+    const text = error instanceof Violation ? error.message : (error as Error).stack;
+    throw new Error(`${argumentsOf(script)}\nat ${place}: ${text}\n${scenario.shop.summary()}`);
+  } finally {
+    await scenario.stop();
+  }
+}

@@ -1,0 +1,167 @@
+/** What events and checks work with: the installation, the two databases, the alerts and the seed's randomness. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { MongoClient } from 'mongodb';
+import { makeRng, type Rng } from '../../src/base/rng.ts';
+import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
+import type { Fields } from '../support/database.ts';
+import { user } from '../support/documents.ts';
+import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
+import { type Receiver, startReceiver } from '../support/receiver.ts';
+import { type Script, type Step, shapeAfter } from './draw.ts';
+import { isFault, type Shape } from './event.ts';
+import type { Period } from './judge/protection.ts';
+import { Alerts } from './site/alerts.ts';
+import { NAMESPACE } from './site/application.ts';
+import { Site } from './site/site.ts';
+import { Subject } from './site/subject.ts';
+
+export interface ScenarioOptions {
+  readonly say: (line: string) => void;
+  /** Another `belay`, such as that of a release. */
+  readonly executable?: string;
+}
+
+function specOf(
+  { shards, series, storage }: Pick<Shape, 'shards' | 'series'> & { storage: string },
+  members: number,
+): Fields {
+  const topology =
+    shards === 0
+      ? { type: 'ReplicaSet', members }
+      : {
+          type: 'ShardedCluster',
+          shardCount: shards,
+          mongodsPerShardCount: 1,
+          configServerCount: 1,
+          mongosCount: 1,
+        };
+  return {
+    ...topology,
+    version: series === '7.0' ? MONGODB_7 : MONGODB_8,
+    ...((shards > 0 || members === 1) && { maintenance: { interruption: 'Allowed' } }),
+    backup: { storage, recoveryWindow: '14d', archiveInterval: '2s' },
+  };
+}
+
+export class Scenario {
+  readonly site: Site;
+  readonly rng: Rng;
+  readonly alerts: Alerts;
+  /** The database to which the events happen. */
+  readonly shop: Subject;
+  /** A database on the same host, with a storage of its own. */
+  readonly other: Subject;
+  readonly periods: Period[] = [];
+  readonly say: (line: string) => void;
+  /** What the database is to be after the current step. */
+  shape: Shape;
+  /** When a stored file was last damaged. */
+  damagedAt: Millis | undefined;
+  comparedRestores = 0;
+  readonly #receiver: Receiver;
+  #names = 0;
+  #stopped = false;
+
+  private constructor(site: Site, receiver: Receiver, { seed, shape }: Script, { say }: ScenarioOptions) {
+    this.site = site;
+    this.shape = shape;
+    this.#receiver = receiver;
+    this.rng = makeRng(seed).fork('play');
+    this.say = (line) => say(`${new Date().toISOString().slice(11, 19)} ${line}`);
+    this.alerts = new Alerts(receiver, this.say);
+    const security = { tls: { mode: this.rng.pick(['requireTLS', 'disabled']) } };
+    this.shop = new Subject(site.stack, 'shop', { ...specOf(shape, 3), security });
+    this.other = new Subject(site.stack, 'other', specOf({ ...shape, shards: 0, storage: 'spare' }, 1));
+  }
+
+  static async start(script: Script, options: ScenarioOptions): Promise<Scenario> {
+    const events = script.steps.flat();
+    const site = await Site.start({
+      executable: options.executable,
+      clocks: events.filter(isFault).flatMap(({ clock }) => clock ?? []),
+      needsS3:
+        events.some((event) => !isFault(event) && event.leaves?.(script.shape).storage === 's3') ||
+        script.shape.storage === 's3',
+    });
+    return new Scenario(site, await startReceiver(), script, options);
+  }
+
+  async createDatabases(): Promise<void> {
+    const { stack } = this.site;
+    this.say(`creating the databases in ${stack.dir}`);
+    await stack.server.api.request('PUT', '/api/v1/notification-destinations/judge', {
+      body: { url: this.#receiver.url },
+    });
+    for (const { name, document } of [this.other, this.shop]) {
+      await stack.apply(document);
+      await stack.apply(user(name));
+    }
+    await Promise.all([
+      this.#startApplication(this.shop, SECOND / 5),
+      this.#startApplication(this.other, SECOND),
+    ]);
+  }
+
+  get period(): Period {
+    return this.periods.at(-1)!;
+  }
+
+  beginStep(step: Step): Period {
+    const faults = step.filter(isFault).map(({ allows }) => allows);
+    this.periods.push({
+      from: Date.now(),
+      until: Number.POSITIVE_INFINITY,
+      faults,
+      isAlone: step.length === 1,
+    });
+    this.shape = shapeAfter(step, this.shape);
+    return this.period;
+  }
+
+  /** Runs `work` on a new connection to the database, again if a fault interrupts it. */
+  async asAdmin<T>(work: (client: MongoClient) => Promise<T>, login = 'databaseAdmin'): Promise<T> {
+    let result: T | undefined;
+    await this.until(`a command of ${login}`, async () => {
+      const client = await this.site.stack.connect(this.shop.name, login);
+      result = await work(client).finally(() => client.close());
+      return true;
+    });
+    return result as T;
+  }
+
+  newName(kind: string): string {
+    return `${kind}${++this.#names}`;
+  }
+
+  /** Returns whether the condition came true in time. It counts as false while the control plane is down. */
+  async within(limit: Millis, holds: () => boolean | Promise<boolean>): Promise<boolean> {
+    for (const end = Date.now() + limit; Date.now() < end; await sleep(SECOND / 2)) {
+      if (this.#stopped) throw new Error('the scenario has ended');
+      if (await Promise.resolve(holds()).catch(() => false)) return true;
+    }
+    return false;
+  }
+
+  async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+    if (!(await this.within(8 * MINUTE, holds))) throw new Error(`not reached: ${what}`);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    this.alerts.close();
+    await this.site.stop();
+    await Promise.all([this.shop.stop(), this.other.stop(), this.#receiver.close()]);
+  }
+
+  async #startApplication(subject: Subject, pause: Millis): Promise<void> {
+    const { stack } = this.site;
+    void subject.watch();
+    await this.until(`${subject.name} is Ready`, () => subject.isReady);
+    await stack.untilPhase(`${subject.name}-app`, 'Ready', 'default', 'mongodbusers');
+    const shardCollection = { shardCollection: NAMESPACE, key: { _id: 'hashed' } };
+    if (subject.spec['type'] === 'ShardedCluster')
+      await this.asAdmin((client) => client.db('admin').command(shardCollection), 'clusterAdmin');
+    await subject.application.connect();
+    void subject.application.run(pause);
+  }
+}

@@ -1,0 +1,95 @@
+/** One database with its application, and what its status has offered so far. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Millis, SECOND } from '../../../src/base/units.ts';
+import type { MongoDBStatus } from '../../../src/model/index.ts';
+import { documentOf } from '../../support/backups.ts';
+import type { Fields } from '../../support/database.ts';
+import type { Stack } from '../../support/stack.ts';
+import { Ledger } from '../judge/ledger.ts';
+import { Application } from './application.ts';
+
+const CLIENT_OPTIONS = { serverSelectionTimeoutMS: 10 * SECOND, socketTimeoutMS: 30 * SECOND };
+
+export interface Range {
+  readonly from: Millis;
+  readonly to: Millis;
+  readonly cloneOnly: boolean;
+}
+
+export class Subject {
+  readonly name: string;
+  readonly ledger = new Ledger();
+  readonly application: Application;
+  /** The user's file. */
+  spec: Fields;
+  status: Partial<MongoDBStatus> = {};
+  /** When the request for `status` was sent. */
+  readAt: Millis = 0;
+  isReady = false;
+  readonly #stack: Stack;
+  #stopped = false;
+
+  constructor(stack: Stack, name: string, spec: Fields) {
+    this.#stack = stack;
+    this.name = name;
+    this.spec = spec;
+    this.application = new Application(() => stack.connect(name, `${name}-app`, CLIENT_OPTIONS), this.ledger);
+  }
+
+  get document(): Fields {
+    return documentOf('MongoDB', this.name, this.spec);
+  }
+
+  get ranges(): readonly Range[] {
+    return (this.status.backup?.restorable ?? []).map(({ from, to, cloneOnly = false }) => ({
+      from: Date.parse(from),
+      to: Date.parse(to),
+      cloneOnly,
+    }));
+  }
+
+  get isBackupReady(): boolean {
+    return this.status.conditions?.find(({ type }) => type === 'BackupReady')?.status === 'True';
+  }
+
+  offers(time: Millis): boolean {
+    return this.ranges.some(({ from, to }) => from <= time && time <= to);
+  }
+
+  async watch(): Promise<void> {
+    while (!this.#stopped) {
+      // The control plane may be down.
+      await this.#read().catch(() => {});
+      await sleep(SECOND);
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    await this.application.stop();
+  }
+
+  /** The parts of the status that explain a failure. */
+  summary(): string {
+    const { phase, now, conditions, warnings, remedies, backup } = this.status;
+    const texts = conditions?.map(
+      ({ type, status, reason, message }) => `${type}=${status} ${reason}: ${message}`,
+    );
+    return JSON.stringify({ phase, now, conditions: texts, warnings, remedies, backup }, null, 1);
+  }
+
+  async #read(): Promise<void> {
+    const sentAt = Date.now();
+    const object = await this.#stack.object('mongodb', this.name);
+    this.status = (object?.status ?? {}) as Partial<MongoDBStatus>;
+    this.readAt = sentAt;
+    this.isReady =
+      this.status.phase === 'Ready' && this.status.observedGeneration === object?.metadata.generation;
+    const { ranges } = this;
+    for (const write of this.ledger.acknowledged().filter(({ offeredAt }) => offeredAt === undefined)) {
+      const later = ranges.filter(({ to }) => write.ackedAt < to);
+      if (later.length > 0) write.passedAt ??= Date.now();
+      if (later.some(({ from }) => from <= write.ackedAt + SECOND)) write.offeredAt = Date.now();
+    }
+  }
+}
