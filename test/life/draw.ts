@@ -42,8 +42,8 @@ function drawShape(seed: number): Shape {
 /** Each event has its own rank in a seed, so a new event changes only the seeds in which it occurs. */
 export function draw(seed: number, length: number): Script {
   const rng = makeRng(seed);
-  const rank = ({ name }: Event): number => rng.fork(name).next();
-  const unused = new Set(EVENTS.toSorted((a, b) => rank(a) - rank(b)));
+  const ranks = new Map(EVENTS.map((event) => [event, rng.fork(event.name).next()]));
+  const unused = new Set(EVENTS.toSorted((a, b) => ranks.get(a)! - ranks.get(b)!));
   const steps: Step[] = [];
   let shape = drawShape(seed);
   while (steps.length < length) {
@@ -83,7 +83,7 @@ export const stepText = (step: Step, separator = '+'): string => step.map(({ nam
 export const argumentsOf = ({ seed, shape, steps }: Script): string =>
   `--seed ${seed} --shards ${shape.shards} --storage ${shape.storage} --series ${shape.series} --events ${steps.map((step) => stepText(step)).join(',')}`;
 
-const SEEDS_TO_SEARCH = 3_000;
+const SEEDS_TO_SEARCH = 2_000;
 
 /** Few seeds in which every event occurs twice, at least once overlapping another. */
 export function coveringScripts(length: number): readonly Script[] {

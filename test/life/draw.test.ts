@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import { argumentsOf, coveringScripts, draw, EVENTS, parseSteps, stepText } from './draw.ts';
+
+test('the printed events of a seed repeat its script', () => {
+  for (let seed = 1; seed <= 50; seed++) {
+    const script = draw(seed, 4);
+    const events = argumentsOf(script).split(' ').at(-1)!;
+    expect(parseSteps(seed, events)).toEqual(script);
+  }
+});
+
+test('the covering seeds have every event twice, once overlapping another, and three of them are sharded', () => {
+  const scripts = coveringScripts(4);
+  const steps = scripts.flatMap((script) => script.steps);
+  const rare = EVENTS.filter((event) => {
+    const own = steps.filter((step) => step.includes(event));
+    return own.length < 2 || own.every(({ length }) => length === 1);
+  });
+  expect(stepText(rare)).toBe('');
+  expect(scripts.filter(({ shape }) => shape.shards > 0).length).toBeGreaterThanOrEqual(3);
+});
+
+test('an event that the database cannot have is refused', () => {
+  expect(() => parseSteps(1, 'remove-shard', { shards: 0 })).toThrow('remove-shard cannot happen');
+});
