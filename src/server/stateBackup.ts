@@ -13,8 +13,6 @@ import { isWatched } from '../model/kinds/watch.ts';
 import { OPERATION_FINALIZER } from '../mongodb/effects/core/names.ts';
 import { isRestoreOpen } from '../mongodb/effects/protection/restore/objects.ts';
 import type { State } from '../mongodb/plan/index.ts';
-import { abandonRestore } from '../mongodb/plan/protection/restore/outcome.ts';
-import { withRestore } from '../mongodb/plan/protection/restore/state.ts';
 import { markRestored } from '../mongodb/plan/repair/restoredState.ts';
 import { syncFolder } from '../security/files.ts';
 import type { MasterKey } from '../security/seal.ts';
@@ -135,8 +133,7 @@ export async function restoreState(
       await openSecrets(store, target.masterKey);
       await endSessions(store);
       const paused = await pauseDatabases(store, Date.parse(createdAt));
-      const wasRestoring = (await unfinishedRestores(store)).length > 0;
-      return { ...paused, abandonedRestores: wasRestoring ? await abandonRestores(store) : [] };
+      return { ...paused, abandonedRestores: await dropOpenRestores(store) };
     });
     await withDialect(temporary, (dialect) => advanceCounters(dialect, Date.now()));
     await withDialect(temporary, (dialect) => startTimeline(dialect, Date.now()));
@@ -173,7 +170,7 @@ export async function adoptState(storeUrl: string, force: boolean): Promise<Omit
     await endSessions(store);
     // The time of the copy is unknown.
     const changes = await pauseDatabases(store, 0);
-    const abandonedRestores = await abandonRestores(store);
+    const abandonedRestores = await dropOpenRestores(store);
     await withDialect(storeUrl, (dialect) => startTimeline(dialect, Date.now()));
     return { ...changes, abandonedRestores };
   });
@@ -185,19 +182,8 @@ async function endSessions(store: Store): Promise<void> {
     for (const { id } of await store.listTokens(kind)) await store.deleteToken(id);
 }
 
-/** A restore or clone that the copy shows as unfinished has probably run, and must not run again over newer data. */
-async function abandonRestores(store: Store): Promise<readonly string[]> {
-  for (const {
-    metadata: { uid },
-    spec,
-  } of await listAll(store, 'MongoDB')) {
-    const stored = await store.loadState(uid);
-    const state = stored?.value as State | undefined;
-    const isClone = spec.dataSource !== undefined;
-    if (!stored || !state || !(state.restore?.active || isClone)) continue;
-    const value = withRestore(abandonRestore(state, Date.now()), isClone ? { initialRestore: 'proven' } : {});
-    await store.commit({ state: { uid, version: stored.version, value } });
-  }
+/** They may have run, and must not run again over newer data. The members show what became of them. */
+async function dropOpenRestores(store: Store): Promise<readonly string[]> {
   const restores = (await listAll(store, 'Restore')).filter(isRestoreOpen);
   for (const restore of restores) await store.update(keyOf(restore), { delete: true, finalizers: [] });
   return restores.map(nameOf);
@@ -233,7 +219,7 @@ async function pauseDatabases(
     const { uid } = database.metadata;
     const stored = await store.loadState(uid);
     if (stored === null) continue;
-    const value = markRestored(stored.value as State, Date.now());
+    const value = markRestored(stored.value as State, Date.now(), database.spec.dataSource);
     for (const operation of [value.operation, ...(value.repairs ?? [])]) started.add(operation?.uid);
     await store.commit({ state: { uid, version: stored.version, value } });
   }

@@ -26,6 +26,7 @@ import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/ado
 import { FORCE_RECONFIG } from './lifecycle/membership/forceReconfig.ts';
 import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
 import { ACCEPT_DATA_LOSS } from './protection/backup/missingData.ts';
+import { ACCEPT_INTERRUPTED } from './protection/restore/interrupted.ts';
 import { RESUME_EXPIRY } from './protection/restore/ttlExpiry.ts';
 import { frozenTargets, KILL } from './repair/operations/kill.ts';
 import { MOVE } from './repair/operations/move.ts';
@@ -61,11 +62,12 @@ export const OPERATION_TYPES: readonly OperationType[] = [
   'OverrideWindows',
 ];
 
-/** A Replace in pods, and a Restart of frozen members, have rules of their own. */
+/** A Replace in pods, a Restart of frozen members and the acceptance of an interrupted restore have their own rules. */
 const RULES: OperationRules = {
   forRequest: (input, request) => {
     const { type } = request.spec;
     if (type === 'Replace' && capabilitiesOf(input.desired).externalRuntimes) return REPLACE_VOLUME;
+    if (type === 'AcceptDataLoss' && input.state.restore?.interrupted) return ACCEPT_INTERRUPTED;
     return frozenTargets(input, request) === null ? BY_TYPE[type] : KILL;
   },
   forRunning: ({ type, work }) =>

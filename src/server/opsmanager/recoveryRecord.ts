@@ -146,7 +146,7 @@ export async function importRecord(
     if (!(name in record.secrets)) await secrets.delete(name);
   for (const [name, value] of Object.entries(record.secrets)) await secrets.put(name, secret(value));
   const version = (await store.loadState(uid))?.version ?? 0;
-  await store.commit({ state: { uid, version, value: markRestored(state, now) } });
+  await store.commit({ state: { uid, version, value: markRestored(state, now, database.spec.dataSource) } });
   for (const user of await ownObjects(store, project, 'MongoDBUser'))
     if (!related.some(({ metadata }) => metadata.uid === user.metadata.uid)) await forget(store, user);
   // The status is left out, because it shows the health at the time of the record.

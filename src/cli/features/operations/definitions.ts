@@ -103,7 +103,7 @@ function databaseCommands(program: CliCommand, operation: MakeOperation): void {
   operation(
     program,
     'accept-data-loss <name>',
-    'continue without the earlier data that the DataMissing condition names',
+    'continue with the current data, although it has DataMissing or its restore has an unknown outcome',
     () => ({ type: 'AcceptDataLoss' }),
   );
   operation(program, 'force-reconfig <name>', 'force a reconfiguration after losing the majority', (o) => ({

@@ -97,7 +97,7 @@ function printChanges(changes: Awaited<ReturnType<typeof adoptState>>, io: Io): 
   for (const name of changes.paused) io.out(`paused mongodb ${name}\n`);
   for (const name of changes.droppedOperations) io.out(`dropped queued operation ${name}\n`);
   for (const name of changes.abandonedRestores)
-    io.out(`dropped restore ${name}, whose outcome is unknown: check the data\n`);
+    io.out(`dropped restore ${name}, whose outcome is unknown: check the status of its database\n`);
 }
 
 export async function adopt(

@@ -12,8 +12,7 @@ import { describePreparation, PREPARING } from '../protection/restore/preparatio
 import { includesStage, stagesOf, unsavedOplogWarning } from '../protection/restore/procedures.ts';
 import { preparationNotes, replayNotes } from '../protection/restore/snapshotMethod.ts';
 import { STAGES } from '../protection/restore/stages.ts';
-import { keptFor, withRestore } from '../protection/restore/state.ts';
-import { newRestore } from '../protection/restore/steps.ts';
+import { keptFor, newRestore, withRestore } from '../protection/restore/state.ts';
 import type { AcceptedRestore, ActiveRestore, RestoreStage } from '../protection/restore/types.ts';
 import type { PreviewStep } from './preview.ts';
 

@@ -1,17 +1,22 @@
 /** A state restored from a backup of the control plane catches up with the changes made to members after that backup. */
 
 import { type Millis, SECOND } from '../../../base/units.ts';
+import type { DataSource } from '../../../model/index.ts';
 import { assignedAuthMode } from '../core/clusterAuth.ts';
 import { isOutsideSet, type MemberView, views } from '../core/interpret.ts';
 import { keysIn, keysOf } from '../core/keyIds.ts';
 import { pendingOf, withMember } from '../core/state.ts';
 import type { MemberState, Observed, State } from '../core/types.ts';
+import { interruptRestore } from '../protection/restore/interrupted.ts';
 import { withKept } from '../protection/restore/state.ts';
 
 /** Agents refuse a config version older than theirs. Versions grow more slowly than the clock, so the time is newer. */
-export function markRestored(state: State, now: Millis): State {
+export function markRestored(state: State, now: Millis, dataSource?: DataSource): State {
   const configVersion = Math.max(state.configVersion + 1, Math.floor(now / SECOND));
-  const marked = withKept(state, (kept) => ({ ...kept, recovered: 'pending' }));
+  const marked = withKept(interruptRestore(state, dataSource, now), (kept) => ({
+    ...kept,
+    recovered: 'pending',
+  }));
   return { ...marked, configVersion, restoredAtVersion: configVersion };
 }
 

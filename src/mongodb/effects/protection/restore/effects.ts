@@ -225,7 +225,7 @@ const storageOf = (work: Work, source: RestoreSource): Promise<PbmStorage> =>
 async function queueClone({ object, state, store, informer }: Work): Promise<Effect> {
   const { namespace, name } = object.metadata;
   const suffix = state.backupPrefix.slice(`${namespace}/${name}-`.length).slice(-8);
-  const { dataSource } = object.spec;
+  const dataSource = object.spec.dataSource ?? state.restore?.dataSource;
   check(dataSource !== undefined, 'restore', 'a clone needs spec.dataSource');
   const key = { kind: 'Restore', namespace, name: `${name}-clone-${suffix}` };
   informer.upsert(

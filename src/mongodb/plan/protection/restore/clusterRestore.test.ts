@@ -9,9 +9,8 @@ import { isRouter } from '../../core/topology.ts';
 import type { Observed } from '../../core/types.ts';
 import { preparedDirectory, requestIdOf } from './preparation.ts';
 import { keptBalancer } from './settings.ts';
-import { withRestore } from './state.ts';
+import { newRestore, withRestore } from './state.ts';
 import { restoreStatus } from './status.ts';
-import { newRestore } from './steps.ts';
 import type { RestoreSource } from './types.ts';
 
 const part = { id: 'abc', filesBytes: GIB, oplog: 'def' };

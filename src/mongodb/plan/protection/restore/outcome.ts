@@ -1,5 +1,5 @@
 /** State updates for the result of a restore: holds, the kept data's expiry, and the release of the locks. */
-import { DAY, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { parseDirectory } from '../../core/backupDirectory.ts';
 import { isRouter } from '../../core/topology.ts';
@@ -7,7 +7,7 @@ import type { MemberState, State } from '../../core/types.ts';
 import { withNewHistory } from '../backup/histories.ts';
 import { describeSource, formatTime, selects } from './checks.ts';
 import { contentNotes } from './contents.ts';
-import { keptBy, keptFor, withActive, withExpiry, withKept, withRestore } from './state.ts';
+import { keptBy, keptFor, withActive, withExpiry, withRestore } from './state.ts';
 import type {
   ActiveRestore,
   EndedRestore,
@@ -189,13 +189,4 @@ export function finish(before: State, restore: ActiveRestore, outcome: RestoreOu
     message: [[summary, ...notes].join('; '), ...(restore.warnings ?? [])].join('; warning: '),
     ...(pbmName === undefined ? {} : { pbmName }),
   });
-}
-
-/** For a store that went back in time: its restore has probably ended, and its kept data may still be wanted. */
-export function abandonRestore(state: State, now: Millis): State {
-  const { uid, keepForMillis = 0 } = state.restore?.active ?? {};
-  const dated = withKept(state, (kept) =>
-    kept.uid === uid ? { ...kept, until: now + keepForMillis } : kept,
-  );
-  return withRestore(endExclusion(dated), { active: undefined, keepAllUntil: now + DAY });
 }

@@ -1,5 +1,6 @@
 /** Plans the steps of the active restore, and decides when a queued one begins. */
 
+import type { Remedy } from '../../../../model/remedies/remedy.ts';
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import {
@@ -56,11 +57,15 @@ export const planActiveRestore: Planner = (input) => {
 
 function holdAdvice({ state }: PlannerInput): Block['advice'] {
   const kept = state.restore?.kept?.findLast(({ expired, hold }) => !expired && hold === undefined);
+  const accept: readonly Remedy[] = state.restore?.interrupted
+    ? [{ action: 'AcceptDataLoss', description: 'if you have checked the data, continue with it as it is' }]
+    : [];
   return kept === undefined || kept.name !== state.restore?.hold?.restore
-    ? [recoverData()]
+    ? [recoverData(), ...accept]
     : [
         { action: 'UndoRestore', restore: kept.name, description: 'return to the previous data' },
         recoverData(),
+        ...accept,
       ];
 }
 

@@ -9,8 +9,7 @@ import { describeLoss } from '../../preview/restore.ts';
 import { status } from '../../status/status.ts';
 import { backupCondition } from '../backup/status.ts';
 import { restoreObstacle } from './queue.ts';
-import { withRestore } from './state.ts';
-import { newRestore } from './steps.ts';
+import { newRestore, withRestore } from './state.ts';
 
 const REQUEST = { uid: 'r', name: 'back', source: null, time: null, namespaces: [], switches: true };
 

@@ -9,6 +9,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { pbmLeader } from '../backup/goals.ts';
+import { resolveInterrupted } from './interrupted.ts';
 import { confirmKeptData, expireKeptData, safetySource, withKeptData } from './kept.ts';
 import { linkRestores } from './keptRecovery.ts';
 import {
@@ -69,6 +70,7 @@ export function trackRestores(before: State, desired: Desired, observed: Observe
   if (next.restore === undefined && observed.restores === undefined && !desired.clone) return next;
   next = markClone(forgetReported(next, observed), desired);
   for (const update of [
+    resolveInterrupted,
     linkRestores,
     confirmKeptData,
     expireKeptData,

@@ -13,8 +13,7 @@ import {
   wantedCluster,
   wantedConfig,
 } from './settings.ts';
-import { withRestore } from './state.ts';
-import { newRestore } from './steps.ts';
+import { newRestore, withRestore } from './state.ts';
 import type { RestoreSource } from './types.ts';
 
 const MEMBER = { votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} } as const;

@@ -1,13 +1,25 @@
 /** Queries and updates of `state.restore`. */
 import type { Millis } from '../../../../base/units.ts';
 import type { State } from '../../core/types.ts';
-import type { ActiveRestore, KeptData, RestoreState } from './types.ts';
+import type { AcceptedRestore, ActiveRestore, KeptData, RestoreState } from './types.ts';
 
 /** Fields set to undefined are removed, so that the state equals its stored JSON. */
 export function withRestore(state: State, change: RestoreState): State {
   const fields = Object.entries({ ...state.restore, ...change }).filter(([, value]) => value !== undefined);
   return { ...state, restore: Object.fromEntries(fields) };
 }
+
+export const newRestore = (request: AcceptedRestore, now: Millis): ActiveRestore => ({
+  ...request,
+  startedAt: now,
+  stage: 'verifyBackup',
+  blocked: false,
+  completed: [],
+  waitingSince: null,
+  job: null,
+  exclusive: true,
+  touched: false,
+});
 
 export function withActive(state: State, change: Partial<ActiveRestore>): State {
   const active = state.restore?.active;

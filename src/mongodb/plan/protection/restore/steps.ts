@@ -20,8 +20,8 @@ import { DATA_STEPS, withUsersReset } from './dataSteps.ts';
 import { preparationOf } from './preparation.ts';
 import { restoreObstacle } from './queue.ts';
 import { openTasks } from './stages.ts';
-import { withActive, withRestore } from './state.ts';
-import type { ActiveRestore, RestoreStep, StageStep } from './types.ts';
+import { newRestore, withActive, withRestore } from './state.ts';
+import type { RestoreStep, StageStep } from './types.ts';
 
 /** The locks are released when the restore ends, and must not expire before. */
 const LOCK_DURATION: Millis = 30 * DAY;
@@ -30,18 +30,6 @@ const LOCK_PRIORITY = -100;
 
 const restoringMembers = (state: State): readonly string[] =>
   exclusiveRestore(state) === null ? [] : state.members.map(({ name }) => name);
-
-export const newRestore = (request: StepOf<'beginRestore'>['request'], now: Millis): ActiveRestore => ({
-  ...request,
-  startedAt: now,
-  stage: 'verifyBackup',
-  blocked: false,
-  completed: [],
-  waitingSince: null,
-  job: null,
-  exclusive: true,
-  touched: false,
-});
 
 function begin(state: State, request: StepOf<'beginRestore'>['request'], now: Millis): State {
   const startedAt = preparationOf(state, request.uid)?.startedAt ?? now;

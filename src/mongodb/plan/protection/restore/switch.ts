@@ -16,6 +16,7 @@ import { everyMember, plannedSet, retire, retryOf, withMember, withoutRetry } fr
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { MemberStage, MemberState, State } from '../../core/types.ts';
 import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts';
+import { withUnknownSwitch } from './interrupted.ts';
 import { withKeptData } from './kept.ts';
 import { withDataKeptOn } from './keptRecovery.ts';
 import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
@@ -234,7 +235,7 @@ export function adoptNewerData(input: PlannerInput): State {
         at: now,
       } as const;
       state = finish(endExclusion(withHold(state, active, outcome)), { ...active, touched: true }, outcome);
-    }
+    } else state = withUnknownSwitch(state, generation);
     const replicaSets = state.replicaSets.map(({ reconfigured: _, ...set }) => ({
       ...set,
       replicaSetId: null,

@@ -4,8 +4,7 @@ import type { MemberFacts } from '../../../../protocol/facts.ts';
 import { configInputs } from '../../core/configInputs.ts';
 import { warningText } from '../../core/notices.ts';
 import { finish } from './outcome.ts';
-import { withExpiry, withRestore } from './state.ts';
-import { newRestore } from './steps.ts';
+import { newRestore, withExpiry, withRestore } from './state.ts';
 import { expiryProblem, expiryWarnings, planTtlExpiry, trackExpiry } from './ttlExpiry.ts';
 
 const REQUEST = { uid: 'r', name: 'back', source: null, time: null, namespaces: [], pauseExpiry: true };

@@ -1,6 +1,7 @@
 /** What the planner observes and persists about restores. */
 
 import type { Bytes, Millis } from '../../../../base/units.ts';
+import type { DataSource } from '../../../../model/index.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
@@ -293,6 +294,19 @@ export interface RestoreHold {
   readonly physical?: boolean;
 }
 
+/** A restore or clone whose outcome the control plane lost with its store. */
+export interface InterruptedRestore {
+  /** Absent if it had not begun when the store was copied. */
+  readonly restore?: ActiveRestore | undefined;
+  readonly isClone: boolean;
+  /** Of the data before the restore. Absent if that data was discarded. */
+  readonly generation?: number | undefined;
+  /** The hold that the current data has for another reason. */
+  readonly hold?: RestoreHold | undefined;
+  /** A user has accepted the current data. */
+  readonly accepted?: true;
+}
+
 export interface RestoreState {
   /** Identifies the data that the members run on, and selects their keyfile. Absent: the original data, 0. */
   readonly generation?: number;
@@ -310,6 +324,9 @@ export interface RestoreState {
   /** After the store went back in time, no kept data is deleted until then. */
   readonly keepAllUntil?: Millis;
   readonly active?: ActiveRestore | undefined;
+  readonly interrupted?: InterruptedRestore | undefined;
+  /** For a clone that must run again. The spec that ends the pause after a state restore may lack it. */
+  readonly dataSource?: DataSource | undefined;
   /** Results that the Restore objects do not show yet. */
   readonly ended?: readonly EndedRestore[];
   readonly hold?: RestoreHold | undefined;
