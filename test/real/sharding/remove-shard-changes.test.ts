@@ -1,6 +1,7 @@
+// @module-tag archive
 // @module-tag backup
-/** Removes shards with the command line, during other work. `BELAY_TEST_ARCHIVE=1` replaces PBM. The tests build on each other. */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+/** Removes shards with the command line, during other work. `BELAY_TEST_ARCHIVE=0` uses PBM. The tests build on each other. */
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import { type Books, bankSpec, openBank, readBooks } from '../../support/bank.ts';
 import { withDeployment } from '../../support/comparison/deployment.ts';
@@ -10,6 +11,8 @@ import { runRestore } from '../../support/longLived/restores.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
+
+vi.stubEnv('BELAY_TEST_ARCHIVE', process.env['BELAY_TEST_ARCHIVE'] ?? '1');
 
 const version = process.env['BELAY_TEST_VERSION'] ?? MONGODB_7;
 const SPEC = { ...bankSpec(1), version, shardCount: 3, placement: { hosts: ['db3'] } };

@@ -1,6 +1,7 @@
+// @module-tag archive
 // @module-tag backup
-/** The restorable ranges of a cluster that loses a shard and gains it again. `BELAY_TEST_ARCHIVE=1` replaces PBM. */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+/** The restorable ranges of a cluster that loses a shard and gains it again. `BELAY_TEST_ARCHIVE=0` uses PBM. */
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import { type Books, bankSpec, nextSecond, openBank, readBooks, transfer } from '../../support/bank.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
@@ -10,6 +11,8 @@ import { MONGODB_7 } from '../../support/mongodb.ts';
 import { usesArchive } from '../../support/pbm.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
+
+vi.stubEnv('BELAY_TEST_ARCHIVE', process.env['BELAY_TEST_ARCHIVE'] ?? '1');
 
 let stack: Stack;
 let db: Database;
