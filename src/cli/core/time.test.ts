@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type CliRig, makeCli, ORDERS_YAML } from '../../../test/support/cli/rig.ts';
-import { DAY } from '../../base/units.ts';
+import { DAY, formatMoment } from '../../base/units.ts';
 import { parseMillis } from './options.ts';
 import { timeOf, timestampOf } from './time.ts';
 
@@ -16,6 +16,8 @@ test.each([
   '2026-12-25T09:08:00,000000000+00:00',
   ' 2026-12-25 09:08:00 UTC ',
   '2026-12-25T14:38:00+05:30',
+  '2026-12-25 09:08:00.000082+00',
+  formatMoment(TIME),
   '2026-12-24T24:00-09:08',
   '1h30m',
   '1.5h',
