@@ -1,5 +1,6 @@
 /** `npm run test:all`, `test:area` and `test:ci`: selects whole test files, runs them and sums up. See CONTRIBUTING.md. */
 import { Command, Option } from 'commander';
+import { changedAreas, recentChanges } from './areas.ts';
 import { saveDurations, TAGS, type TestFile, testFiles } from './files.ts';
 import { currentCode, type FileResult, git, readResults } from './record.ts';
 import { runFiles } from './run.ts';
@@ -29,18 +30,20 @@ const program: Command = new Command('test:all')
   .parse();
 const options = program.opts<Options>();
 
-function shareOf(commit: string | true): number {
+function filesOfCommit(commit: string | true): readonly TestFile[] {
   // A source archive has no commit, and gets the first share.
   const id =
     commit === true ? (git('rev-parse', 'HEAD') ?? '0') : git('rev-parse', '--verify', `${commit}^{commit}`);
   if (id === undefined) program.error(`${commit} is not a commit of this clone`);
-  const share = shareOfCommit(id);
-  console.log(`commit ${id.slice(0, 8)}: npm test, the core and share ${share + 1} of ${SHARES}`);
-  return share;
+  const changes = recentChanges(id);
+  const areas = changedAreas(changes);
+  console.log(`commit ${id.slice(0, 8)}: npm test, the core and share ${shareOfCommit(id) + 1} of ${SHARES}`);
+  console.log(`areas of the last ${changes.length} commits: ${areas.join(', ') || 'none'}`);
+  return ciFiles(testFiles(), id, areas);
 }
 
 function selectedFiles(): TestFile[] {
-  const files = (options.ci === undefined ? testFiles() : ciFiles(testFiles(), shareOf(options.ci)))
+  const files = (options.ci === undefined ? testFiles() : filesOfCommit(options.ci))
     .filter(({ tags }) => options.tag?.some((tag) => tags.includes(tag)) ?? true)
     .filter(({ path }) => program.args.length === 0 || program.args.some((text) => path.includes(text)));
   if (files.length === 0) program.error(`no test file matches ${process.argv.slice(2).join(' ')}`);

@@ -5,6 +5,7 @@ import { ROOT, TAGS, type TestFile, testFiles } from './files.ts';
 import {
   ciFiles,
   partOf,
+  ROTATION_SECONDS,
   SHARES,
   shareOfCommit,
   sharesOf,
@@ -22,16 +23,50 @@ const file = (path: string, suite: TestFile['suite'], seconds: number): TestFile
 });
 const FILES = testFiles();
 const SLOW = FILES.filter(({ suite }) => suite !== 'fast');
+const commitOf = (share: number): string => share.toString(16).padStart(8, '0');
+const COMMITS = Array.from({ length: SHARES }, (_, share) => commitOf(share));
+const rotation = (commit: string, areas: readonly string[]) =>
+  ciFiles(SLOW, commit, areas).filter(({ tags }) => !tags.includes('core'));
 
 test('every real and Kubernetes file, also a new one, is in the core or in exactly one share', () => {
   const files = [...FILES, file('test/real/restore/new.test.ts', 'real', 150)];
-  const runs = Array.from({ length: SHARES }, (_, share) => new Set(ciFiles(files, share)));
+  const shares = sharesOf(files);
+  const runs = COMMITS.map((commit) => new Set(ciFiles(files, commit, ['restore'])));
   expect(SLOW.length).toBeGreaterThan(150);
   for (const one of files) {
-    const slow = one.tags.includes('core') ? SHARES : 1;
-    const expected = { fast: SHARES, real: slow, kubernetes: slow, systemd: 0, image: 0 }[one.suite];
-    expect(runs.filter((run) => run.has(one)).length, one.path).toBe(expected);
+    const selected = runs.filter((run) => run.has(one)).length;
+    if (one.suite === 'fast' || one.tags.includes('core')) expect(selected, one.path).toBe(SHARES);
+    else if (one.suite === 'systemd' || one.suite === 'image') expect(selected, one.path).toBe(0);
+    else
+      expect(
+        shares.filter((share, i) => share.includes(one) && runs[i]?.has(one)),
+        one.path,
+      ).toHaveLength(1);
   }
+});
+
+test('the core has a recovery window', () => {
+  expect(SLOW.filter(({ tags }) => tags.includes('core') && tags.includes('archive'))).not.toEqual([]);
+});
+
+test('the changed areas get the time that the share leaves, and no more', () => {
+  const areas = ['seeding', 'console'];
+  let preferring = 0;
+  for (const [index, share] of sharesOf(SLOW).entries()) {
+    const files = rotation(commitOf(index), areas);
+    const added = files.slice(share.length);
+    expect(files).toEqual([...new Set(files)]);
+    expect(totalSeconds(files)).toBeLessThanOrEqual(Math.max(ROTATION_SECONDS, totalSeconds(share)));
+    if (areas.every((area, i) => added[i]?.tags.includes(area))) preferring++;
+  }
+  expect(preferring).toBeGreaterThan(SHARES / 2);
+});
+
+test('a commit always gets the same files, and other commits get other files of the area', () => {
+  expect(rotation(commitOf(100), ['archive'])).toEqual(rotation(commitOf(100), ['archive']));
+  const chosen = COMMITS.flatMap((commit) => rotation(commit, ['console']));
+  for (const one of SLOW.filter(({ tags, seconds }) => tags.includes('console') && seconds <= 150))
+    expect(chosen.filter((each) => each === one).length, one.path).toBeGreaterThan(5);
 });
 
 test('commits reach every share', () => {
@@ -39,9 +74,8 @@ test('commits reach every share', () => {
   expect(new Set(ids.map(shareOfCommit))).toEqual(new Set(sharesOf([]).keys()));
 });
 
-test('by the recorded durations, the core and any share take two workers at most 24 minutes', () => {
-  for (const share of sharesOf([]).keys())
-    expect(totalSeconds(ciFiles(SLOW, share)) / 2).toBeLessThan(24 * 60);
+test('by the recorded durations, the slow files of any commit take two workers at most 24 minutes', () => {
+  for (const commit of COMMITS) expect(totalSeconds(ciFiles(SLOW, commit, TAGS)) / 2).toBeLessThan(24 * 60);
 });
 
 test('the longest job starts first, and the Kubernetes files are one job', () => {

@@ -1,8 +1,8 @@
 import { readlinkSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Database } from '../support/database.ts';
-import { Stack } from '../support/stack.ts';
+import { Database } from '../../support/database.ts';
+import { Stack } from '../../support/stack.ts';
 
 test('belay up --simulate creates, restarts and deletes a replica set under a writer', async () => {
   const stack = await Stack.up(['--simulate']);

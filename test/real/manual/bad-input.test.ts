@@ -15,11 +15,11 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { statusOf } from '../../src/cli/core/display/status.ts';
-import { generateMasterKeyText } from '../../src/security/seal.ts';
-import { Database } from '../support/database.ts';
-import { replicaSet } from '../support/documents.ts';
-import { freePorts, kill, LONG, lineOf, Stack } from '../support/stack.ts';
+import { statusOf } from '../../../src/cli/core/display/status.ts';
+import { generateMasterKeyText } from '../../../src/security/seal.ts';
+import { Database } from '../../support/database.ts';
+import { replicaSet } from '../../support/documents.ts';
+import { freePorts, kill, LONG, lineOf, Stack } from '../../support/stack.ts';
 
 let stack: Stack;
 const standalone = (
