@@ -10,6 +10,7 @@ import { done } from '../../core/database/commandContext.ts';
 import { dropClient, endpointOf, openClient, refusal } from '../../core/database/mongo.ts';
 import { ClusterReader } from './cluster.ts';
 import { inspectShards } from './inspect.ts';
+import { Measurements } from './measurements.ts';
 
 /** An inspection is reused for this many times its duration, which limits the load with many collections. */
 const REUSE_FACTOR = 5;
@@ -27,6 +28,7 @@ interface Inspection {
 export class ShardDrain {
   readonly #clock: Clock;
   readonly #config: () => MemberGoalConfig | null;
+  readonly #measurements: Measurements;
   #inspection: Inspection | undefined;
   #moving: Move | undefined;
   #failure: { move: Move; message: string; count: number; at: Millis } | undefined;
@@ -35,6 +37,7 @@ export class ShardDrain {
   constructor(clock: Clock, config: () => MemberGoalConfig | null) {
     this.#clock = clock;
     this.#config = config;
+    this.#measurements = new Measurements(clock);
   }
 
   async facts(shards: readonly string[]): Promise<DrainFacts> {
@@ -51,6 +54,7 @@ export class ShardDrain {
 
   /** The cluster may have changed. */
   invalidate(): void {
+    this.#measurements.clear();
     this.#inspection = undefined;
   }
 
@@ -67,10 +71,12 @@ export class ShardDrain {
       .command({ [move.command]: move.name, ...options })
       .catch((error) => {
         this.#failure = { move, message: refusal(error).message.slice(0, 500), count, at: this.#clock.now() };
+        // The collection may have been dropped since it was listed.
+        this.#measurements.clear();
       })
       .finally(() => {
         this.#moving = undefined;
-        this.invalidate();
+        this.#inspection = undefined;
         dropClient(client);
       });
     return done();
@@ -87,7 +93,8 @@ export class ShardDrain {
     const last = equalValues(this.#inspection?.shards, shards) ? this.#inspection : undefined;
     if (last !== undefined && start < last.expiresAt) return last;
     const cluster = new ClusterReader(this.#running());
-    const facts = inspectShards(cluster, shards)
+    this.#measurements.expire();
+    const facts = inspectShards(cluster, shards, this.#measurements)
       .catch((error) => Promise.reject(new BelayError('Refused', refusal(error).message, { retry: 'later' })))
       .finally(() => {
         cluster.close();

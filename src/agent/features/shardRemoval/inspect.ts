@@ -11,6 +11,7 @@ import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../
 import { unless } from '../../core/database/commandContext.ts';
 import { blockingOrphans, chunkBytes, collectionsOn, lastMigration, strandedZones } from './chunks.ts';
 import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
+import type { Measurements } from './measurements.ts';
 
 const idsOf = (documents: readonly Document[]): string[] =>
   [...new Set(documents.map(({ _id }) => _id))].slice(0, MAX_LISTED);
@@ -18,14 +19,18 @@ const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b
 /** These details only explain, so the drain goes on without them. */
 const optional = <T>(reading: Promise<T>): Promise<Partial<T>> => reading.catch(() => ({}));
 
-export async function inspectShards(cluster: ClusterReader, names: readonly string[]): Promise<DrainFacts> {
+export async function inspectShards(
+  cluster: ClusterReader,
+  names: readonly string[],
+  measurements: Measurements,
+): Promise<DrainFacts> {
   const { router } = cluster;
   // First, so that a move which ends meanwhile is not started again.
   const [resharding] = await readConfig(router, 'reshardingOperations', { state: { $ne: 'quiesced' } });
   const shards = await readConfig(router, 'shards');
   const leaving = shards.filter(({ _id }) => names.includes(_id));
   const staying = shards.filter(({ _id, draining }) => !names.includes(_id) && !draining);
-  const contents = await Promise.all(leaving.map((shard) => contentsOf(cluster, shard)));
+  const contents = await Promise.all(leaving.map((shard) => contentsOf(cluster, shard, measurements)));
   const sharded = contents.flatMap((shard) => shard.sharded);
   const databases = contents.flatMap((shard) => shard.databases);
   const unsharded = contents
@@ -66,47 +71,75 @@ interface Contents extends Pick<DrainFacts, 'diskBytes' | 'databases' | 'unregis
   readonly work: Pick<DrainFacts, 'moving' | 'coordinator'>;
 }
 
-async function contentsOf(cluster: ClusterReader, shard: Document): Promise<Contents> {
+async function contentsOf(
+  cluster: ClusterReader,
+  shard: Document,
+  measurements: Measurements,
+): Promise<Contents> {
+  const { _id: id } = shard;
   const primary = await cluster.primaryOf(shard);
-  const work = await workOf(primary, shard['_id']);
+  const work = await workOf(primary, id);
   const registered = await readConfig(cluster.router, 'collections', {}, { projection: { _id: 1 } });
   const tracked = new Set(registered.map(({ _id }) => publicNamespace(_id)));
-  const own = await collectionsOn(cluster.router, shard['_id']);
+  const own = await collectionsOn(cluster.router, id);
+  const measuredSize = (namespace: string): Promise<number> =>
+    measurements.of(`${id} size ${namespace}`, () => sizeOf(primary, namespace));
   const movable: UnshardedCollection[] = [];
   for (const { _id } of own.filter(({ unsplittable }) => unsplittable))
-    movable.push({ name: publicNamespace(_id), bytes: await sizeOf(primary, _id), tracked: true });
+    movable.push({ name: publicNamespace(_id), bytes: await measuredSize(_id), tracked: true });
   const databases: { name: string; bytes: number }[] = [];
   let unmovable = 0;
-  for (const { _id: db } of await readConfig(cluster.router, 'databases', { primary: shard['_id'] })) {
+  for (const { _id: db } of await readConfig(cluster.router, 'databases', { primary: id })) {
     const database = { name: db, bytes: 0 };
     databases.push(database);
-    const listed = await primary
-      .db(db)
-      .listCollections({ type: { $ne: 'view' } }, { nameOnly: false, ...BOUNDED })
-      .toArray();
-    for (const collection of listed) {
-      const name = `${db}.${collection.name}`;
-      if (collection.name.startsWith('system.') || tracked.has(name)) continue;
-      const bytes = await sizeOf(primary, name);
+    for (const collection of await measurements.of(`${id} list ${db}`, () => collectionsIn(primary, db))) {
+      if (tracked.has(collection.name)) continue;
+      const bytes = await measuredSize(collection.name);
       database.bytes += bytes;
-      if (isMovable(collection)) movable.push({ name, bytes, tracked: false });
+      if (collection.movable) movable.push({ name: collection.name, bytes, tracked: false });
       else unmovable++;
     }
   }
-  const { totalSize = 0, databases: stored } = await primary
+  const primaryFor = new Set(databases.map(({ name }) => name));
+  // A DDL command may not have dropped its old copies yet.
+  const readFiles = (): ReturnType<typeof filesOf> =>
+    filesOf(primary, primaryFor, work.coordinator ? null : tracked);
+  // The commit, and a block that the user must clear, rely on a current reading.
+  const known = databases.length > 0 ? await measurements.of(`${id} files`, readFiles) : undefined;
+  const files = known?.unregistered.length === 0 ? known : await readFiles();
+  const sharded = own.filter(({ unsplittable }) => !unsplittable);
+  return { ...files, databases, sharded, movable, unmovable, work };
+}
+
+async function collectionsIn(
+  primary: MongoClient,
+  db: string,
+): Promise<readonly { name: string; movable: boolean }[]> {
+  const listed = await primary
+    .db(db)
+    .listCollections({ type: { $ne: 'view' } }, { nameOnly: false, ...BOUNDED })
+    .toArray();
+  return listed
+    .filter(({ name }) => !name.startsWith('system.'))
+    .map((collection) => ({ name: `${db}.${collection.name}`, movable: isMovable(collection) }));
+}
+
+/** The size of the shard, and the collections that no router sees. Without `tracked`, it does not look for those. */
+async function filesOf(
+  primary: MongoClient,
+  primaryFor: ReadonlySet<string>,
+  tracked: ReadonlySet<string> | null,
+): Promise<Pick<Contents, 'diskBytes' | 'unregistered'>> {
+  const { totalSize = 0, databases } = await primary
     .db()
     .admin()
     .listDatabases({ filter: { name: { $ne: 'local' } }, ...BOUNDED });
-  const sharded = own.filter(({ unsplittable }) => !unsplittable);
-  const primaryFor = new Set(databases.map(({ name }) => name));
-  const others = stored
+  const others = databases
     .map(({ name }) => name)
     .filter((db) => isApplicationDatabase(db) && !primaryFor.has(db));
-  // A DDL command may not have dropped its old copies yet.
-  const unregistered = work.coordinator
-    ? []
-    : (await namespacesIn(primary, others)).filter((name) => !tracked.has(name));
-  return { diskBytes: totalSize, unregistered, databases, sharded, movable, unmovable, work };
+  const unregistered =
+    tracked === null ? [] : (await namespacesIn(primary, others)).filter((name) => !tracked.has(name));
+  return { diskBytes: totalSize, unregistered };
 }
 
 async function namespacesIn(primary: MongoClient, databases: readonly string[]): Promise<readonly string[]> {
