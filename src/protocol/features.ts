@@ -72,6 +72,8 @@ export const FEATURES = [
   'rcloneStorages',
   /** Writes, lists, reads and prunes the oplog archive, and takes snapshots without PBM. */
   'oplogArchive',
+  /** Archives the oplog to two storages at once. */
+  'previousArchive',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

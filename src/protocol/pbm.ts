@@ -60,6 +60,8 @@ export const pbmGoal = object({
   /** With `run`, only snapshots are taken. PBM is neither installed nor started. */
   withoutPbm: optionalFlag,
   archive: archiveGoal.exactOptional(),
+  /** A second archive, in the storage that the database is leaving. */
+  previousArchive: archiveGoal.exactOptional(),
 });
 export type PbmGoal = z.output<typeof pbmGoal>;
 
@@ -264,6 +266,7 @@ export const pbmFacts = object({
   /** As in the inventory, for a goal without PBM. */
   resharding: optionalFlag,
   archive: archiveFacts.exactOptional(),
+  previousArchive: archiveFacts.exactOptional(),
 });
 export type PbmFacts = z.output<typeof pbmFacts>;
 

@@ -115,7 +115,7 @@ export class MemberBackups {
     if (owned && !this.ownsMongod) this.#options.released();
     this.#sidecar ??= this.#openSidecar(goal);
     this.#sidecar.setGoal(goal);
-    this.#archive.follow(goal.archive);
+    this.#archive.follow(goal);
   }
 
   #openSidecar(goal: PbmGoal): Sidecar {

@@ -32,9 +32,12 @@ interface Database {
 export function unsavedWritesText({ metadata, spec, status }: Database): string | null {
   if (!spec.backup?.enabled || !spec.backup.recoveryWindow || metadata.deletionTimestamp) return null;
   const last = status?.backup?.restorable.at(-1);
-  const follows = status?.backup?.pitr === (status?.phase === 'Suspended' ? 'Starting' : 'Running');
+  const { problem, previousStorage } = status?.backup?.archive ?? {};
+  const runs = status?.backup?.pitr === (status?.phase === 'Suspended' ? 'Starting' : 'Running');
+  const follows = problem === undefined && (runs || previousStorage !== undefined);
   if (follows && last !== undefined && last.endReason === undefined) return null;
-  const cause = status?.conditions?.find(({ type, status }) => type === 'BackupReady' && status !== 'True');
+  const cause =
+    problem ?? status?.conditions?.find(({ type, status }) => type === 'BackupReady' && status !== 'True');
   return `the writes to ${metadata.name}${last ? ` after ${last.to}` : ''} cannot be restored${cause ? `: ${cause.message}` : ' yet'}`;
 }
 

@@ -213,6 +213,19 @@ const backupSummarySchema = z.strictObject({
     .strictObject({
       savedUntil: timestampText().optional().describe('The archive has the writes before this time.'),
       members: z.array(z.string()).describe('Members that upload the oplog, one for each replica set.'),
+      previousStorage: z
+        .string()
+        .optional()
+        .describe('The BackupStorage that also gets the oplog, until the new one has a base snapshot.'),
+      problem: z
+        .strictObject({
+          reason: z
+            .enum(['Starting', 'NoBase', 'StorageFailing', 'UploadFailing', 'UploadLate', 'LastUploadFailed'])
+            .describe('The kind of cause.'),
+          message: z.string().describe('The cause.'),
+        })
+        .optional()
+        .describe('Why the latest writes cannot be restored, or do not reach the main storage.'),
     })
     .optional()
     .describe('The oplog archive of a recoveryWindow.'),

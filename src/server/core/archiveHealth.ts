@@ -4,7 +4,7 @@ import type { MongoDBStatus } from '../../model/index.ts';
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 
 /** The ends of ranges that follow from a user's request to Belay. */
-const REQUESTED = /restored|other data|feature compatibility|shard was added/;
+const REQUESTED = /restored|other data|feature compatibility|shard was added|window was removed/;
 
 /** The ranges that ended unexpectedly, each with the beginning of the next. */
 export function archiveGaps({
@@ -21,9 +21,5 @@ const reasonOf = ({ conditions }: Partial<MongoDBStatus>): string =>
 export const isOplogRunningOut = (status: Partial<MongoDBStatus>): boolean =>
   reasonOf(status) === 'ArchiveOplogRunningOut';
 
-/** When the storage's check fails too, the condition has that reason instead. */
 export const isArchiveBehind = (status: Partial<MongoDBStatus>): boolean =>
-  reasonOf(status).startsWith('Archive') ||
-  (reasonOf(status).startsWith('Storage') &&
-    status.backup?.archive !== undefined &&
-    status.backup.pitr === 'Starting');
+  status.backup?.archive?.problem !== undefined || isOplogRunningOut(status);

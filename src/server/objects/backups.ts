@@ -2,6 +2,7 @@
 
 import { X509Certificate } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
+import { equalValues } from '../../base/equal.ts';
 import { malformed, type Problem, refused } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
@@ -11,7 +12,7 @@ import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { keepsBackupsByDefault, refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
 import { windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { noPasswordText, notEncryptedText } from '../../model/kinds/snapshotRules.ts';
-import { booleanAt, isMap, mapAt, textAt } from '../../model/schema/paths.ts';
+import { booleanAt, isMap, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import {
   databaseKeyOf,
   dependentOf,
@@ -22,7 +23,10 @@ import {
 } from '../../mongodb/effects/protection/backup/objects.ts';
 import { passwordSecretOf } from '../../mongodb/effects/protection/backup/storages.ts';
 import { isUnfinished, timeOf } from '../../mongodb/plan/protection/backup/catalog.ts';
-import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
+import {
+  AWAIT_ARCHIVE_ANNOTATION,
+  KEEP_BACKUPS_ANNOTATION,
+} from '../../mongodb/plan/protection/backup/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;
@@ -137,9 +141,10 @@ async function moveProblems(
 /** A missing reference is not an error, because objects can be applied in any order. */
 export async function backupWarnings(
   { store }: Deps,
-  { namespace }: ObjectKey,
+  key: ObjectKey,
   { kind, spec }: BelayObject,
 ): Promise<readonly Warning[]> {
+  const { namespace } = key;
   const policy = kind === 'MongoDB' ? spec.backup : undefined;
   const references: (readonly [path: string, kind: string, name: string | undefined])[] = [];
   if (policy?.enabled === true)
@@ -168,7 +173,30 @@ export async function backupWarnings(
     if (storage !== null && passwordSecretOf(storage) === null)
       warnings.push({ path: `spec.backup.schedules[${i}].type`, message: noPasswordText(name) });
   }
+  if (kind === 'BackupStorage') warnings.push(...(await storageEditWarnings(store, key, spec)));
   return kind === 'Backup' ? [...warnings, ...(await encryptionWarnings(store, namespace, spec))] : warnings;
+}
+
+/** A server may move and a Secret may be renamed, so these changes are allowed. Belay keeps no copy of the earlier values. */
+async function storageEditWarnings(store: Store, key: ObjectKey, spec: unknown): Promise<readonly Warning[]> {
+  const current = await store.get({ ...key, kind: 'BackupStorage' });
+  const conditions = {
+    endpointUrl: 'the new address leads to the same files',
+    host: 'the new address leads to the same files',
+    port: 'the new address leads to the same files',
+    encryption: 'the password stays the same',
+  };
+  const changed = Object.entries(conditions).filter(([field]) => {
+    const before = valueAt(current?.spec, [field]);
+    const wasSet = before !== undefined || field !== 'encryption';
+    return current !== null && wasSet && !equalValues(before, valueAt(spec, [field]));
+  });
+  const [backup] = changed.length === 0 ? [] : await backupsOn(store, key);
+  if (backup === undefined) return [];
+  return changed.map(([field, condition]) => ({
+    path: `spec.${field}`,
+    message: `the backups on this storage, such as ${backup.metadata.name}, and their oplog can be restored only if ${condition}; otherwise create another BackupStorage and change spec.backup.storage`,
+  }));
 }
 
 async function encryptionWarnings(
@@ -197,15 +225,28 @@ export async function backupDeletion(
   if (kind === 'BackupStorage') await refuseUsedStorage(store, object);
   if (isKind(object, 'MongoDB')) {
     if (!keep && !deleteBackups) refuseUnsavedWrites(object);
-    const { [KEEP_BACKUPS_ANNOTATION]: kept, ...annotations } = metadata.annotations;
+    const {
+      [KEEP_BACKUPS_ANNOTATION]: kept,
+      [AWAIT_ARCHIVE_ANNOTATION]: awaited,
+      ...annotations
+    } = metadata.annotations;
     const own = (await listAll(store, 'Backup', { namespace: metadata.namespace })).filter((backup) =>
       isBackupOf(backup, object),
     );
     // A repeated request keeps the choice of the first.
     const byDefault =
       metadata.deletionTimestamp === null ? keepsBackupsByDefault(object.spec, own) : kept !== undefined;
+    // Kubernetes stops the pods itself, so nothing could be archived afterwards.
+    const canWait = windowOf(object.spec) !== undefined && object.spec.kubernetes === undefined;
+    const awaits = !keep && (metadata.deletionTimestamp === null ? canWait : awaited !== undefined);
     if (keep || (byDefault && !deleteBackups))
-      return { annotations: { ...annotations, [KEEP_BACKUPS_ANNOTATION]: 'true' } };
+      return {
+        annotations: {
+          ...annotations,
+          [KEEP_BACKUPS_ANNOTATION]: 'true',
+          ...(awaits && { [AWAIT_ARCHIVE_ANNOTATION]: 'true' }),
+        },
+      };
     await refuseNeeded(
       store,
       own,

@@ -50,6 +50,8 @@ export class BackupFixture {
   backups: BackupRequest[] = [];
   requests: PbmRequest[] = [];
   storage: Partial<ObservedStorage> = {};
+  /** By name, what differs from `main`. Each is at the path of its name. */
+  otherStorages: Record<string, Partial<ObservedStorage>> = {};
   observed: Partial<Observed> = {};
   /** By member name, what differs in its report of PBM. */
   pbm: Record<string, Partial<PbmFacts>> = {};
@@ -134,9 +136,12 @@ export class BackupFixture {
       missing: [],
       ...this.storage,
     };
+    const others = Object.entries(this.otherStorages).map(
+      ([name, fields]) => [name, { ...main, location: `/${name}`, problem: null, ...fields }] as const,
+    );
     const backup = {
       backups: [...this.backups],
-      storages: new Map([['main', main]]),
+      storages: new Map([['main', main], ...others]),
       replacedAt: this.replacedAt,
       caPem: '',
       storageMarkers: [{ path: '/main', file: '/.belay-storage-1', main: true }],

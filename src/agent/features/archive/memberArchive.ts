@@ -1,11 +1,11 @@
-/** Runs an archiver for a member's current goal. */
+/** Runs an archiver for each storage in a member's goal: one, or two while the database changes its storage. */
 import type { MongoClient } from 'mongodb';
 import { equalValues } from '../../../base/equal.ts';
 import { reveal } from '../../../channel/wire.ts';
-import type { ArchiveFacts, ArchiveGoal } from '../../../protocol/archive.ts';
+import type { ArchiveGoal } from '../../../protocol/archive.ts';
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import { storageLocation } from '../../../protocol/pbm.ts';
+import { type PbmFacts, type PbmGoal, storageLocation } from '../../../protocol/pbm.ts';
 import { systemClock } from '../../../system/clock.ts';
 import { ClientPool, internalLogin, memberEndpoint } from '../../core/database/mongo.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
@@ -15,28 +15,56 @@ interface Options extends Pick<ArchiveMember, 'changed' | 'log'> {
   readonly database: () => DatabaseFacts | null;
 }
 
+interface RunningArchive {
+  /** Absent once the archiver has been told to finish. */
+  readonly goal?: ArchiveGoal;
+  readonly archiver: Archiver;
+}
+
+const REPORTED_ARCHIVES = 2;
+
 export class MemberArchive {
   readonly #options: Options;
   /** A long upload keeps its client, so none is closed for being idle. */
   readonly #clients = new ClientPool({ now: systemClock.now, at: () => () => {} });
-  #goal: ArchiveGoal | undefined;
-  #archiver: Archiver | undefined;
+  /** The archives of the goal, and then those that have left it and report their last upload. */
+  #archives: readonly RunningArchive[] = [];
 
   constructor(options: Options) {
     this.#options = options;
   }
 
-  get facts(): { readonly archive?: ArchiveFacts } {
-    return this.#archiver === undefined ? {} : { archive: this.#archiver.facts };
+  get facts(): Pick<PbmFacts, 'archive' | 'previousArchive'> {
+    const [archive, previousArchive] = this.#archives.map(({ archiver }) => archiver.facts);
+    return { ...(archive && { archive }), ...(previousArchive && { previousArchive }) };
   }
 
-  follow(goal: ArchiveGoal | undefined): void {
+  /** An archiver whose goal is unchanged keeps running, also when its storage becomes the previous one. */
+  follow({ archive, previousArchive }: Pick<PbmGoal, 'archive' | 'previousArchive'>): void {
     const config = this.#options.config();
-    if (config === null || equalValues(reveal([goal]), reveal([this.#goal]))) return;
-    this.#goal = goal;
-    if (goal && storageLocation(goal.storage) === this.#archiver?.facts.location) this.#archiver.close();
-    else void this.#archiver?.finish();
-    if (goal === undefined) return;
+    if (config === null) return;
+    const goals = [archive, previousArchive].filter((goal) => goal !== undefined);
+    const locations = goals.map(({ storage }) => storageLocation(storage));
+    const leaving = this.#archives.filter(({ archiver }) => !locations.includes(archiver.facts.location));
+    for (const { archiver } of leaving) void archiver.finish();
+    this.#archives = [
+      ...goals.map((goal) => this.#archiveFor(goal, config)),
+      ...leaving.slice(0, REPORTED_ARCHIVES).map(({ archiver }) => ({ archiver })),
+    ];
+  }
+
+  /** Stops at once, and forgets the goal. */
+  close(): void {
+    for (const { archiver } of this.#archives) archiver.close();
+    this.#clients.clear();
+    this.#archives = [];
+  }
+
+  #archiveFor(goal: ArchiveGoal, config: MemberGoalConfig): RunningArchive {
+    const location = storageLocation(goal.storage);
+    const running = this.#archives.find(({ archiver }) => archiver.facts.location === location);
+    if (running !== undefined && equalValues(reveal([goal]), reveal([running.goal]))) return running;
+    running?.archiver.close();
     const member: ArchiveMember = {
       ...this.#options,
       replicaSet: config.replicaSet,
@@ -44,14 +72,7 @@ export class MemberArchive {
       role: () => this.#role(),
       client: (peer) => this.#client(this.#options.config() ?? config, peer),
     };
-    this.#archiver = new Archiver(member, goal);
-  }
-
-  /** Stops at once, and forgets the goal. */
-  close(): void {
-    this.#archiver?.close();
-    this.#clients.clear();
-    [this.#archiver, this.#goal] = [undefined, undefined];
+    return { goal, archiver: new Archiver(member, goal) };
   }
 
   #role(): Role | null {

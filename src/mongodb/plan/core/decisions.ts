@@ -109,6 +109,7 @@ export type WaitReason =
   | 'BalancerWindow'
   | 'MovingData'
   | 'UndoAvailable'
+  | 'WaitingForArchive'
   | 'RestoreQueued'
   | 'RestoreInProgress'
   | 'SnapshotNotAcknowledged'

@@ -118,7 +118,12 @@ export interface Desired extends DesiredExposure {
   readonly paused: boolean;
   /** The spec has a `dataSource`. */
   readonly clone?: true;
-  readonly deleting: null | { readonly keepVolumes: boolean; readonly keepBackups?: true };
+  readonly deleting: null | {
+    readonly keepVolumes: boolean;
+    readonly keepBackups?: true;
+    /** The user has not agreed to lose writes that are not archived. */
+    readonly awaitsArchive?: true;
+  };
   /** Absent unless backups are enabled. */
   readonly backup?: DesiredBackup;
   /** Absent: initial sync, without a reason in plans and the status. */

@@ -4,6 +4,7 @@ import { views } from '../core/interpret.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { NO_IMPACT } from '../core/stepDefinition.ts';
 import type { Desired } from '../core/types.ts';
+import { continuedSnapshots } from '../protection/backup/coverage.ts';
 import { claimSteps, mayUsePbm, withPbmClaim } from '../protection/backup/existingPbm.ts';
 import { goalSteps, goalText } from '../protection/backup/goals.ts';
 import { BASE_ATTEMPTS, needsBase } from '../protection/backup/schedules.ts';
@@ -68,9 +69,11 @@ function policySteps(input: PlannerInput): readonly Draft[] {
   if (needsBase(input)) {
     if (!continuous && (base?.attempts ?? 0) >= BASE_ATTEMPTS) return steps;
     const stall = prefersSnapshots(input) ? plannedStall(input, storage) : null;
+    const old = continuedSnapshots(input).find(({ status }) => status.storage !== storage)?.status.storage;
+    const overlap = old && `the oplog is also archived to ${old} until the snapshot has been checked`;
     add(
       'createBackup',
-      `take a base ${continuous ? 'snapshot' : 'backup'}${stall === null ? '' : `; ${stall}`}`,
+      [`take a base ${continuous ? 'snapshot' : 'backup'}`, stall, overlap].filter(Boolean).join('; '),
     );
   }
   if (continuous && oplog?.enabled) add('pbmJob', 'stop saving the oplog with PBM');

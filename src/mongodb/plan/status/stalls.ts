@@ -38,7 +38,13 @@ const CHECK_DRAIN = check(
   "check sh.status(), and look for failed migrations in the log of the shard's primary",
 );
 /** They last for days, and are the cause of no other wait. */
-const DRAIN_WAITS: readonly WaitReason[] = ['ShardDraining', 'BalancerWindow', 'MovingData', 'UndoAvailable'];
+const DRAIN_WAITS: readonly WaitReason[] = [
+  'ShardDraining',
+  'BalancerWindow',
+  'MovingData',
+  'UndoAvailable',
+  'WaitingForArchive',
+];
 
 const START_AGENT: Adviser = (input, wait) => {
   const member = memberOf(input.state, wait.member ?? '');
@@ -116,6 +122,14 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   BalancerWindow: direct(25 * HOUR, CHECK_DRAIN),
   MovingData: direct(24 * HOUR, check('check the progress of the move with db.currentOp()')),
   UndoAvailable: 'scheduled',
+  WaitingForArchive: direct(15 * MINUTE, () => [
+    manual('repair the backup storage'),
+    editSpec('if it will not return, use another storage', 'spec.backup.storage'),
+    editSpec(
+      'or give up the oplog that is not archived, by removing the window',
+      'spec.backup.recoveryWindow',
+    ),
+  ]),
   WaitingForPrimary: indirect(
     5 * MINUTE,
     check(

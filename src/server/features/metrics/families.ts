@@ -118,7 +118,7 @@ export const RECOVERY_FAMILIES: readonly Family<DatabaseRow>[] = [
   },
   {
     name: 'belay_archive_behind',
-    help: '1 if the oplog archive does not follow the writes',
+    help: '1 if the oplog archive does not follow the writes, or has no base snapshot',
     value: ({ status }) => status.backup?.archive && isArchiveBehind(status),
   },
   {

@@ -226,11 +226,14 @@ const archived = (more = {}, age = HOUR): object =>
   lastBackup(age, { archive: { members: [] }, restorable: [], ...more });
 
 test.each([
-  ['ArchiveBehind', ['ArchiveBehind 1']],
-  ['StorageUnavailable', ['BackupFailing 5', 'ArchiveBehind 1']],
-  ['ArchiveOplogRunningOut', ['ArchiveOplogRunningOut 0']],
-])('an archive that has stopped with %s', (reason, expected) => {
-  const status = { ...condition('BackupReady', 'False', reason), ...archived({ pitr: 'Starting' }) };
+  ['ArchiveBehind', 'UploadFailing', ['ArchiveBehind 1']],
+  ['StorageUnavailable', 'UploadFailing', ['BackupFailing 5', 'ArchiveBehind 1']],
+  ['Paused', 'UploadLate', [expect.stringContaining('BackupFailing'), 'ArchiveBehind 0.5']],
+  ['WaitingForBase', 'NoBase', [expect.stringContaining('BackupFailing'), 'ArchiveBehind 2']],
+  ['ArchiveOplogRunningOut', 'UploadFailing', ['ArchiveOplogRunningOut 0']],
+])('BackupReady is %s, and the archive has the problem %s', (reason, problem, expected) => {
+  const archive = { members: [], problem: { reason: problem, message: 'the cause' } };
+  const status = { ...condition('BackupReady', 'False', reason), ...archived({ pitr: 'Starting', archive }) };
   expect(found(statusWith({}, status), WINDOW)).toEqual(expected);
 });
 

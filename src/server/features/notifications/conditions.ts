@@ -19,6 +19,7 @@ import { CERTIFICATE_RENEWAL, SPACE_WARNING } from '../../../mongodb/plan/core/l
 import { backUpText, scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
 import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
 import { desiredFrom, knownStatus } from '../../../mongodb/plan/index.ts';
+import type { ArchiveProblem } from '../../../mongodb/plan/protection/backup/archive.ts';
 import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { isFillingWarning } from '../../../mongodb/plan/status/diskReport.ts';
@@ -28,7 +29,7 @@ import {
   type AlertRemedy,
   type AlertType,
 } from '../../../protocol/notifications.ts';
-import { archiveGaps, isArchiveBehind, isOplogRunningOut } from '../../core/archiveHealth.ts';
+import { archiveGaps, isOplogRunningOut } from '../../core/archiveHealth.ts';
 import {
   AGENT_CERTIFICATE_WARNING,
   BACKUP_FAULT_AFTER,
@@ -104,7 +105,7 @@ export function databaseFindings(
   const database = { object, spec: object.spec, status, now, limits, measured };
   const rules: readonly Rule[] =
     status.phase === 'Suspended'
-      ? [dataAtRisk, dataMissing]
+      ? [dataAtRisk, dataMissing, archiveBehind]
       : status.phase === 'Deleting'
         ? [blocked, () => UNKNOWN.undecided.filter((type) => type !== 'Blocked')]
         : [
@@ -366,20 +367,30 @@ const backupFailing: Rule = (database) => {
   return [{ type: 'BackupFailing', cause, after, message: condition.message, remedies: backUp(database) }];
 };
 
+/** How long each problem lasts before its alert. A late upload has already lasted for six intervals and a minute. */
+const ARCHIVE_ALERT_AFTER: Readonly<Record<ArchiveProblem['reason'], Millis>> = {
+  LastUploadFailed: 0,
+  UploadLate: FIRE_AFTER / 2,
+  UploadFailing: FIRE_AFTER,
+  StorageFailing: 2 * FIRE_AFTER,
+  Starting: 2 * FIRE_AFTER,
+  NoBase: 2 * FIRE_AFTER,
+};
+
 const archiveBehind: Rule = (database) => {
   const { status } = database;
   const condition = conditionOf(database, 'BackupReady');
   if (condition === undefined || status.backup?.archive === undefined) return [];
-  if (!isArchiveBehind(status))
-    return status.backup.pitr === 'Running' ? [] : ['ArchiveBehind', 'ArchiveOplogRunningOut'];
-  const finding = {
-    cause: '',
-    message: condition.message,
-    remedies: statusRemedies(database, condition.type),
-  };
-  return isOplogRunningOut(status)
-    ? [{ ...finding, type: 'ArchiveOplogRunningOut', after: 0 }, 'ArchiveBehind']
-    : [{ ...finding, type: 'ArchiveBehind', after: FIRE_AFTER }];
+  const finding = { cause: '', remedies: statusRemedies(database, condition.type) };
+  if (isOplogRunningOut(status))
+    return [
+      { ...finding, type: 'ArchiveOplogRunningOut', after: 0, message: condition.message },
+      'ArchiveBehind',
+    ];
+  const { problem } = status.backup.archive;
+  if (problem === undefined) return isRestoring(database) ? ['ArchiveBehind', 'ArchiveOplogRunningOut'] : [];
+  const message = problem.reason === 'NoBase' ? `${problem.message}: ${condition.message}` : problem.message;
+  return [{ ...finding, type: 'ArchiveBehind', after: ARCHIVE_ALERT_AFTER[problem.reason], message }];
 };
 
 /** Read from the ranges, because a new snapshot can end the condition within seconds. A segment can be lost at any age. */

@@ -13,6 +13,7 @@ import {
   type State,
   views,
 } from '../../../mongodb/plan/index.ts';
+import { rangeWarnings } from '../../../mongodb/plan/preview/archive.ts';
 import { withBackupPreview } from '../../../mongodb/plan/preview/backup.ts';
 import { uncheckedWarnings } from '../../../mongodb/plan/status/buildWarnings.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -126,6 +127,7 @@ export async function planOperation(
     warnings: [
       ...adoptionPlanWarnings({ desired, state, observed }, operation.spec.type),
       ...(operation.spec.type === 'RaiseFCV' ? fcvWarnings(deps, cluster) : []),
+      ...rangeWarnings({ observed, desired, state, now, all: views(state, observed) }, seen.steps),
     ],
     // The cluster's current blocks do not belong to an operation that has not started.
     ...(await annotatePlan(deps, cluster, state, {
@@ -168,6 +170,7 @@ async function previewOf(
         path: 'spec.version',
         message,
       })),
+      ...rangeWarnings({ observed, desired, state, now, all: views(state, observed) }, preview.steps),
       ...warnings,
     ],
   };

@@ -14,6 +14,7 @@ import type { Desired, State } from '../../../plan/index.ts';
 import { timeOf } from '../../../plan/protection/backup/catalog.ts';
 import type {
   BackupRequest,
+  MemberArchives,
   ObservedBackups,
   ObservedStorage,
 } from '../../../plan/protection/backup/types.ts';
@@ -70,7 +71,7 @@ export async function observeBackups(
   const borrowed = [object, ...restoreObjects].flatMap((reader) => sourceStorageOf(informer, reader) ?? []);
   const cas = [...own, ...borrowed].flatMap(({ spec }) => (spec.type === 'S3' ? (spec.caBundle ?? []) : []));
   const storages = new Map<string, ObservedStorage>();
-  for (const storage of own)
+  for (const storage of [...own, ...storagesToPrune(informer, namespace, state, names)])
     storages.set(storage.metadata.name, await observeStorage(deps, storage, state.backupPrefix));
   const hosts = state.members.flatMap(({ host }) => agents.host(host ?? '')?.facts ?? []);
   return {
@@ -78,6 +79,7 @@ export async function observeBackups(
     backup: {
       backups,
       storages,
+      removedMembers: removedMembersOf(agents, state),
       replacedAt: replacedAt(informer, restoreObjects, state),
       caPem: [...new Set(cas)].sort().join('\n'),
       ...storagePathsOf(deps, state, own),
@@ -91,6 +93,31 @@ export async function observeBackups(
     },
   };
 }
+
+/** The working storages that have none of the database's backups any more, but still some of its oplog. */
+const storagesToPrune = (
+  informer: Informer,
+  namespace: string,
+  { backup }: State,
+  inUse: ReadonlySet<string>,
+): readonly StoredObject<'BackupStorage'>[] =>
+  Object.keys(backup?.archive?.pruned ?? {})
+    .filter((name) => !inUse.has(name))
+    .flatMap((name) => informer.get({ kind: 'BackupStorage', namespace, name }) ?? [])
+    .filter(({ status }) => status?.phase === 'Ready');
+
+const removedMembersOf = (
+  agents: Agents,
+  { retired = [], drainingShards }: State,
+): readonly MemberArchives[] =>
+  retired.flatMap(({ name, replicaSet, host, serviceId }) =>
+    host !== null &&
+    serviceId !== null &&
+    agents.host(host)?.connected &&
+    drainingShards?.includes(replicaSet)
+      ? { ...agents.member({ host, serviceId })?.facts.pbm, member: name, replicaSet }
+      : [],
+  );
 
 function replacedAt(
   informer: Informer,

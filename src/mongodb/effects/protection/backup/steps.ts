@@ -2,6 +2,7 @@ import { asBelayError, BelayError } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import type { ObjectChange, StoredObject } from '../../../../engine/store.ts';
 import { profileName } from '../../../../model/mongodb/pbmSupport.ts';
+import type { ArchiveGoal } from '../../../../protocol/archive.ts';
 import { type PbmGoal, type PbmJob, storageLocation } from '../../../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../../../protocol/snapshot.ts';
 import { leavesMongodToPbm, recoveryLogin } from '../../../plan/core/activity/restore.ts';
@@ -9,7 +10,7 @@ import type { StepOf } from '../../../plan/index.ts';
 import { discoveredBackups } from '../../../plan/protection/backup/discovery.ts';
 import { isDeletedWithDatabase } from '../../../plan/protection/backup/histories.ts';
 import { backupState } from '../../../plan/protection/backup/state.ts';
-import type { BackupStep, PbmTask } from '../../../plan/protection/backup/types.ts';
+import type { ArchiveTarget, BackupStep, PbmTask } from '../../../plan/protection/backup/types.ts';
 import { command } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../core/names.ts';
@@ -48,7 +49,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
 
 async function goalOf(
   work: Work,
-  { version, run, withoutPbm, archive }: StepOf<'pbmGoal'>,
+  { version, run, withoutPbm, archive, previousArchive }: StepOf<'pbmGoal'>,
 ): Promise<PbmGoal> {
   const { state, credentials } = work;
   const { rotation, caPem, storagePaths, storageMarkers = [] } = backupState(state);
@@ -65,10 +66,13 @@ async function goalOf(
     ...(storagePaths && { storagePaths }),
     ...(storageMarkers.length > 0 && { storageMarkers }),
     ...(withoutPbm && { withoutPbm }),
-    ...(archive && {
-      archive: { ...(await repositoryOf(work, archive.storage)), intervalMillis: archive.interval },
-    }),
+    ...(archive && { archive: await archiveGoalOf(work, archive) }),
+    ...(previousArchive && { previousArchive: await archiveGoalOf(work, previousArchive) }),
   };
+}
+
+async function archiveGoalOf(work: Work, { storage, interval }: ArchiveTarget): Promise<ArchiveGoal> {
+  return { ...(await repositoryOf(work, storage)), intervalMillis: interval };
 }
 
 async function repositoryOf({ storages, desired, state }: Work, name: string): Promise<SnapshotRepository> {

@@ -8,7 +8,8 @@ import type { Plan } from '../../core/decisions.ts';
 import { initialState } from '../../core/state.ts';
 import type { Desired } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
-import { detailedPreview } from '../../preview/preview.ts';
+import { detailedPreview, perform } from '../../preview/preview.ts';
+import { withBackup } from '../../protection/backup/state.ts';
 import { status } from '../../status/status.ts';
 import { disruptionsOf, guard, startStep, underWay } from '../../steps.ts';
 import { updateShardRemoval } from './state.ts';
@@ -214,4 +215,26 @@ test('movePrimary locks both primaries until it is seen to have ended', () => {
     observed,
   ].map((next) => underWay(updateShardRemoval(startStep(state, step, 'id', HOUR), next), desired));
   expect(held).toEqual([primaries, primaries, []]);
+});
+
+test('no drain starts while a database is moving, because its destination may be that shard', () => {
+  const cluster = clusterOf({ keep: 1, facts: { ...SHOP, moving: move } });
+  expect(planOf(cluster)).toMatchObject({ act: null, waits: [{ on: 'MovingData' }] });
+});
+
+test('the removal waits for the archive, and the members stay until their oplog is archived', () => {
+  const cluster = clusterOf();
+  const withArchive = (fields: object): Cluster => ({
+    ...cluster,
+    state: withBackup(cluster.state, { archive: { window: HOUR, pruned: {}, ...fields } }),
+  });
+  expect(planOf(withArchive({ behind: 'no answer' }))).toMatchObject({
+    act: null,
+    waits: [{ on: 'WaitingForArchive' }],
+  });
+  const current = withArchive({});
+  const removed = perform(current, planOf(current).act?.steps ?? [], HOUR);
+  expect(planOf(removed)).toMatchObject({ act: null, waits: [{ on: 'WaitingForArchive' }] });
+  const { steps, converges } = detailedPreview(current.observed, current.desired, current.state, HOUR);
+  expect([steps.at(-1)?.verb, converges]).toEqual(['deleteVolume', true]);
 });

@@ -5,6 +5,7 @@
 import { formatCount, formatList, formatMoment } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { DrainFacts, Move } from '../../../../protocol/shardRemoval.ts';
+import { archiveBehind } from '../../core/activity/backup.ts';
 import { holdsNewShards, isSurplus, leavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { busyText } from '../../core/operations/busy.ts';
@@ -84,8 +85,7 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
   const noSpace = next && !drains(next) && spaceBlock(input, 'the data', facts.diskBytes, staying);
   const blocks = [...settingBlocks(input, facts), ...(noSpace ? [noSpace] : [])];
   if (blocks.length > 0) return blocks;
-  if (next !== undefined)
-    return [send('drainShard', next, `let the balancer move the chunks off ${next.name}`)];
+  // A move can hang, or leave inconsistent metadata, if its destination starts to drain.
   if (facts.moving !== undefined) {
     const left = `${formatCount(facts.collectionCount, 'unsharded collection')} and ${formatCount(facts.databaseCount, 'database')} left`;
     return [
@@ -96,6 +96,8 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
       ),
     ];
   }
+  if (next !== undefined)
+    return [send('drainShard', next, `let the balancer move the chunks off ${next.name}`)];
   if (facts.chunks > 0) return [chunkWait(input, facts)];
   const move = nextMove(state, facts);
   const shards = [...leaving, to];
@@ -202,6 +204,10 @@ function commitWait(input: PlannerInput, facts: DrainFacts): Decision | null {
   const operation = input.state.operation ?? input.state.repairs?.[0];
   if (operation !== undefined)
     return wait('OperationInProgress', soon(input), `${what} waits for operation ${operation.name}`);
+  // The removal ends the restorable range, and oplog that is not archived by then would be deleted with the shard.
+  const behind = archiveBehind(input.state);
+  if (behind !== undefined)
+    return wait('WaitingForArchive', soon(input), `${what} waits for the oplog archive: ${behind}`);
   const kept = input.state.restore?.kept?.find(({ expired }) => !expired);
   return kept === undefined
     ? disruptionWait(input, what)

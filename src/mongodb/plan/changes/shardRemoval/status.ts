@@ -1,6 +1,7 @@
 /** The progress of a removal, and what applications and backups will notice. */
 import { formatCount, formatList } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
+import { awaitsArchive } from '../../core/activity/backup.ts';
 import { isSurplus, leavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -19,7 +20,9 @@ export function shardRemovalStatus(cluster: PlannerInput): Pick<MongoDBStatus, '
   const facts = cluster.observed.drain?.facts;
   if (shards.length === 0) return {};
   const [next] = removalDecisions(cluster);
-  const message = next && 'detail' in next ? next.detail : `deleting the members of ${formatList(shards)}`;
+  const archiving = shards.some((shard) => awaitsArchive(cluster.state, shard));
+  const cleanup = `${archiving ? 'archiving the last oplog' : 'deleting the members'} of ${formatList(shards)}`;
+  const message = next && 'detail' in next ? next.detail : cleanup;
   if (facts === undefined) return { shardRemoval: { shards, message } };
   const {
     chunks,
@@ -50,11 +53,15 @@ function backupWarnings(cluster: Cluster): readonly string[] {
     facts && onlineMoves(state, facts).length > 0
       ? 'each move of a collection and at the removal'
       : 'the removal';
+  const lastOplog = desired.backup.continuous
+    ? 'the removal waits while the oplog archive is behind, and the members stay until their oplog is archived'
+    : 'the range can end up to spec.backup.pitr.oplogSpan before the removal, with the last oplog that PBM has saved';
   return [
     'backups continue while chunks drain, and wait while a collection or database moves; after the removal, earlier backups restore only as clones',
     ...(desired.backup.pitr
       ? [
-          `the restorable range ends at ${end}; later writes are protected once the next base backup has finished`,
+          `the restorable range ends at ${end}; later writes are protected once the next base backup has finished, and the times in between cannot be restored`,
+          lastOplog,
         ]
       : []),
   ];

@@ -1,5 +1,6 @@
 import { DAY, formatList } from '../../../../base/units.ts';
 import type { DrainFacts } from '../../../../protocol/shardRemoval.ts';
+import { withArchiveAwaited, withShardsArchived } from '../../core/activity/backup.ts';
 import { withLeavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import type { Step, StepOf } from '../../core/decisions.ts';
@@ -100,7 +101,8 @@ export const SHARD_REMOVAL_STEPS: StepTable<ShardRemovalStep> = {
     ...ON_SHARD,
     disruptions: ({ replicaSet: name }, cluster) =>
       locksOn(primariesOf(cluster, [{ name }]), `remove shard ${name}`),
-    onSuccess: (state, { replicaSet }) => withoutShard(withDraining(state, replicaSet), replicaSet),
+    onSuccess: (state, { replicaSet }) =>
+      withArchiveAwaited(withoutShard(withDraining(state, replicaSet), replicaSet), replicaSet),
     predict: (model, { replicaSet }) => ({
       ...updateRouters(model, ({ shards }) => ({
         shards: shards?.filter(({ name }) => name !== replicaSet) ?? null,
@@ -141,6 +143,8 @@ const predictDraining = (model: Model, shard: string, draining: boolean): Model 
 
 /** For previews: the model once MongoDB has finished its own part of a drain; null if it has none. */
 export function afterDraining(model: Model): Model | null {
+  const archived = withShardsArchived(model.state);
+  if (archived !== model.state) return { ...model, state: archived };
   const observed = model.observed.drain?.facts;
   if (observed === undefined) return null;
   const { moving, coordinator, ...facts } = observed;

@@ -27,3 +27,30 @@ export const snapshotMembers = (state: State): readonly string[] =>
   sentJobs(state).flatMap(({ task }) =>
     task.kind === 'backup' && !task.cluster?.taken.length ? (task.snapshot?.member ?? []) : [],
   );
+
+/** The shard has been removed, and its members still have oplog from before the removal to archive. */
+export const awaitsArchive = ({ backup }: State, shard: string): boolean =>
+  backup?.archive?.removedShards?.some(({ name }) => name === shard) === true;
+
+/** During the removal of a shard: why the oplog archive does not follow the writes. */
+export const archiveBehind = ({ backup }: State): string | undefined => backup?.archive?.behind;
+
+/** The member's own oplog may begin after the end of the oplog archive. */
+export const lacksUnarchivedOplog = ({ backup }: State, member: string): boolean =>
+  backup?.archive?.newMembers?.[member] !== undefined;
+
+/** Keeps the members of a shard that has just been removed. The backup feature releases them. */
+export function withArchiveAwaited(state: State, name: string): State {
+  const { backup } = state;
+  if (backup?.archive === undefined || awaitsArchive(state, name)) return state;
+  const removedShards = [...(backup.archive.removedShards ?? []), { name }];
+  return { ...state, backup: { ...backup, archive: { ...backup.archive, removedShards } } };
+}
+
+/** For previews: the state once the removed shards have archived their oplog. */
+export function withShardsArchived(state: State): State {
+  const { backup } = state;
+  if (backup?.archive?.removedShards === undefined) return state;
+  const { removedShards: _, ...archive } = backup.archive;
+  return { ...state, backup: { ...backup, archive } };
+}

@@ -1,5 +1,6 @@
 import type { Bytes } from '../../../../base/units.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
+import { lacksUnarchivedOplog } from '../../core/activity/backup.ts';
 import { awaitsSeed, seedingWait } from '../../core/activity/seeding.ts';
 import { electableSecondary } from '../../core/availability/peers.ts';
 import { isDamaged } from '../../core/damage.ts';
@@ -117,6 +118,8 @@ function change(input: PlannerInput, state: ReplicaSetState, nextWork: typeof wo
     const detail = `membership changes are waiting for unavailable members: ${down.join(', ')}`;
     return [wait('WouldLoseMajority', soon(input), detail)];
   }
+  const unarchived = archiveWait(input, set, work);
+  if (unarchived !== null) return [unarchived];
   if (work.afterStepDown) return [stepDown(input, state, primary, members, work.because)];
   const held = backingOff(input, 'reconfig', state.name);
   if (held !== null) return [held];
@@ -130,6 +133,25 @@ function change(input: PlannerInput, state: ReplicaSetState, nextWork: typeof wo
     ...(work.copies === undefined ? {} : { copies: work.copies }),
   };
   return [act(work.because, [step], work.text)];
+}
+
+/** A working member stays while it is the last that has the oplog which the archive still lacks. */
+function archiveWait(input: PlannerInput, { views, rows }: ManagedSet, work: Change): Wait | null {
+  const hasRow = (among: readonly ConfigMember[], { member }: MemberView): boolean =>
+    among.some(({ host }) => host === memberHost(member));
+  const holders = views.filter(
+    (view) =>
+      hasRow(rows, view) && isHealthy(view, views) && !lacksUnarchivedOplog(input.state, view.member.name),
+  );
+  const [last] = holders;
+  const hasNewMember = views.some(({ member }) => lacksUnarchivedOplog(input.state, member.name));
+  if (last === undefined || !hasNewMember || holders.some((view) => hasRow(work.members, view))) return null;
+  const { name } = last.member;
+  return wait(
+    'WaitingForArchive',
+    soon(input),
+    `${name} will be removed when the oplog that only it has is archived`,
+  );
 }
 
 /** The first change of a repair that is safe now. It overtakes other changes and operations, which may be waiting for it. */

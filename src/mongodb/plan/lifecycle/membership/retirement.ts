@@ -1,3 +1,4 @@
+import { awaitsArchive } from '../../core/activity/backup.ts';
 import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision, Reason } from '../../core/decisions.ts';
 import { isHealthy, isOutsideSet } from '../../core/interpret.ts';
@@ -37,6 +38,7 @@ export const planRetirement: Planner = (input) => {
     .flatMap(
       (member) =>
         awaitLastRouter(input, member) ??
+        awaitShardArchive(input, member) ??
         takeDown(
           input,
           member,
@@ -72,6 +74,12 @@ function awaitLastRouter(input: PlannerInput, member: MemberState): readonly Dec
   if (!moving && !hasPendingChange(input, last)) return null;
   const detail = `${member.name} will be removed after ${last.name} is updated, because the last router cannot restart without downtime`;
   return [wait('WaitingForRouter', soon(input), detail, member.name)];
+}
+
+function awaitShardArchive(input: PlannerInput, { replicaSet }: MemberState): readonly Decision[] | null {
+  if (!awaitsArchive(input.state, replicaSet)) return null;
+  const detail = `the members of ${replicaSet} will be deleted when its oplog is archived up to its removal`;
+  return [wait('WaitingForArchive', soon(input), detail)];
 }
 
 function takeDown(input: PlannerInput, member: MemberState, because: Reason): readonly Decision[] {

@@ -1,6 +1,5 @@
 /** Before a database's members stop: archives their last writes, or deletes its backups. */
 
-import { type Millis, SECOND } from '../../../../base/units.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { Decision } from '../../core/decisions.ts';
 import {
@@ -14,8 +13,9 @@ import {
   wait,
 } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
-import { isArchiving, lastUploaders } from './archive.ts';
+import { isArchiving, LAST_UPLOAD_LIMIT, lastUploaders } from './archive.ts';
 import { backupsOf } from './catalog.ts';
+import { continuedLag } from './coverage.ts';
 import { pbmGoalsAcknowledged, planPbmGoals } from './goals.ts';
 import { backupState } from './state.ts';
 
@@ -25,12 +25,21 @@ const KEEP: Remedy = {
   description: 'delete the database and keep its backups',
 };
 
-/** Longer than the agent's own limit. */
-const LAST_UPLOAD_LIMIT: Millis = 40 * SECOND;
+function heldDeletion(input: PlannerInput): Decision {
+  const cause = continuedLag(input)?.message ?? 'the upload failed';
+  return blocked(
+    'BackupCleanup',
+    'person',
+    `the deletion waits, because the last writes are not archived: ${cause}`,
+    manual('repair the storage or the members, and the deletion continues'),
+    { ...KEEP, description: 'to lose those writes, repeat the deletion and keep the backups' },
+  );
+}
 
 /** A member uploads its last writes when its goal no longer has the archive. */
 export const planLastUpload: Planner = (input) => {
-  const since = backupState(input.state).archive?.stoppingSince;
+  const { stoppingSince: since, holdsDeletion } = backupState(input.state).archive ?? {};
+  if (holdsDeletion) return verdict([...(planPbmGoals(input)?.decisions ?? []), heldDeletion(input)], true);
   if (since === undefined || Math.abs(input.now - since) >= LAST_UPLOAD_LIMIT) return null;
   const name = lastUploaders(input).find(isArchiving)?.member.name;
   if (name === undefined) return null;

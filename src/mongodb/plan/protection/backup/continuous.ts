@@ -4,17 +4,25 @@ import type { Millis } from '../../../../base/units.ts';
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
-import { isArchiving } from './archive.ts';
+import {
+  hasUploadedLastWrites,
+  isArchivedTo,
+  isArchiving,
+  LAST_UPLOAD_LIMIT,
+  lastUploaders,
+} from './archive.ts';
 import { backupsOf, baseBackups, hasArchive, storageOf, unfinishedBackups } from './catalog.ts';
 import { pbmStorageRefusal, storageObstacle } from './config.ts';
+import { continuedLag, continuedSnapshots, locationOf } from './coverage.ts';
 import { ownsPbm } from './existingPbm.ts';
 import { inventoryOf, pbmGoalsAcknowledged, pbmLeader } from './goals.ts';
+import { newMemberFields, previousTarget, shardRemovalFields } from './handover.ts';
 import { isContinuous } from './policy.ts';
 import { rangeEndOf } from './ranges.ts';
 import { archivePruning } from './retention.ts';
 import { isSnapshot } from './snapshots.ts';
 import { backupState, withBackup } from './state.ts';
-import type { ArchiveTarget, BackupStep } from './types.ts';
+import type { ArchiveState, ArchiveTarget, BackupStep } from './types.ts';
 
 /** A storage that fails its check leaves the members with the target that they have. */
 function targetOf(input: PlannerInput, known: ArchiveTarget | undefined): ArchiveTarget | undefined {
@@ -25,15 +33,17 @@ function targetOf(input: PlannerInput, known: ArchiveTarget | undefined): Archiv
       baseBackups(input).some((base) => rangeEndOf(input, base).restorableUntil);
     return current && policy?.pitr && !continued() ? current : undefined;
   }
-  const storage = storageOf(input, policy.storage);
-  if (!storage?.passwordRevision || storageObstacle(input, policy.storage) !== null) return current;
+  return checkedTarget(input, policy.storage) ?? current;
+}
+
+/** Undefined unless the storage passes its check and has a password. */
+function checkedTarget(input: PlannerInput, name: string): ArchiveTarget | undefined {
+  const storage = storageOf(input, name);
+  const interval = input.desired.backup?.continuous?.interval;
+  if (!storage?.passwordRevision || interval === undefined || storageObstacle(input, name) !== null)
+    return undefined;
   const revision = `${storage.revision}/${storage.passwordRevision}`;
-  return {
-    storage: policy.storage,
-    location: storage.location,
-    revision,
-    interval: policy.continuous.interval,
-  };
+  return { storage: name, location: storage.location, revision, interval };
 }
 
 /** Since when the members have been uploading their last writes. They keep archiving while a suspension waits for other work. */
@@ -45,12 +55,49 @@ function stoppingSince({ desired, state, observed, all, now }: PlannerInput): Mi
   return archive?.stoppingSince ?? (all.some(isArchiving) && (deleting || !waits) ? now : undefined);
 }
 
+/** Pending from the start of the last upload until the members report it. A suspension keeps the result. */
+function isLastUploadPending(input: PlannerInput): boolean {
+  const { stoppingSince, lastUploadPending } = backupState(input.state).archive ?? {};
+  if (stoppingSince === undefined) return true;
+  return (
+    lastUploadPending === true &&
+    !continuedSnapshots(input).some((snapshot) => hasUploadedLastWrites(input, locationOf(input, snapshot)))
+  );
+}
+
+/** From a last upload that has failed or that no member can make, until the archive follows the writes again. */
+function holdsDeletion(input: PlannerInput): boolean {
+  const { desired, state, now } = input;
+  if (desired.deleting?.awaitsArchive !== true || continuedSnapshots(input).length === 0) return false;
+  const { holdsDeletion: held, stoppingSince } = backupState(state).archive ?? {};
+  if (held) return continuedLag(input) !== null;
+  if (stoppingSince === undefined) return !input.all.some(isArchiving) && !state.suspended;
+  const ended = Math.abs(now - stoppingSince) >= LAST_UPLOAD_LIMIT || !lastUploaders(input).some(isArchiving);
+  return ended && isLastUploadPending(input);
+}
+
+/** Adds a new target, and forgets a storage that the database has left once all of its oplog has expired. */
+function prunedArchives(input: PlannerInput, target: ArchiveTarget | undefined): ArchiveState['pruned'] {
+  const known = backupState(input.state).archive?.pruned;
+  const all: ArchiveState['pruned'] = {
+    ...(target && { [target.storage]: { before: 0, done: true } }),
+    ...known,
+  };
+  const entries = Object.entries(all).flatMap(([storage, { leftAt = input.now, ...pruned }]) => {
+    if (isArchivedTo(input, storageOf(input, storage)?.location)) return [[storage, pruned]];
+    const hasBackups = backupsOf(input).some(({ status }) => status.storage === storage);
+    return pruned.done && pruned.before > leftAt && !hasBackups ? [] : [[storage, { ...pruned, leftAt }]];
+  });
+  return Object.fromEntries(entries);
+}
+
 export function updateArchive(input: PlannerInput): State {
   const { state, desired } = input;
   const { archive, used } = backupState(state);
   const window = desired.backup?.continuous?.window ?? archive?.window;
   if (window === undefined) return state;
-  const since = stoppingSince(input);
+  const held = holdsDeletion(input);
+  const since = held ? undefined : stoppingSince(input);
   const target =
     desired.deleting === null && since === undefined ? targetOf(input, archive?.target) : undefined;
   const obsolete = !isContinuous(input) && target === undefined && !backupsOf(input).some(hasArchive);
@@ -58,13 +105,18 @@ export function updateArchive(input: PlannerInput): State {
     const { archive: _, ...backup } = backupState(state);
     return { ...state, backup };
   }
-  const pruned = { ...(target && { [target.storage]: { before: 0, done: true } }), ...archive?.pruned };
+  const previous = isContinuous(input) || target ? previousTarget(input, target) : undefined;
   return withBackup(state, {
     archive: {
       window,
-      pruned,
+      pruned: prunedArchives(input, target),
       ...(target && { target }),
+      ...(previous && { previous: checkedTarget(input, previous.storage) ?? previous }),
       ...(since !== undefined && { stoppingSince: since }),
+      ...(since !== undefined && isLastUploadPending(input) && { lastUploadPending: true }),
+      ...(held && { holdsDeletion: true }),
+      ...newMemberFields(input),
+      ...shardRemovalFields(input),
     },
     ...(target && !used.includes(target.storage) && { used: [...used, target.storage] }),
   });

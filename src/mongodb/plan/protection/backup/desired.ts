@@ -7,10 +7,15 @@ import type { DesiredBackup } from './types.ts';
 /** On a MongoDB that is being deleted: its backups stay. */
 export const KEEP_BACKUPS_ANNOTATION = 'belay.dev/keep-backups';
 
+/** On a MongoDB that is being deleted: its members stay until their last writes are archived. */
+export const AWAIT_ARCHIVE_ANNOTATION = 'belay.dev/await-archive';
+
 export const keepsBackups = (
   annotations: Readonly<Record<string, string>> = {},
-): { readonly keepBackups?: true } =>
-  annotations[KEEP_BACKUPS_ANNOTATION] === undefined ? {} : { keepBackups: true };
+): { readonly keepBackups?: true; readonly awaitsArchive?: true } => ({
+  ...(annotations[KEEP_BACKUPS_ANNOTATION] !== undefined && { keepBackups: true }),
+  ...(annotations[AWAIT_ARCHIVE_ANNOTATION] !== undefined && { awaitsArchive: true }),
+});
 
 /** The snapshots of a recovery window, if no schedule takes any. No user's schedule can have this name. */
 export const DAILY_SCHEDULE = '@daily';

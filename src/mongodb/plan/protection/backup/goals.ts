@@ -13,7 +13,7 @@ import { stable } from '../../core/configInputs.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
-import { agentWithoutArchive, archiveTarget, isArchiving } from './archive.ts';
+import { agentWithoutArchive, archiveTargets, isArchiving, stopsForDeletion } from './archive.ts';
 import { hasTakenOver, mayUsePbm } from './existingPbm.ts';
 import { mountObstacle } from './mounts.ts';
 import { isContinuous, policyOf } from './policy.ts';
@@ -23,7 +23,7 @@ import type { BackupStep, Obstacle } from './types.ts';
 type GoalStep = Extract<BackupStep, { kind: 'pbmGoal' }>;
 
 const shouldRun = (input: PlannerInput): boolean =>
-  input.desired.deleting === null &&
+  !stopsForDeletion(input) &&
   !stopsPbmAgents(input.state) &&
   (mayUsePbm(input) || (isContinuous(input) && hasTakenOver(input.state))) &&
   (policyOf(input) !== undefined || restoreOwnsPbm(input.state));
@@ -36,9 +36,16 @@ const runsOn = (input: PlannerInput, { facts }: MemberView): boolean =>
   shouldRun(input) && (usesPbm(input) || supports(facts, 'oplogArchive'));
 
 /** Empty for a database without a recovery window. */
-function continuousFields(input: PlannerInput, view: MemberView): Pick<GoalStep, 'withoutPbm' | 'archive'> {
-  const archive = runsOn(input, view) && archiveTarget(input, view);
-  return { ...(!usesPbm(input) && { withoutPbm: true }), ...(archive && { archive }) };
+function continuousFields(
+  input: PlannerInput,
+  view: MemberView,
+): Pick<GoalStep, 'withoutPbm' | 'archive' | 'previousArchive'> {
+  const [archive, previousArchive] = runsOn(input, view) ? archiveTargets(input, view) : [];
+  return {
+    ...(!usesPbm(input) && { withoutPbm: true }),
+    ...(archive && { archive }),
+    ...(previousArchive && { previousArchive }),
+  };
 }
 
 function goalHash(input: PlannerInput, view: MemberView): number {

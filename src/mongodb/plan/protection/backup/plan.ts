@@ -30,7 +30,7 @@ import {
 import { archivePruning, expiredBackups, oplogPruning } from './retention.ts';
 import { creationSteps } from './schedules.ts';
 import { requestedLock } from './snapshotLock.ts';
-import { isSnapshot, needsPbm, snapshotTask } from './snapshots.ts';
+import { failingUpload, isSnapshot, needsPbm, snapshotTask } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
 import { unknownBackups } from './uncatalogued.ts';
@@ -112,13 +112,20 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
   ]);
 }
 
+/** A snapshot to the storage that the database has left keeps failing to upload. Goals and the new base wait for its end. */
+const holdsUpNewStorage = (input: PlannerInput, { storage, snapshot }: BackupTask): boolean =>
+  snapshot?.source.continuous === true &&
+  storage !== input.desired.backup?.storage &&
+  (failingUpload(input) !== null || Boolean(storageOf(input, storage)?.problem));
+
 function jobSteps(input: PlannerInput, job: RunningJob): readonly BackupStep[] {
   const { via, requestId, task } = job;
   if (!input.all.some(({ member, facts }) => member.name === via && facts !== null)) return [];
   if (task.kind === 'backup') {
     const backup = backupsOf(input).find(({ uid }) => uid === task.uid);
     const failed = backupState(input.state).job?.failure !== undefined;
-    if (backup === undefined || backup.cancelRequested || backup.deleting || failed)
+    const unwanted = backup === undefined || backup.cancelRequested || backup.deleting;
+    if (unwanted || failed || holdsUpNewStorage(input, task))
       return job.cancelSent ? [] : [{ kind: 'cancelBackup', via, requestId }];
   }
   const report = reportOf(input, job);

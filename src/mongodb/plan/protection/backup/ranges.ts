@@ -12,10 +12,12 @@ import {
   type StoredBackups,
   topologyOf,
 } from '../../../../protocol/pbm.ts';
+import { awaitsArchive } from '../../core/activity/backup.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { reportedArchive } from './archive.ts';
+import { isArchivedTo, reportedArchive } from './archive.ts';
 import { allStoredBackups, hasArchive, isEarlier, storageOf, timeOf, timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
+import { isContinuous } from './policy.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
 
@@ -65,6 +67,10 @@ function archiveRange(
 }
 
 const SHARD_REMOVED = 'a shard was removed';
+const STORAGE_CHANGED = 'the backups moved to another storage';
+const WINDOW_REMOVED = 'the recovery window was removed';
+/** The reasons for which Belay stops an archive. A last upload can still extend a range that has one of them. */
+const STOP_REASONS: readonly unknown[] = [SHARD_REMOVED, STORAGE_CHANGED, WINDOW_REMOVED];
 
 const removedShardsOf = ({ state }: PlannerInput, { status }: BackupRequest): readonly string[] =>
   (status.source?.replicaSets ?? [])
@@ -72,7 +78,8 @@ const removedShardsOf = ({ state }: PlannerInput, { status }: BackupRequest): re
       ({ shardIndex }) =>
         shardIndex !== undefined && !state.replicaSets.some((set) => set.shardIndex === shardIndex),
     )
-    .map(({ name }) => name);
+    .map(({ name }) => name)
+    .filter((name) => !awaitsArchive(state, name));
 
 /** The saved oplog of a removed shard can end before the removal. */
 function withRemovedShards(
@@ -218,14 +225,32 @@ function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: Ra
   const restoreTo = timeOf(status.restoreTo);
   if (restoreTo < (backupState(input.state).archive?.pruned[status.storage ?? '']?.before ?? 0)) return {};
   const location = storageOf(input, status.storage)?.location;
-  const ranges = reportedArchive(input, location);
   const sets = status.replicaSets ?? [];
-  const reported =
-    ranges && sets.every((set) => ranges.archiveRanges?.[set]) && archiveRange(ranges, sets, restoreTo);
-  if (reported) return withListedRange(reported, listed);
-  const last = archiveRange(reportedArchive(input, location, 'stopped') ?? { ranges: [] }, sets, restoreTo);
-  const isLater = timeOf(last.restorableUntil) > timeOf(status.restorableUntil);
-  return withListedRange(isLater ? withListedRange(status, last) : status, listed);
+  const active = sets.length > 0 && reportedArchive(input, location, 'active', sets);
+  if (active) return withListedRange(archiveRange(active, sets, restoreTo), listed);
+  const stopped = reportedArchive(input, location, 'stopped', sets);
+  const last = archiveRange(stopped ?? { ranges: [] }, sets, restoreTo);
+  const wasStopped = STOP_REASONS.includes(status.rangeEndReason);
+  const known = wasStopped ? withoutReason(status) : status;
+  const isLater = timeOf(last.restorableUntil) > timeOf(known.restorableUntil);
+  const range = withListedRange(isLater ? withListedRange(known, last) : known, listed);
+  const rangeEndReason =
+    range.rangeEndReason ?? (wasStopped ? status.rangeEndReason : stopReason(input, backup, location));
+  return { ...range, ...(rangeEndReason && { rangeEndReason }) };
+}
+
+const withoutReason = ({ restorableUntil }: RangeEnd): RangeEnd =>
+  restorableUntil ? { restorableUntil } : {};
+
+/** Why the members no longer archive the oplog that would continue this snapshot. */
+function stopReason(
+  input: PlannerInput,
+  backup: BackupRequest,
+  location: string | undefined,
+): string | undefined {
+  if (removedShardsOf(input, backup).length > 0) return SHARD_REMOVED;
+  if (isArchivedTo(input, location)) return undefined;
+  return isContinuous(input) ? STORAGE_CHANGED : WINDOW_REMOVED;
 }
 
 /** Data files need as many shards as they were taken from, and PBM needs the same feature compatibility version. */
@@ -239,12 +264,15 @@ function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupR
 
 export function restorableRanges(input: PlannerInput): readonly Range[] {
   const ranges: Range[] = [];
+  let firstGrowing = Number.POSITIVE_INFINITY;
   for (const backup of allStoredBackups(input).filter(({ status }) => status.problem === undefined)) {
     const { restorableUntil: to, rangeEndReason } = rangeEndOf(input, backup);
     const endReason =
       rangeEndReason ?? (isEarlier(input, backup) && 'the database continued with other data');
     const { restoreTo: from = '' } = backup.status;
     if (to === undefined) continue;
+    if (!endReason && hasArchive(backup) === isContinuous(input))
+      firstGrowing = Math.min(firstGrowing, timeOf(from));
     const cloneOnly = isCloneOnly(input, backup);
     const range = { from, to, ...(endReason && { endReason }), ...(cloneOnly && { cloneOnly }) };
     const last = ranges.at(-1);
@@ -252,5 +280,10 @@ export function restorableRanges(input: PlannerInput): readonly Range[] {
       ranges.push(range);
     else if (timeOf(to) > timeOf(last.to)) ranges[ranges.length - 1] = { ...range, from: last.from };
   }
-  return ranges;
+  // The last upload to the old storage can be the latest for a moment, although its successor continues the range.
+  return ranges.map((range) => {
+    const { endReason, ...open } = range;
+    const handedOver = endReason === STORAGE_CHANGED || endReason === WINDOW_REMOVED;
+    return handedOver && range === ranges.at(-1) && firstGrowing <= timeOf(range.to) ? open : range;
+  });
 }

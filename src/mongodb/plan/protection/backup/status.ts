@@ -9,7 +9,7 @@ import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import { type ConditionDraft, type Notice, type StatusWarning, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { archiveObstacle, archiveSummary, oplogRunningOut } from './archive.ts';
+import { type ArchiveSummary, archiveObstacle, archiveSummary, oplogRunningOut } from './archive.ts';
 import {
   backupsOf,
   goodBackups,
@@ -24,6 +24,7 @@ import {
   unfinishedBackups,
 } from './catalog.ts';
 import { bypassesPbm, configObstacle, failureOf, pbmStorageRefusal, storageObstacle } from './config.ts';
+import { archiveProblem } from './coverage.ts';
 import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
 import { foreignAgents } from './existingPbm.ts';
 import { inventoryOf, isResharding, usesPbm } from './goals.ts';
@@ -173,12 +174,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(stallLimit && { maxWriteStall: stallLimit }),
       restorable: restorableRanges(input),
       pitr: pitrState(input),
-      ...(isContinuous(input) && {
-        archive: archiveSummary(
-          input,
-          timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil),
-        ),
-      }),
+      ...(isContinuous(input) && { archive: archiveStatus(input) }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
         const lastSuccessful = lastGoodRun(input, name)?.status.restoreTo;
         return {
@@ -191,6 +187,12 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       }),
     },
   };
+}
+
+function archiveStatus(input: PlannerInput): ArchiveSummary {
+  const known = timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil);
+  const problem = archiveProblem(input);
+  return { ...archiveSummary(input, known), ...(problem && { problem }) };
 }
 
 /** `interruption` puts no limit on the stall of a replica set that always needs the member. */
@@ -385,7 +387,14 @@ function backupObstacle(last: BackupRequest | undefined): Obstacle | null {
 }
 
 function pitrObstacle(input: PlannerInput): Obstacle | null {
-  if (needsBase(input)) return { reason: 'WaitingForBase', message: 'waiting for a new base backup' };
+  if (needsBase(input)) {
+    const { previous } = backupState(input.state).archive ?? {};
+    const meanwhile =
+      previous && previous.storage !== input.desired.backup?.storage
+        ? `; until then, the oplog is also archived to ${previous.storage}`
+        : '';
+    return { reason: 'WaitingForBase', message: `waiting for a new base backup${meanwhile}` };
+  }
   if (awaitsBaseCheck(input))
     return { reason: 'WaitingForBase', message: 'waiting for the storage check to find the new base backup' };
   const ended = renewalReason(input);

@@ -58,7 +58,10 @@ function withPruned(state: State, { storage, before }: StepOf<'pruneOplog'>, don
   const { archive } = backupState(state);
   if (archive === undefined) return state;
   return withBackup(state, {
-    archive: { ...archive, pruned: { ...archive.pruned, [storage]: { before, done } } },
+    archive: {
+      ...archive,
+      pruned: { ...archive.pruned, [storage]: { ...archive.pruned[storage], before, done } },
+    },
   });
 }
 
@@ -237,6 +240,8 @@ function predictGoal(model: Model, { member, version, run, withoutPbm, archive }
       agent: run && !withoutPbm ? 'running' : 'stopped',
       ...(seen.facts.pbm?.archive &&
         !archive && { archive: { ...seen.facts.pbm.archive, state: 'stopped' } }),
+      ...(seen.facts.pbm?.previousArchive &&
+        !archive && { previousArchive: { ...seen.facts.pbm.previousArchive, state: 'stopped' } }),
       message: '',
     };
     return { ...seen, facts: { ...seen.facts, pbm } };

@@ -1,6 +1,6 @@
 import type { Millis } from '../../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/index.ts';
-import type { PbmBackup, PbmJob, StorageMarker } from '../../../../protocol/pbm.ts';
+import type { PbmBackup, PbmFacts, PbmJob, StorageMarker } from '../../../../protocol/pbm.ts';
 import type { SnapshotPart, SnapshotSource } from '../../../../protocol/snapshot.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
@@ -74,10 +74,18 @@ export interface Obstacle {
   readonly message: string;
 }
 
+/** What a member reports about its archives. */
+export interface MemberArchives extends Pick<PbmFacts, 'archive' | 'previousArchive'> {
+  readonly member: string;
+  readonly replicaSet: string;
+}
+
 export interface ObservedBackups {
   /** Oldest first. */
   readonly backups: readonly BackupRequest[];
   readonly storages: ReadonlyMap<string, ObservedStorage>;
+  /** The reports of the members of removed shards, until they are deleted. */
+  readonly removedMembers?: readonly MemberArchives[];
   /** When the last Restore ended that replaced all data by a backup from another directory; 0 if none is known. */
   readonly replacedAt?: Millis;
   /** The CAs of all storages that the database reads or writes. */
@@ -197,14 +205,40 @@ export interface ArchiveTarget {
   readonly interval: Millis;
 }
 
+export interface PrunedArchive {
+  /** The oplog before this time is deleted. */
+  readonly before: Millis;
+  readonly done: boolean;
+  /** When the members stopped archiving to this storage. */
+  readonly leftAt?: Millis;
+}
+
+export interface RemovedShard {
+  readonly name: string;
+  /** Since when the other replica sets have been archiving, which shows that the storage works. */
+  readonly othersFollowSince?: Millis;
+}
+
 /** It stays after `recoveryWindow` is removed, so that the snapshots and their oplog still expire. */
-interface ArchiveState {
+export interface ArchiveState {
   readonly window: Millis;
   readonly target?: ArchiveTarget;
+  /** An earlier target. The members keep archiving to it until `target` has a base snapshot. */
+  readonly previous?: ArchiveTarget;
   /** The start of the last upload before a deletion or suspension. */
   readonly stoppingSince?: Millis;
-  /** For each storage that has been a target: the time before which the oplog is deleted. */
-  readonly pruned: Readonly<Record<string, { readonly before: Millis; readonly done: boolean }>>;
+  /** The members have not reported that this last upload succeeded. */
+  readonly lastUploadPending?: true;
+  /** The last upload before a deletion has failed. The members archive again, and the deletion waits until they succeed. */
+  readonly holdsDeletion?: true;
+  /** Since when each member has been caught up whose own oplog may begin after the end of the archive. */
+  readonly newMembers?: Readonly<Record<string, Millis>>;
+  /** During the removal of a shard: why the archive that a snapshot needs does not follow the writes. */
+  readonly behind?: string;
+  /** The removed shards whose members stay until their oplog is archived up to the removal. */
+  readonly removedShards?: readonly RemovedShard[];
+  /** For each storage that has been a target. */
+  readonly pruned: Readonly<Record<string, PrunedArchive>>;
 }
 
 interface SentGoal {
@@ -280,6 +314,7 @@ export type BackupStep =
       readonly run: boolean;
       readonly withoutPbm?: true;
       readonly archive?: ArchiveTarget;
+      readonly previousArchive?: ArchiveTarget;
     }
   | { readonly kind: 'removeStorageKeys'; readonly via: string }
   /** As the storage command of this name. */

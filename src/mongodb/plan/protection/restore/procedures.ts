@@ -5,7 +5,8 @@ import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
-import { archiveObstacle, isArchiving } from '../backup/archive.ts';
+import { archiveObstacle, isArchiving, isFailing } from '../backup/archive.ts';
+import { continuedLag } from '../backup/coverage.ts';
 import { inventoryOf, pbmLeader } from '../backup/goals.ts';
 import { isContinuous } from '../backup/policy.ts';
 import { hasPrimaries } from './members.ts';
@@ -349,7 +350,7 @@ export const unsavedOplogWarning = (input: PlannerInput, restore: ActiveRestore)
   restore.switches &&
   restore.failure === undefined &&
   !(isContinuous(input)
-    ? restore.stage === 'saveArchive' || canSaveArchive(restore, input)
+    ? restore.stage === 'saveArchive' || (canSaveArchive(restore, input) && !isFailing(continuedLag(input)))
     : canSaveOplog(restore, input) && (supports(pbmLeader(input)?.facts, 'saveOplog') || isSlicing(input)))
     ? 'the latest writes before the restore may be missing from the saved oplog'
     : null;
