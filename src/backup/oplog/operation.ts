@@ -142,6 +142,21 @@ export const viewlessSeriesReason = (db: string, name: string, options: RawDocum
 export const unsupportedReason = (entry: RawDocument, replayer: 'pbm' | 'mongod' = 'pbm'): string | null =>
   firstReason(entry, (operation) => ownClusterBreak(operation)?.reason ?? replayerLimit(operation, replayer));
 
+/** Queryable Encryption keeps its search tags in this field. The server refuses to change it for a client such as PBM. */
+const SAFE_CONTENT = '__safeContent__';
+
+function changesSafeContent(op: string, entry: RawDocument): boolean {
+  if ((op !== 'i' && op !== 'u') || !entry.bytes.includes(SAFE_CONTENT)) return false;
+  const body = entry.document('o');
+  if (op === 'i' || body.has('_id')) return body.has(SAFE_CONTENT);
+  // An update lists its inserted, updated and deleted fields, and has a section for each array that it edits.
+  const diff = body.document('diff');
+  return (
+    diff.has(`s${SAFE_CONTENT}`) ||
+    ['i', 'u', 'd'].some((section) => diff.document(section).has(SAFE_CONTENT))
+  );
+}
+
 function replayerLimit(
   { entry, op, command, db, collection }: Operation,
   replayer: 'pbm' | 'mongod',
@@ -150,6 +165,8 @@ function replayerLimit(
   const deferrable = op !== 'c' && isApplicationDatabase(db) && isDumped(collection);
   if (replayer === 'pbm' && entry.bytes.length > MAX_PBM_WRITE && !deferrable)
     return `an operation on ${db}.${collection} is too large for PBM`;
+  if (replayer === 'pbm' && changesSafeContent(op, entry))
+    return `${db}.${collection} had a write with Queryable Encryption, which PBM cannot replay; use snapshots with a recoveryWindow`;
   if (replayer === 'pbm' && command === 'create')
     return viewlessSeriesReason(db, collection, entry.document('o'));
   if (db === 'config')
