@@ -13,6 +13,12 @@ export function unsavedOplogFix(
   const last = restorable?.at(-1);
   if (last?.endReason !== undefined && last.to >= base) return undefined;
   if (!(saving && Date.parse(base) < time && time <= now)) return undefined;
+  const condition = database?.status?.conditions?.find(({ type }) => type === 'BackupReady');
+  const { status, reason = '', message } = condition ?? {};
+  // PBM counts as running while its storage fails.
+  const isInterrupted = pitr === 'Starting' ? reason !== 'Starting' : reason.startsWith('Storage');
+  if (status === 'False' && isInterrupted)
+    return `repair the backups and run this command again, or choose an earlier time and lose the later writes; the oplog is not being saved: ${message}`;
   const policy = database?.spec.backup;
   const span = policy?.recoveryWindow
     ? `${policy.archiveInterval ?? '10s'}, and less often without writes`

@@ -137,10 +137,17 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
       withWork(state, 'RaiseFCV', ({ told }) => ({ told: [...told, step.replicaSet], toldAt: now })),
     predict: (model, step) =>
       updateDatabases(model, model.state.members, () => ({ featureCompatibilityVersion: step.version })),
-    describe: (_, { observed }) => ({
-      impact: observed.backup?.backups.length
-        ? `${NO_IMPACT}; earlier backups and oplog can then only be restored into a clone`
-        : NO_IMPACT,
+    describe: (_, { observed, desired }) => ({
+      impact: [
+        NO_IMPACT,
+        ...(desired.backup?.pitr
+          ? ['no time can be restored from then until the next backup, which starts by itself']
+          : []),
+        // A snapshot brings its own FCV.
+        ...(observed.backup?.backups.some(({ spec }) => spec.type !== 'snapshot')
+          ? ['earlier logical and physical backups can then only be restored into a clone']
+          : []),
+      ].join('; '),
     }),
   },
   resizeOplog: {
