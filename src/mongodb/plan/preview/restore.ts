@@ -6,7 +6,7 @@ import type { PlannerInput } from '../core/planner.ts';
 import { effectOf, NO_IMPACT } from '../core/stepDefinition.ts';
 import { describeSource, formatTime } from '../protection/restore/checks.ts';
 import { undoObstacles } from '../protection/restore/kept.ts';
-import { hasPrimaries } from '../protection/restore/members.ts';
+import { awaitsResume, hasPrimaries } from '../protection/restore/members.ts';
 import { ALL_SHARDS, describeUndo, UNENCRYPTED } from '../protection/restore/outcome.ts';
 import { describePreparation, PREPARING } from '../protection/restore/preparation.ts';
 import { includesStage, stagesOf, unsavedOplogWarning } from '../protection/restore/procedures.ts';
@@ -14,6 +14,7 @@ import { preparationNotes, replayNotes } from '../protection/restore/snapshotMet
 import { STAGES } from '../protection/restore/stages.ts';
 import { keptFor, newRestore, withRestore } from '../protection/restore/state.ts';
 import type { AcceptedRestore, ActiveRestore, RestoreStage } from '../protection/restore/types.ts';
+import { unprotectedWarning } from '../protection/restore/unprotected.ts';
 import type { PreviewStep } from './preview.ts';
 
 type PreviewStage = Omit<PreviewStep, 'verb' | 'copies' | 'votes'> & {
@@ -90,19 +91,23 @@ export function describeLoss(input: PlannerInput, request: AcceptedRestore): str
   const since = undone?.unidentified
     ? 'that restore'
     : formatTime(time ?? source?.restoreTo ?? undone?.at ?? now);
-  const shards = desired.sharded !== null && !hasPrimaries(input) ? `; ${ALL_SHARDS}` : '';
+  // The members of a suspended database are back before the restore begins.
+  const shouldRun = !awaitsResume(input);
+  const shards = shouldRun && desired.sharded !== null && !hasPrimaries(input) ? `; ${ALL_SHARDS}` : '';
   const lost =
     source === null || source.prefix === state.backupPrefix
       ? `writes after ${since} are lost${shards}`
       : `they are replaced by those of ${source.database}`;
   const kept = describeKept(input, request);
   const reset =
+    shouldRun &&
     request.switches &&
     source?.physical === false &&
     !source.snapshot &&
     all.every(({ database }) => database === null)
       ? '; no member reports the default read and write concerns, so they are reset'
       : '';
-  const unsaved = unsavedOplogWarning(input, newRestore(request, now));
-  return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}${reset}${unsaved === null ? '' : `; ${unsaved}`}`;
+  const unsaved = shouldRun ? unsavedOplogWarning(input, newRestore(request, now)) : null;
+  const warnings = [unsaved, unprotectedWarning(input)].map((warning) => (warning ? `; ${warning}` : ''));
+  return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}${reset}${warnings.join('')}`;
 }

@@ -8,7 +8,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 import { backupsOf } from '../backup/catalog.ts';
 import { isContinuous } from '../backup/policy.ts';
-import { hasPrimaries, keptMember } from './members.ts';
+import { awaitsResume, hasPrimaries, isUnreachable, keptMember } from './members.ts';
 import { preparedDirectory } from './preparation.ts';
 import { sourceOf } from './source.ts';
 import { keptBy, withKept, withRestore } from './state.ts';
@@ -27,9 +27,11 @@ export const safetySource = (input: PlannerInput, name: string): ReturnType<type
   );
 
 /** The member cannot be reached, or is known to have lost its data. */
-function hasNoData({ state }: PlannerInput, { member, facts, database }: MemberView): boolean {
-  if (facts === null || member.lost || lacksVolume(state, member) || database?.initiated === false)
-    return true;
+function hasNoData(input: PlannerInput, view: MemberView): boolean {
+  const { member, facts, database } = view;
+  if (member.lost || lacksVolume(input.state, member) || database?.initiated === false) return true;
+  // A suspended member reports nothing, but has its volume.
+  if (facts === null) return member.volumeId === null || (isUnreachable(input, view) && !awaitsResume(input));
   const { process } = facts;
   return process.kind === 'exited' && (process.code === 'VolumeNotFound' || process.code === 'ForeignData');
 }
@@ -41,7 +43,7 @@ export function undoObstacles(input: PlannerInput): Pick<KeptData, 'noCopyOf' | 
       ({ name, stage }) => stage === 'ready' && viewsOfSet(input, name).every(test),
     )?.name;
   const noCopyOf = setWhere((view) => hasNoData(input, view));
-  const stoppedSet = setWhere(({ database }) => database === null);
+  const stoppedSet = awaitsResume(input) ? undefined : setWhere(({ database }) => database === null);
   return noCopyOf === undefined ? (stoppedSet === undefined ? {} : { stoppedSet }) : { noCopyOf };
 }
 

@@ -33,6 +33,10 @@ export const isUnreachable = ({ observed }: PlannerInput, { member, observed: se
     : member.host !== null &&
       !observed.hosts.some(({ name, connected }) => name === member.host && connected);
 
+/** The members are stopped on request, or are starting again. A restore begins only after that. */
+export const awaitsResume = ({ state, desired }: PlannerInput): boolean =>
+  desired.suspend || state.suspended || state.resumingSince !== undefined;
+
 export const keptMember = (
   kept: KeptDirectories | undefined,
   member: MemberState,
@@ -72,8 +76,15 @@ function keepsFailing({ member, facts }: MemberView): boolean {
   return facts.process.nextStartAt === null || facts.process.failures >= FAILED_STARTS;
 }
 
-function notStarted({ state }: PlannerInput, { member, facts }: MemberView): string {
+/** Its agent kills the process when `spec.timing.shutdownTimeout` is over, so a restore needs no limit of its own until then. */
+const isStopping = ({ facts }: MemberView): boolean =>
+  facts?.process.kind === 'running' && facts.process.stopping === true && facts.killed === undefined;
+
+function notStarted({ state }: PlannerInput, view: MemberView): string {
+  const { member, facts } = view;
   if (facts?.work) return `${member.name} ${workText(facts.work)}`;
+  if (facts?.process.kind === 'running' && facts.process.stopping)
+    return `${member.name} is still stopping${isStopping(view) ? '' : ', although it was killed; check its disk'}`;
   const cause =
     state.retries.find((retry) => retry.member === member.name)?.message ??
     (facts?.process.kind === 'exited' ? facts.process.message : '');
@@ -81,9 +92,10 @@ function notStarted({ state }: PlannerInput, { member, facts }: MemberView): str
 }
 
 /** A restore never waits for an initial sync. */
-const isWorking = (view: MemberView): boolean => (workOf(view)?.phase ?? 'syncing') !== 'syncing';
+const isWorking = (view: MemberView): boolean =>
+  isStopping(view) || (workOf(view)?.phase ?? 'syncing') !== 'syncing';
 
-/** A member is making progress with its shutdown, start or recovery. */
+/** A member is shutting down, or is making progress with its start or recovery. */
 export const membersAreWorking = (input: PlannerInput, restore: ActiveRestore): boolean =>
   participants(input, restore).some(isWorking);
 

@@ -15,7 +15,7 @@ import { restoreObstacle } from '../backup/existingPbm.ts';
 import { runningPbm } from '../backup/pbmVersions.ts';
 import { agentProblems, collationProblems, type RestoreProblem, restoreProblems, selects } from './checks.ts';
 import { safetySource, safetyType, setWithoutCopy } from './kept.ts';
-import { hasPrimaries } from './members.ts';
+import { awaitsResume, hasPrimaries } from './members.ts';
 import { snapshotMethod } from './snapshotMethod.ts';
 import { keptFor } from './state.ts';
 import { expiryProblem } from './ttlExpiry.ts';
@@ -174,7 +174,7 @@ function whyNoStorage(input: PlannerInput, request: RestoreRequest, source: Rest
 /** A restore in place waits for a primary in any case. */
 function whyNoBackup(input: PlannerInput, switches: boolean): string | null {
   if (damageOf(input.state) !== undefined) return 'no safety backup is taken after a failed restore';
-  return switches && !hasPrimaries(input) ? 'a safety backup needs a primary' : null;
+  return switches && !hasPrimaries(input) && !awaitsResume(input) ? 'a safety backup needs a primary' : null;
 }
 
 export const pbmRestoreRefusal = (

@@ -17,6 +17,7 @@ import {
   memoryShortage,
   neighbours,
 } from './jobMemory.ts';
+import { awaitsResume } from './members.ts';
 import { canPrepare, measuredReplay, preparationOf, setsToPrepare, turnLimit } from './preparation.ts';
 import { filesBytesOf, sourceSetOf } from './source.ts';
 import type { RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';
@@ -156,7 +157,7 @@ export function snapshotMethod(
     (able) => able.filter((view) => roomy.includes(view)).length < majority(able.length),
   );
   const [shortage] = cramped.flat().flatMap((view) => shortageOf(input, view, load) ?? []);
-  const needsNewMembers = sets.some((able) => able.length === 0);
+  const needsNewMembers = !awaitsResume(input) && sets.some((able) => able.length === 0);
   if (shortage === undefined)
     return ok({ switches: true, keeps, before: needsNewMembers ? 'nothing' : 'prepare' });
   if (input.desired.sharded !== null)

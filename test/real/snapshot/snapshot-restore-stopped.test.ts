@@ -1,0 +1,103 @@
+// @module-tag restore
+/** Snapshot restores of a database whose members are suspended, slow to stop or down. */
+import { globSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { Backups } from '../../support/backups.ts';
+import { Database } from '../../support/database.ts';
+import { killHost, startHost } from '../../support/hosts.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
+import { contents, insert, ONE_MEMBER, restoreDocument, untilRestore } from '../../support/restores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
+import { kill, type Stack } from '../../support/stack.ts';
+
+let stack: Stack;
+let db: Database;
+let backup: string;
+
+beforeAll(async () => {
+  stack = await startWithoutPbm([]);
+  await startHost(stack, 'db1');
+  db = await Database.create(stack, 'shop', {
+    ...ONE_MEMBER,
+    maintenance: { interruption: 'Allowed' },
+    ...windowPolicy(),
+  });
+  backup = await nextBackup(db);
+});
+afterAll(() => stack?.stop());
+
+async function planOf(database: string, snapshot: string): Promise<string> {
+  const { out, err } = await stack.belay(['restore', 'create', database, '--backup', snapshot, '--plan']);
+  return out + err;
+}
+
+/** Polls quickly, because an idle mongod stops within a second. */
+async function untilShutdown(): Promise<void> {
+  const [log = ''] = globSync(`${stack.agentDir('db1')}/services/*/**/mongod.log`);
+  const { length } = readFileSync(log);
+  while (!readFileSync(log).includes('Received signal', length)) await sleep(10);
+}
+
+test('a restore of a suspended database waits until it has resumed, and can be undone', async () => {
+  await insert(db, 'shop.orders', [1]);
+  await stack.run('suspend', 'shop', '--yes');
+  const plan = await planOf('shop', backup);
+  expect(plan).toMatch(/prepare the data beside.*it can be undone for/s);
+  expect(plan).not.toMatch(/only if|unprotected|may be missing/);
+  await stack.apply(restoreDocument(db, 'suspended', { backup }));
+  await stack.run('resume', 'shop');
+  expect(await untilRestore(stack, 'suspended')).toMatchObject({
+    state: 'Succeeded',
+    undoUntil: expect.any(String),
+    message: expect.not.stringMatching(/only if|warning/),
+  });
+  expect(JSON.stringify(await db.journal())).toContain('prepareData');
+  await stack.run('restore', 'undo', 'suspended', '--yes');
+  expect(await contents(db)).toEqual({ 'shop.orders': [1] });
+});
+
+test('a restore waits for a shutdown that hangs, as long as spec.timing.shutdownTimeout allows', async () => {
+  await new Backups(db).condition('Configured');
+  const pid = db.pidOf(await db.member({})) ?? Number.NaN;
+  await stack.apply(restoreDocument(db, 'slow', { backup }));
+  await untilShutdown();
+  kill(pid, 'SIGSTOP');
+  try {
+    await sleep(130_000);
+    expect(await untilRestore(stack, 'slow', () => true)).toMatchObject({
+      state: 'Running',
+      message: expect.stringContaining('shop-0 is still stopping'),
+    });
+  } finally {
+    kill(pid, 'SIGCONT');
+  }
+  expect(await untilRestore(stack, 'slow')).toMatchObject({ state: 'Succeeded' });
+  expect(await contents(db)).toEqual({});
+});
+
+test('with a member down, the plan and the result say that later writes are unprotected', async () => {
+  await db.delete();
+  await Promise.all(['db2', 'db3'].map((host) => startHost(stack, host)));
+  const three = await Database.create(stack, 'three', {
+    type: 'ReplicaSet',
+    members: 3,
+    version: MONGODB_8,
+    ...windowPolicy(),
+  });
+  const base = await nextBackup(three);
+  expect(await planOf('three', base)).not.toContain('unprotected');
+  const { name, hostName = '' } = await three.member({ state: 'SECONDARY' });
+  await killHost(stack, hostName);
+  const warning = `later writes are unprotected until ${name} is back`;
+  await stack.until(async () => (await planOf('three', base)).includes(warning), 'the warning in the plan');
+  await stack.apply(restoreDocument(three, 'degraded', { backup: base }));
+  expect(await untilRestore(stack, 'degraded')).toMatchObject({
+    state: 'Succeeded',
+    message: expect.stringContaining(warning),
+  });
+  const since = Date.now();
+  await startHost(stack, hostName);
+  await nextBackup(three, since);
+});
