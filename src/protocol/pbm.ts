@@ -1,6 +1,7 @@
 /** The contract between the control plane and an agent for Percona Backup for MongoDB (PBM). Times are Unix milliseconds. */
 
 import { z } from 'zod';
+import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { archiveFacts, archiveGoal, oplogRange } from './archive.ts';
 import { backupOrigin } from './backupOrigin.ts';
 import { login } from './login.ts';
@@ -179,6 +180,8 @@ const pbmRequest = object({
   settings: clusterSettings.exactOptional(),
   /** Of a running snapshot. */
   progress: snapshotProgress.exactOptional(),
+  /** Of a failed restore. Absent for agents before 0.5.0. */
+  cause: restoreCauseSchema.exactOptional(),
 });
 export type PbmRequest = z.output<typeof pbmRequest>;
 
@@ -359,6 +362,8 @@ const failed = {
   /** A `verify`, or the deletion of a snapshot, is still running. Send it again. */
   pending: optionalFlag,
   message: text,
+  /** Why a `verify` refuses the backup. Absent for agents before 0.5.0. */
+  cause: restoreCauseSchema.exactOptional(),
 };
 export type StorageResult = ObjectOf<typeof succeeded> | ObjectOf<typeof failed>;
 export const storageResult: z.ZodType<StorageResult> = z.discriminatedUnion('ok', [

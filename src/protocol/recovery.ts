@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { type Bytes, MIB } from '../base/units.ts';
 import { type IndexChange, type RehearsalResult, rehearsalResult } from '../model/kinds/rehearsal.ts';
+import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { login } from './login.ts';
 import {
   flag,
@@ -166,6 +167,8 @@ export const recoveryReport = object({
   doneBytes: number,
   totalBytes: number,
   fault: recoveryFault.exactOptional(),
+  /** Of a failure. Absent for agents before 0.5.0. */
+  cause: restoreCauseSchema.exactOptional(),
   /** It gave up to leave the member enough memory. */
   outOfMemory: flag.exactOptional(),
   /** The estimated disk space for replaying the oplog. A check reports it, and a job that lacked the space to begin. */

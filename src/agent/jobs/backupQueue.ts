@@ -24,7 +24,7 @@ export interface QueuedJob {
   progress(message: string, progress?: SnapshotProgress): void;
 }
 
-export type JobResult = Pick<PbmRequest, 'state' | 'message' | 'backup' | 'settings'>;
+export type JobResult = Pick<PbmRequest, 'state' | 'message' | 'backup' | 'settings' | 'cause'>;
 
 interface Options {
   readonly directory: string;

@@ -4,8 +4,10 @@ import { Discontinuity } from '../../backup/oplog/cursor.ts';
 import { isDiskFull } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
+import type { RestoreCause } from '../../model/kinds/restoreCause.ts';
 import { LAYOUT_OPTIONS } from '../../model/mongodb/serverOptions.ts';
 import type { RecoveryFault, RecoverySource, RecoveryStage } from '../../protocol/recovery.ts';
+import { UNKNOWN, UNRELATED } from '../../protocol/restoreCause.ts';
 
 export interface RecoveryContext {
   /** A private directory on the member's volume. The data is restored into its `data`. */
@@ -52,10 +54,12 @@ export function withLayoutOf(
 
 export class RecoveryFailure extends Error {
   readonly fault: RecoveryFault;
+  readonly restoreCause: RestoreCause;
 
-  constructor(fault: RecoveryFault, message: string) {
+  constructor(fault: RecoveryFault, message: string, cause = fault === 'source' ? UNKNOWN : UNRELATED) {
     super(message);
     this.fault = fault;
+    this.restoreCause = cause;
   }
 }
 
@@ -70,3 +74,7 @@ export function faultOf(error: unknown): RecoveryFault {
   if (error instanceof Discontinuity) return 'source';
   return isDiskFull(error) ? 'member' : 'transient';
 }
+
+/** An error of another class comes from the storage or the host. */
+export const restoreCauseOf = (error: unknown): RestoreCause =>
+  error instanceof RecoveryFailure ? error.restoreCause : UNRELATED;

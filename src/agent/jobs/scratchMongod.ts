@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import { MIB, type Millis } from '../../base/units.ts';
+import { causeOfOutput } from '../../protocol/restoreCause.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { processEnvironment } from '../../system/environment.ts';
 import { PRIVATE, readTail } from '../../system/files.ts';
@@ -78,6 +79,7 @@ export function exitFailure(
   return new RecoveryFailure(
     cause === '' ? 'transient' : 'member',
     `mongod exited on the restored files (${status})${cause && `: ${cause}`}`,
+    causeOfOutput(cause),
   );
 }
 

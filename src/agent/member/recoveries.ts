@@ -18,6 +18,7 @@ import type {
   RecoveryStage,
   RouterAccess,
 } from '../../protocol/recovery.ts';
+import { UNRELATED } from '../../protocol/restoreCause.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { readMemory } from '../../system/memory.ts';
 import { isSmall, memoryBudget } from '../../system/memoryBudget.ts';
@@ -43,6 +44,7 @@ import {
   MemoryShortage,
   type RecoveryContext,
   RecoveryFailure,
+  restoreCauseOf,
   withLayoutOf,
 } from '../jobs/context.ts';
 import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from '../jobs/limits.ts';
@@ -111,6 +113,7 @@ const interrupted = (report: RecoveryReport, message: string): RecoveryReport =>
   ...report,
   state: 'failed',
   fault: 'transient',
+  cause: UNRELATED,
   message,
 });
 
@@ -288,7 +291,13 @@ export class Recoveries {
       const cause: unknown = abort.signal.aborted ? abort.signal.reason : error;
       const text = cause instanceof Error ? cause.message : String(cause);
       const message = new Redactor().add(job).add(config()).message(text);
-      report = { ...entry.report, state: 'failed', fault: faultOf(cause), message };
+      report = {
+        ...entry.report,
+        state: 'failed',
+        fault: faultOf(cause),
+        cause: restoreCauseOf(cause),
+        message,
+      };
       // The next attempt gets smaller buffers.
       if (cause instanceof MemoryShortage)
         report = { ...report, outOfMemory: true, fault: isSmall(entry.budget ?? 0) ? 'member' : 'transient' };

@@ -1,11 +1,11 @@
 /** Which segments continue each other, and which times they can restore. */
+
+import { SEGMENT_LOST } from '../../protocol/archive.ts';
 import { OPLOG_NOT_SAVED, type PbmRange } from '../../protocol/pbm.ts';
 import { splitRanges, UNCHECKED } from '../oplog/breaks.ts';
 import { FCV_CHANGED, RESTORED } from '../oplog/operation.ts';
 import { timeOf } from '../storage/layout.ts';
 import { type Position, type Segment, samePosition } from './layout.ts';
-
-export const SEGMENT_LOST = 'a segment of the oplog archive is missing or damaged';
 
 const BREAK_REASONS: ReadonlyMap<string, string> = new Map([
   ['restore', RESTORED],

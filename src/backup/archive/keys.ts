@@ -16,14 +16,16 @@ const SCRYPT_WORK_FACTOR = 15;
 /** The cipher runs on the main thread, so other work gets a turn after each piece. */
 const PIECE: Bytes = 256 * 1024;
 
+/** age's chunk. With larger pieces, an error would also discard intact chunks, and hide where the damage begins. */
+const DECRYPTED_PIECE: Bytes = 64 * 1024;
+
 const library = (): Promise<typeof import('age-encryption')> => import('age-encryption');
 
 export type Data = AsyncIterable<Buffer> | Iterable<Buffer>;
 
-async function* piecesOf(data: Data): AsyncGenerator<Buffer> {
+async function* piecesOf(data: Data, size = PIECE): AsyncGenerator<Buffer> {
   for await (const chunk of data)
-    for (let at = 0; at < chunk.length; at += PIECE)
-      yield await yieldToOthers(chunk.subarray(at, at + PIECE));
+    for (let at = 0; at < chunk.length; at += size) yield await yieldToOthers(chunk.subarray(at, at + size));
 }
 
 async function* buffersOf(stream: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
@@ -63,7 +65,7 @@ export class ArchiveKeys {
     return id;
   }
 
-  /** Reads a key from the storage, which proves that a restore could. */
+  /** Reads a key from the storage, which proves that a restore could. A key that was opened before is repaired. */
   async open(files: StorageFiles, id: string): Promise<Secret<string>> {
     const key = keyFileOf(this.set, id);
     const file = await bounded(systemClock, files.read(key), MINUTE);
@@ -72,7 +74,13 @@ export class ArchiveKeys {
     if (known?.file.equals(file)) return known.identity;
     const decrypter = new (await library()).Decrypter();
     decrypter.addPassphrase(this.#password.reveal());
-    const text = await decrypter.decrypt(file, 'text').catch(() => Promise.reject(new WrongKey(key)));
+    const text = await decrypter.decrypt(file, 'text').catch(() => null);
+    if (text === null) {
+      if (known === undefined) throw new WrongKey(key);
+      // This password has opened the file before, so it has been damaged since.
+      await bounded(systemClock, files.write(key, known.file), MINUTE);
+      return known.identity;
+    }
     const identity = new Secret(text.trim());
     this.#opened.set(id, { identity, file });
     return identity;
@@ -111,7 +119,7 @@ export class ArchiveKeys {
     let failure: unknown;
     async function* stored(data: Data): AsyncGenerator<Buffer> {
       try {
-        yield* piecesOf(data);
+        yield* piecesOf(data, DECRYPTED_PIECE);
       } catch (error) {
         failure = error;
         throw error;

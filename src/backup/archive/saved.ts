@@ -19,6 +19,8 @@ export interface SavedOplog {
   /** The oplog is in the archive. Only reading it needs the password. */
   readonly continuous?: boolean | undefined;
   readonly password?: Secret<string>;
+  /** The keys of segments that are left out. */
+  readonly damaged?: readonly string[];
 }
 
 export interface SavedFile {
@@ -36,14 +38,15 @@ export interface SavedFile {
 /** The files that end after `from`, oldest first, at least until that time. They may have gaps. */
 export async function savedFiles(
   files: StorageFiles,
-  { replicaSet, continuous, password }: SavedOplog,
+  { replicaSet, continuous, password, damaged = [] }: SavedOplog,
   from: Position,
   until: Millis,
 ): Promise<readonly SavedFile[]> {
   if (!continuous) return chunksAfter(files, replicaSet, from.ts, until);
   const keys = password && new ArchiveKeys(replicaSet, password);
   const segments = segmentsAmong(await listFiles(files, directoryOf(replicaSet)));
-  return segmentsAfter(segments, from).map((segment) => ({
+  const intact = segments.filter(({ key }) => !damaged.includes(key));
+  return segmentsAfter(intact, from).map((segment) => ({
     ...segment,
     start: segment.start.ts,
     end: segment.end.ts,

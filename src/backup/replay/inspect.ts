@@ -1,6 +1,8 @@
 /** Reads the oplog that a restore will replay, to find what it must produce, or why it cannot be exact. */
 
 import { formatMoment, type Millis, SECOND } from '../../base/units.ts';
+import type { RestoreCause } from '../../model/kinds/restoreCause.ts';
+import { BACKUP_UNUSABLE, oplogDamaged, UNRELATED } from '../../protocol/restoreCause.ts';
 import { readOplogCheck } from '../oplog/breaks.ts';
 import { Catalog } from '../oplog/catalog.ts';
 import { Discontinuity, entriesAfter } from '../oplog/cursor.ts';
@@ -15,7 +17,7 @@ import {
 } from '../oplog/operation.ts';
 import type { BackupMetadata } from '../pbmMetadata.ts';
 import { RawDocument } from '../rawDocument.ts';
-import { DamagedFile } from '../storage/documents.ts';
+import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import {
   chunkSizes,
@@ -37,10 +39,30 @@ export interface RestoreTarget {
 }
 
 /** The result would not equal the source. */
-export class NotRestorable extends Error {}
+export class NotRestorable extends Error {
+  /** Absent if it depends on when the error is raised: before the restore, or in the check of its result. */
+  readonly restoreCause: RestoreCause | undefined;
+
+  constructor(message: string, cause?: RestoreCause) {
+    super(message);
+    this.restoreCause = cause;
+  }
+}
 
 export const isRefusal = (error: unknown): error is Error =>
   error instanceof NotRestorable || error instanceof DamagedFile;
+
+/** What an error before or during the restore of a PBM backup says about the stored files. */
+export function causeOfRefusal(error: unknown): RestoreCause {
+  if (error instanceof NotRestorable) return error.restoreCause ?? UNRELATED;
+  // The listing reports a backup without its metadata as Missing.
+  if (!(error instanceof DamagedFile) || error.key.endsWith('.pbm.json')) return UNRELATED;
+  const [chunk] = error.key.startsWith('pbmPitr/') ? parseOplogFiles([error.key]) : [];
+  if (chunk === undefined) return BACKUP_UNUSABLE;
+  return error instanceof MissingFile
+    ? { code: 'OplogMissing' }
+    : oplogDamaged(chunk.start_ts.t * SECOND, chunk.end_ts.t * SECOND);
+}
 
 export const isSelected = ({ namespaces = [] }: RestoreTarget, db: string, collection: string): boolean =>
   namespaces.length === 0 ||

@@ -1,6 +1,7 @@
 /** The files with the documents of the application's collections in a logical backup. */
 import { posix } from 'node:path';
 import { type Bytes, formatBytes, GIB, MIB } from '../../base/units.ts';
+import { BACKUP_UNUSABLE } from '../../protocol/restoreCause.ts';
 import { documentKey } from '../oplog/documentId.ts';
 import { isApplicationDatabase, isBuckets, MAX_PBM_ENTRY } from '../oplog/operation.ts';
 import { RawDocument } from '../rawDocument.ts';
@@ -85,6 +86,7 @@ export function refuseOversized({ namespace }: Dump, document: Buffer): void {
   if (document.length > MAX_PBM_ENTRY)
     throw new NotRestorable(
       `a document of ${namespace} exceeds 16 MiB, which PBM cannot load; find it with $bsonSize and shrink it, or use type: snapshot`,
+      BACKUP_UNUSABLE,
     );
 }
 

@@ -5,6 +5,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { type Bytes, MIB } from '../../base/units.ts';
+import { BACKUP_UNUSABLE } from '../../protocol/restoreCause.ts';
 import { exactKey, idOf, looseKey } from '../oplog/documentId.ts';
 import { operationOf } from '../oplog/operation.ts';
 import { forEachCommitted } from '../oplog/transactions.ts';
@@ -88,6 +89,7 @@ async function findDuplicates(
     if (memory > MAX_REMOVED)
       throw new NotRestorable(
         `too many documents of ${dump.namespace} were deleted and inserted again while the backup was taken; take another, or use type: snapshot`,
+        BACKUP_UNUSABLE,
       );
   });
   return duplicates;

@@ -3,9 +3,16 @@ import { posix } from 'node:path';
 import { BSON } from 'mongodb';
 import { type Bytes, formatMoment, MIB, SECOND } from '../../base/units.ts';
 import type { StorageCommand, StorageResult } from '../../protocol/pbm.ts';
+import { BACKUP_UNUSABLE, UNRELATED } from '../../protocol/restoreCause.ts';
 import { isBuckets, publicName } from '../oplog/operation.ts';
 import { rangesOf } from '../pbmMetadata.ts';
-import { inspectRestore, isRefusal, isSelected, type RestoreTarget } from '../replay/inspect.ts';
+import {
+  causeOfRefusal,
+  inspectRestore,
+  isRefusal,
+  isSelected,
+  type RestoreTarget,
+} from '../replay/inspect.ts';
 import { archivedText, firstArchived } from '../storage/coldStorage.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import { readDumpIndex } from '../storage/dumpIndex.ts';
@@ -115,8 +122,8 @@ async function checkOplog(files: StorageFiles, target: RestoreTarget): Promise<U
   return uuids;
 }
 
-function refusalText(error: unknown): string {
-  if (isRefusal(error)) return error.message;
+function refusalOf(error: unknown): Error {
+  if (isRefusal(error)) return error;
   throw error;
 }
 
@@ -124,18 +131,20 @@ export async function verifyBackup(
   files: StorageFiles,
   { backup: name, time, namespaces, skipChecks = false }: Extract<StorageCommand, { kind: 'verify' }>,
 ): Promise<StorageResult> {
-  const incomplete = (reason: string): StorageResult => ({
+  const incomplete = (reason: string, cause = UNRELATED): StorageResult => ({
     ok: false,
     code: 'BackupIncomplete',
     message: `backup ${name} is incomplete: ${reason}`,
+    cause,
   });
-  const unreachable = (reason: string): StorageResult =>
+  const unreachable = (reason: string, cause = UNRELATED): StorageResult =>
     time === undefined
-      ? incomplete(reason)
+      ? incomplete(reason, cause)
       : {
           ok: false,
           code: 'OplogMissing',
           message: `cannot restore backup ${name} to ${formatMoment(time)}: ${reason}`,
+          cause,
         };
   const listed = await listFiles(files, `${name}/`);
   const archived = await firstArchived(files, listed);
@@ -145,8 +154,8 @@ export async function verifyBackup(
   if (meta.status !== 'done') return incomplete('it did not finish');
   const target = { meta, time, namespaces };
   const checkFiles = meta.type === 'logical' ? checkLogical : checkPhysical;
-  const dumped = await checkFiles(files, target, sizesByKey(listed), skipChecks).catch(refusalText);
-  if (typeof dumped === 'string') return incomplete(dumped);
+  const dumped = await checkFiles(files, target, sizesByKey(listed), skipChecks).catch(refusalOf);
+  if (dumped instanceof Error) return incomplete(dumped.message, causeOfRefusal(dumped));
   const backup = storedBackup(meta);
   const ranges = time === undefined ? [] : rangesOf(await oplogFiles(files, 'pbmPitr/'), backup);
   const first = backup.restoreTo + SECOND;
@@ -157,10 +166,10 @@ export async function verifyBackup(
         ? 'no oplog follows it'
         : `its oplog covers ${formatMoment(first)} to ${formatMoment(last)}`,
     );
-  const replayed = skipChecks ? {} : await checkOplog(files, target).catch(refusalText);
-  if (typeof replayed === 'string') return unreachable(replayed);
+  const replayed = skipChecks ? {} : await checkOplog(files, target).catch(refusalOf);
+  if (replayed instanceof Error) return unreachable(replayed.message, causeOfRefusal(replayed));
   const problem = skipChecks || namespaces?.length ? undefined : (await readManifest(files, name))?.problem;
-  if (problem !== undefined) return incomplete(problem);
+  if (problem !== undefined) return incomplete(problem, BACKUP_UNUSABLE);
   const uuids = { ...dumped, ...replayed };
   return {
     ok: true,

@@ -20,6 +20,7 @@ import {
   oplogPositionField,
   pauseExpiryField,
 } from './mongodbParts.ts';
+import { restoreCauseSchema } from './restoreCause.ts';
 
 const bucket = checkedText('belay-backups', (text) =>
   /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(text)
@@ -461,6 +462,7 @@ const restoreStatus = z.strictObject({
     .describe(
       'State of the restore. Unknown means that the outcome could not be determined; verify the data.',
     ),
+  cause: restoreCauseSchema.optional(),
   outageMillis: z
     .number()
     .optional()

@@ -191,6 +191,10 @@ const backupSummarySchema = z.strictObject({
     .describe(
       'How long a snapshot may stall writes that need its member. Absent if the spec sets no such limit.',
     ),
+  damagedAfter: z
+    .array(timestampText())
+    .optional()
+    .describe('Times of snapshots that begin no range, because the archive is damaged directly after them.'),
   restorable: z
     .array(
       z.strictObject({

@@ -47,7 +47,7 @@ export function restoreRules(document: Loose): {
     };
     for (const [field, message] of Object.entries(names))
       if (message !== null) problems.push(problem(field, message));
-    for (const field of ['previousData', 'keepFor', 'skipChecks', 'pauseExpiry'].filter(given))
+    for (const field of ['previousData', 'keepFor', 'pauseExpiry'].filter(given))
       problems.push(problem(field, 'has no effect with spec.restoreAs, which replaces no data; remove it'));
   }
   return { problems, warnings: [] };

@@ -1,5 +1,6 @@
 /** What notifications and metrics read about the oplog archive from a database's status. */
 import type { MongoDBStatus } from '../../model/index.ts';
+import { SEGMENT_LOST } from '../../protocol/archive.ts';
 
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 
@@ -10,7 +11,12 @@ const REQUESTED = /restored|other data|feature compatibility|shard was added|win
 export function archiveGaps({
   backup,
 }: Partial<MongoDBStatus>): readonly (Range & { readonly resumedAt: string | undefined })[] {
-  return (backup?.archive ? backup.restorable : [])
+  if (backup?.archive === undefined) return [];
+  const empty = (backup.damagedAfter ?? []).map(
+    (time): Range => ({ from: time, to: time, endReason: SEGMENT_LOST }),
+  );
+  return [...backup.restorable, ...empty]
+    .sort((a, b) => Date.parse(a.from) - Date.parse(b.from))
     .map((range, index, all) => ({ ...range, resumedAt: all[index + 1]?.from }))
     .filter(({ endReason }) => endReason !== undefined && !REQUESTED.test(endReason));
 }

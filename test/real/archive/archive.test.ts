@@ -4,6 +4,8 @@ import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync }
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { chainsOf } from '../../../src/backup/archive/chains.ts';
 import { timeOf } from '../../../src/backup/storage/layout.ts';
+import { SEGMENT_LOST } from '../../../src/protocol/archive.ts';
+import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
@@ -90,15 +92,35 @@ async function restoreDamaged(backup: string, damage: (file: string) => void) {
   return { time, refusal };
 }
 
-test('an altered segment fails the restore before the member stops, and a new snapshot follows', async () => {
+test('an altered segment stops no member, and ends the ranges where it is', async () => {
+  const receiver = await addReceiver(stack);
   await backups.condition('Configured');
+  const older = await nextBackup(db);
   await insert(db, 'shop.orders', [1]);
-  const { time, refusal } = await restoreDamaged(await nextBackup(db), (file) =>
+  await backups.take('newer', SNAPSHOT);
+  await insert(db, 'shop.before', [1]);
+  await untilSaved(db, 'newer', await nextSecond().then(nextSecond));
+  const { time, refusal } = await restoreDamaged('newer', (file) =>
     writeFileSync(file, readFileSync(file).fill(0, statSync(file).size - 20)),
   );
-  expect(refusal).toContain('is missing or damaged');
+  expect(refusal).toMatch(/is missing or damaged.*restore to an earlier time/);
+  await insert(db, 'shop.after', [1]);
   await nextBackup(db, time);
   await backups.condition('Configured');
+  const { restorable } = await backups.untilSummary(
+    (summary) => summary.restorable.at(-1)?.endReason === undefined,
+  );
+  const { to = '', endReason } = restorable.at(-2) ?? {};
+  expect([Date.parse(to) < time, endReason]).toEqual([true, SEGMENT_LOST]);
+  for (const name of [older, 'newer']) {
+    const { problem, restorableUntil } = await backups.finished(name);
+    expect([problem, restorableUntil]).toEqual([undefined, to]);
+  }
+  await stack.until(() => alertsOf(receiver, 'RestorableRangeEnded').length > 0, 'the alert');
+  const restoredAt = Date.now();
+  await stack.run('restore', 'create', 'shop', '--time', to, '--yes');
+  expect(Object.keys(await contents(db)).sort()).toEqual(['shop.before', 'shop.marks', 'shop.orders']);
+  await nextBackup(db, restoredAt);
 });
 
 test('a deleted key is put back', async () => {

@@ -4,28 +4,14 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { TaskRow } from '../../../src/api/maintenance.ts';
 import { FIRE_AFTER, GROUP_WAIT } from '../../../src/server/features/notifications/limits.ts';
+import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { Database } from '../../support/database.ts';
 import { killChild, killHost, startHost } from '../../support/hosts.ts';
-import { type Receiver, startReceiver } from '../../support/receiver.ts';
 import { insert, ONE_MEMBER, range, startWithStorage, WITH_PITR } from '../../support/restores.ts';
 import { kill, LONG, Stack } from '../../support/stack.ts';
 import { postgresMissing, startPostgres } from '../../support/store/postgres.ts';
 
 const TASKS = '/api/v1/maintenance/tasks';
-
-async function addReceiver(stack: Stack): Promise<Receiver> {
-  const receiver = await startReceiver();
-  onTestFinished(receiver.close);
-  await stack.server.api.request('PUT', '/api/v1/notification-destinations/oncall', {
-    body: { url: receiver.url },
-  });
-  return receiver;
-}
-
-const alertsOf = ({ requests }: Receiver, type: string): readonly string[] =>
-  requests.flatMap(({ body }) =>
-    body.alerts.filter((alert) => alert.type === type).map(({ state, message }) => `${state}: ${message}`),
-  );
 
 test.skipIf(postgresMissing() !== undefined)(
   'maintenance is quiet, and two control planes report another failure during it once',

@@ -101,4 +101,5 @@ test('a damaged snapshot falls back', async () => {
     kill(restic, 'SIGCONT');
   });
   await expectMethod(db, 'shop-1', 'Logical', 'missing or damaged');
+  await new Backups(db).until('third', ({ problem }) => problem !== undefined);
 });

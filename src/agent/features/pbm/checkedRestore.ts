@@ -2,9 +2,11 @@
 
 import { createHash } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
+import { withoutDocuments } from '../../../backup/redact.ts';
 import { joined, removeCopy, writeCopy } from '../../../backup/replay/copy.ts';
 import type { Corrections } from '../../../backup/replay/corrections.ts';
 import {
+  causeOfRefusal,
   correctedEntries,
   endOf,
   inspectRestore,
@@ -23,6 +25,7 @@ import { dumpsOf, refuseOversized, scanDump } from '../../../backup/stored/dumps
 import { removeDuplicates } from '../../../backup/stored/duplicates.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
+import { causeOfOutput, REPLAY_FAILED, UNRELATED } from '../../../protocol/restoreCause.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { withholdWriteConcern } from '../databaseSettings/logical.ts';
 import type { TransferJob } from './cli.ts';
@@ -51,7 +54,7 @@ interface Inspection {
 }
 
 export async function runCheckedRestore(context: JobContext, job: RestoreJob): Promise<JobResult> {
-  if (job.physical) return runTransfer(context, job);
+  if (job.physical) return withPbmCause(await runTransfer(context, job));
   // Inside the backup, so that a copy left by a lost host is deleted with it.
   const directory = `${job.backup}/belay-restore-${createHash('sha256').update(context.entry().request.id).digest('hex').slice(0, 16)}/`;
   try {
@@ -68,20 +71,23 @@ export async function runCheckedRestore(context: JobContext, job: RestoreJob): P
       runTransfer(context, transfer),
     );
     if (result.state === 'failed')
-      return { ...result, message: await withCause(context, job, result.message) };
+      return { ...withPbmCause(result), ...(await diagnose(context, job, result.message)) };
     return result.state === 'succeeded' && !job.skipChecks ? await repair(context, job, inspection) : result;
   } finally {
     if (!context.signal.aborted) await cleanUp(context, job, directory).catch(() => {});
   }
 }
 
+const withPbmCause = (result: JobResult): JobResult =>
+  result.state === 'failed' ? { ...result, cause: causeOfOutput(withoutDocuments(result.message)) } : result;
+
 /** PBM reports a damaged dump, an oversized document and a broken connection alike, so the dumps that it names are read. */
-async function withCause(
+async function diagnose(
   { access, progress }: JobContext,
   { backup, namespaces }: RestoreJob,
   failure: string,
-): Promise<string> {
-  if (!/demultiplexing|corruption found in archive/.test(failure)) return failure;
+): Promise<Pick<JobResult, 'message' | 'cause'> | null> {
+  if (!/demultiplexing|corruption found in archive/.test(failure)) return null;
   const ended = new AbortController();
   const reading = access.withStorage(async (files) => {
     const meta = await requireMetadata(files, backup);
@@ -97,7 +103,9 @@ async function withCause(
   });
   const error = await bounded(systemClock, reading, DIAGNOSIS_LIMIT).catch((cause: unknown) => cause);
   ended.abort();
-  return isRefusal(error) ? `${error.message}; PBM reported: ${failure}` : failure;
+  return isRefusal(error)
+    ? { message: `${error.message}; PBM reported: ${failure}`, cause: causeOfRefusal(error) }
+    : null;
 }
 
 const usesCopy = ({ entry }: JobContext): boolean => Boolean(entry().corrected || entry().joined);
@@ -193,6 +201,7 @@ async function checkDocuments(client: MongoClient, { corrections, sample }: Insp
   if (difference !== null)
     throw new NotRestorable(
       `${difference}; PBM did not replay the oplog correctly, so restore with another release of PBM`,
+      UNRELATED,
     );
 }
 
@@ -235,7 +244,9 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
     );
     return { state: 'succeeded', message: '', ...(settings && { settings }) };
   } catch (error) {
-    return { state: 'failed', message: checkFailure(error) };
+    const cause =
+      error instanceof NotRestorable ? (error.restoreCause ?? REPLAY_FAILED) : causeOfRefusal(error);
+    return { state: 'failed', message: checkFailure(error), cause };
   }
 }
 

@@ -1,4 +1,6 @@
 /** Runs one job of the backup queue with PBM. */
+
+import { causeOfRefusal } from '../../../backup/replay/inspect.ts';
 import { asBelayError } from '../../../base/error.ts';
 import type { PbmJob } from '../../../protocol/pbm.ts';
 import type { ClusterSnapshotJob, SnapshotJob } from '../../../protocol/snapshot.ts';
@@ -30,6 +32,7 @@ export async function runPbmJob(
     return {
       state: job.kind === 'restore' && sent() ? 'unknown' : 'failed',
       message: asBelayError(error).message,
+      ...(job.kind === 'restore' && { cause: causeOfRefusal(error) }),
     };
   }
 }

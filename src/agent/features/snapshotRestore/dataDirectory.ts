@@ -9,6 +9,7 @@ import { OPLOG } from '../../../driver/oplog.ts';
 import { OPLOG_SIZE } from '../../../model/mongodb/serverOptions.ts';
 import { type ConfigSettings, modesOf, writeConcernWarning } from '../../../protocol/databaseSettings.ts';
 import type { RecoveryJob, RecoveryReport, ReplicaSetSeed } from '../../../protocol/recovery.ts';
+import { REPLAY_FAILED } from '../../../protocol/restoreCause.ts';
 import { readSpace } from '../../core/host/space.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { RECOUNTED_BYTES } from '../../jobs/limits.ts';
@@ -131,7 +132,11 @@ export async function prepareDirectory(
   const { last, unfinishedIndexes } = await withRecoveredData(context, job, async (client, recovered) => {
     const difference = job.skipChecks ? null : await compareSnapshot(client, dataPathOf(context));
     if (difference !== null)
-      throw new RecoveryFailure('source', `the restored data does not match the source: ${difference}`);
+      throw new RecoveryFailure(
+        'source',
+        `the restored data does not match the source: ${difference}`,
+        REPLAY_FAILED,
+      );
     await removeRecordFile(dataPathOf(context));
     await resetUndefinedWriteConcern(context, client, job.seed);
     await removeWriteBlock(context, client);

@@ -19,6 +19,7 @@ import type { RestorePoint } from '../../../base/oplogPosition.ts';
 import { type Bytes, formatMoment, SECOND } from '../../../base/units.ts';
 import { OPLOG, oplogEdge } from '../../../driver/oplog.ts';
 import type { IndexName, RecoverySource } from '../../../protocol/recovery.ts';
+import { BACKUP_UNUSABLE, REPLAY_FAILED } from '../../../protocol/restoreCause.ts';
 import { PART_OPLOG } from '../../../protocol/snapshot.ts';
 import { readTail } from '../../../system/files.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
@@ -153,7 +154,7 @@ async function appendOplog(
 ): Promise<Omit<Recovered, 'unfinishedIndexes'>> {
   const local = client.db('local');
   const top = await oplogEdge(client, 'newest');
-  if (top === null) throw new RecoveryFailure('source', 'the snapshot has no oplog');
+  if (top === null) throw new RecoveryFailure('source', 'the snapshot has no oplog', BACKUP_UNUSABLE);
   const last = { ts: top.ts.toBigInt(), term: BigInt(top.t) };
   const written = new Set<string>();
   const inFiles = last.ts;
@@ -210,7 +211,11 @@ async function checkDocuments(client: MongoClient, sample: OplogSample): Promise
   for await (const collection of liveCollections(client)) names.set(collection.uuid, collection);
   const difference = await checkSample(client, sample, names);
   if (difference !== null)
-    throw new RecoveryFailure('source', `the restored data does not match the saved oplog: ${difference}`);
+    throw new RecoveryFailure(
+      'source',
+      `the restored data does not match the saved oplog: ${difference}`,
+      REPLAY_FAILED,
+    );
 }
 
 /** mongod accepts no connection while it recovers, so its log tells how far it is. */

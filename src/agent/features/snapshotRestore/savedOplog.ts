@@ -1,6 +1,5 @@
 /** Reads the saved oplog between a snapshot and the target time, and refuses any range that is not one complete history. */
 
-import { SEGMENT_LOST } from '../../../backup/archive/chains.ts';
 import { WrongKey } from '../../../backup/archive/keys.ts';
 import { type SavedFile, type SavedOplog, savedFiles } from '../../../backup/archive/saved.ts';
 import { type Cursor, Discontinuity } from '../../../backup/oplog/cursor.ts';
@@ -12,6 +11,9 @@ import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { timeOf } from '../../../backup/storage/layout.ts';
 import { formatPoint, type RestorePoint } from '../../../base/oplogPosition.ts';
 import { formatMoment, SECOND } from '../../../base/units.ts';
+import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
+import { SEGMENT_LOST } from '../../../protocol/archive.ts';
+import { oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
 import { pause, systemClock } from '../../../system/clock.ts';
 import { faultOf, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { READ_RETRY, STALL_LIMIT } from '../../jobs/limits.ts';
@@ -22,8 +24,10 @@ interface Range extends SavedOplog, RestorePoint {
   readonly needsMore?: () => boolean;
 }
 
-export const cannotRestore = (point: RestorePoint, reason: string): RecoveryFailure =>
-  new RecoveryFailure('source', `cannot restore to ${formatPoint(point)}: ${reason}`);
+export const cannotRestore = (point: RestorePoint, reason: string, cause = UNRELATED): RecoveryFailure =>
+  new RecoveryFailure('source', `cannot restore to ${formatPoint(point)}: ${reason}`, cause);
+
+const OPLOG_MISSING: RestoreCause = { code: 'OplogMissing' };
 
 type Reader = Pick<RecoveryContext, 'signal' | 'progress' | 'retrying'>;
 
@@ -66,16 +70,25 @@ export async function* savedEntries(
 ): AsyncGenerator<RawDocument> {
   const { last, time, increment, needsMore, ...oplog } = range;
   const limit = timestampAt(time, increment);
-  const after = (reason: string): RecoveryFailure =>
-    cannotRestore(range, `after ${formatMoment(timeOf(last.ts))}, ${reason}`);
+  const after = (reason: string, cause?: RestoreCause): RecoveryFailure =>
+    cannotRestore(range, `after ${formatMoment(timeOf(last.ts))}, ${reason}`, cause);
   if (last.ts >= limit && !needsMore?.())
     throw cannotRestore(range, `the snapshot has writes until ${formatMoment(timeOf(last.ts))}`);
   const until = needsMore === undefined ? time + SECOND : Number.POSITIVE_INFINITY;
   const retries = new Retries(reader);
+  const damaged: SavedFile[] = [];
+  /** Throws if the entries after `last` are only in a damaged file. */
+  const refuseDamage = (): void => {
+    const file = damaged.find(({ end }) => end > last.ts);
+    if (file) throw after(new DamagedFile(file.key).message, oplogDamaged(timeOf(last.ts), timeOf(file.end)));
+  };
   const list = async (): Promise<readonly SavedFile[]> => {
-    const listed = await savedFiles(files, oplog, last, until).catch((error: unknown) =>
-      retries.failed(error).then(list),
-    );
+    const listed = await savedFiles(
+      files,
+      { ...oplog, damaged: damaged.map(({ key }) => key) },
+      last,
+      until,
+    ).catch((error: unknown) => retries.failed(error).then(list));
     retries.succeeded();
     return listed;
   };
@@ -88,7 +101,9 @@ export async function* savedEntries(
   for (let chunk = chunks.pop(); chunk !== undefined; chunk = chunks.pop()) {
     if (!isBefore(chunk) && !needsMore?.()) break;
     const { key, start, end, size, entries } = chunk;
-    if (start > covered) throw after(oplog.continuous ? SEGMENT_LOST : 'the saved oplog has a gap');
+    if (start > covered) refuseDamage();
+    if (start > covered)
+      throw after(oplog.continuous ? SEGMENT_LOST : 'the saved oplog has a gap', OPLOG_MISSING);
     reader.progress('oplog', Math.min(done, total), total);
     try {
       for await (const entry of entries(cursor)) {
@@ -107,7 +122,16 @@ export async function* savedEntries(
         chunks = (await list()).toReversed();
         if (!chunks.some((other) => other.key === key)) continue;
       }
-      if (error instanceof Discontinuity || error instanceof DamagedFile) throw after(error.message);
+      if (error instanceof MissingFile) throw after(error.message, OPLOG_MISSING);
+      if (error instanceof DamagedFile) {
+        damaged.push(chunk);
+        if (last.ts > covered) covered = last.ts;
+        if (!oplog.continuous) break;
+        // The parts of a merged segment are deleted only after it has been read back, so they may still exist.
+        chunks = (await list()).toReversed();
+        continue;
+      }
+      if (error instanceof Discontinuity) throw after(error.message);
       await retries.failed(error);
       chunks.push(chunk);
       continue;
@@ -116,5 +140,6 @@ export async function* savedEntries(
     done += size;
     if (end > covered) covered = end;
   }
-  if (covered < limit) throw after('no oplog is saved');
+  if (covered < limit || needsMore?.()) refuseDamage();
+  if (covered < limit) throw after('no oplog is saved', OPLOG_MISSING);
 }

@@ -9,6 +9,7 @@ import { ResticError, ResticOutOfMemory, type ResticRun, runRestic } from '../..
 import { MarkerMissing } from '../../../backup/storage/marker.ts';
 import { type Bytes, MIB } from '../../../base/units.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
+import { BACKUP_UNUSABLE, showsHostError, UNRELATED } from '../../../protocol/restoreCause.ts';
 import { PART_OPLOG } from '../../../protocol/snapshot.ts';
 import { workersWithin } from '../../../system/memoryBudget.ts';
 import { childActivity } from '../../../system/progress.ts';
@@ -23,6 +24,8 @@ const WORKER_MEMORY: Bytes = 128 * MIB;
 const MAX_WORKERS = 8;
 const MISSING = /does not exist|no such file|not found in|no matching ID|failed to find snapshot/i;
 const DAMAGED = /ciphertext verification|invalid data|wrong (hash|data)|too short|decrypting|decompressing/i;
+/** A file that belongs to no single snapshot. Data that is "not found in repository" may only be missing from the index. */
+const SHARED_FILE = /<(index|key)\/|config or key|not found in repository/;
 
 function classified(error: unknown): unknown {
   if (error instanceof MarkerMissing) return new RecoveryFailure('member', error.message);
@@ -30,13 +33,18 @@ function classified(error: unknown): unknown {
   if (!(error instanceof ResticError)) return error;
   const { kind, message } = error;
   if (kind === 'wrongPassword')
-    return new RecoveryFailure('source', "the storage's password does not open the snapshot repository");
+    return new RecoveryFailure(
+      'source',
+      "the storage's password does not open the snapshot repository",
+      UNRELATED,
+    );
   // A directory may be mounted on other hosts.
   if (kind === 'noRepository' || /no space left|quota exceeded|permission denied/i.test(message))
     return new RecoveryFailure('member', message);
-  return MISSING.test(message) || DAMAGED.test(message)
-    ? new RecoveryFailure('source', `the snapshot is missing or damaged: ${message}`)
-    : error;
+  if (!MISSING.test(message) && !DAMAGED.test(message)) return error;
+  const damage = SHARED_FILE.test(message) ? ({ code: 'RepositoryDamaged' } as const) : BACKUP_UNUSABLE;
+  const cause = showsHostError(message) ? UNRELATED : damage;
+  return new RecoveryFailure('source', `the snapshot is missing or damaged: ${message}`, cause);
 }
 
 /** A repeated restore keeps the parts of the files that it has already. */
@@ -98,7 +106,7 @@ export async function inspect(context: RecoveryContext, source: RecoverySource):
   const files = await list(source.snapshot);
   const catalog = [...files.keys()].find((path) => posix.basename(path) === '_mdb_catalog.wt');
   if (catalog === undefined)
-    throw new RecoveryFailure('source', 'the snapshot has no MongoDB data directory');
+    throw new RecoveryFailure('source', 'the snapshot has no MongoDB data directory', BACKUP_UNUSABLE);
   const root = posix.dirname(catalog);
   return {
     tree: `${source.snapshot}:${root}`,

@@ -89,7 +89,8 @@ async function chooseBackup(context: Context, database: string, options: Options
       database,
       uid: source?.metadata.uid,
       backup: text(options, 'backup'),
-      time,
+      // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
+      time: flag(options, 'skipChecks') && options['backup'] !== undefined ? undefined : time,
       latest,
     },
   );

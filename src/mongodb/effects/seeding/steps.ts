@@ -1,12 +1,15 @@
+import { recoveryOf } from '../../plan/core/agentJob.ts';
 import { memberHost } from '../../plan/core/topology.ts';
 import { views } from '../../plan/index.ts';
 import { backupsOf } from '../../plan/protection/backup/catalog.ts';
+import { causeOf } from '../../plan/protection/backup/releasedCauses.ts';
 import { sourceOf } from '../../plan/protection/restore/source.ts';
 import type { SeedingStep } from '../../plan/seeding/types.ts';
 import { command, outcomeOf, run } from '../core/commands.ts';
 import type { Effect } from '../core/effect.ts';
 import { publishWithData } from '../core/memberConfigs.ts';
 import { type EffectTable, member, type Work } from '../core/work.ts';
+import { markDamaged } from '../protection/backup/restoreMarks.ts';
 import { recoverySource, startRecovery } from '../protection/restore/preparationEffects.ts';
 
 async function download(work: Work, name: string, requestId: string): Promise<Effect> {
@@ -30,10 +33,22 @@ async function download(work: Work, name: string, requestId: string): Promise<Ef
   }));
 }
 
+/** The agent then forgets the job, so the damage that it has found is recorded first. */
+async function cancelDownload(work: Work, name: string, requestId: string): Promise<Effect> {
+  const { store, desired, state, reading, clock } = work;
+  const view = views(state, reading).find((each) => each.member.name === name);
+  const report = recoveryOf(view, requestId);
+  const { method, backup } = view?.member.initialSync ?? {};
+  if (report?.state === 'failed' && method === 'Logical' && backup !== undefined) {
+    const key = { kind: 'Backup', namespace: desired.namespace, name: backup } as const;
+    await markDamaged(store, key, causeOf(report), `seeding ${name} failed: ${report.message}`, clock.now());
+  }
+  return command(work, name, { kind: 'cancelRecovery', requestId });
+}
+
 export const SEEDING_EFFECTS: EffectTable<SeedingStep> = {
   downloadSnapshot: (work, step) => download(work, step.member, step.requestId),
-  cancelDownload: (work, step) =>
-    command(work, step.member, { kind: 'cancelRecovery', requestId: step.requestId }),
+  cancelDownload: (work, step) => cancelDownload(work, step.member, step.requestId),
   startOnSnapshot: publishWithData,
   discardSeed: publishWithData,
   markOplog: async (work, step) => {

@@ -267,7 +267,7 @@ export interface StepResult {
   readonly userCreated?: boolean;
   readonly restore?: Pick<
     ActiveRestore,
-    'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'warnings'
+    'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'warnings' | 'damage'
   >;
   /** findEarlierData */
   readonly recoveryPoints?: readonly RecoveryPoint[];

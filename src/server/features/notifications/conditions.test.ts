@@ -9,10 +9,10 @@ import {
   statusOf,
   statusWith,
 } from '../../../../test/support/plan/statuses.ts';
-import { SEGMENT_LOST } from '../../../backup/archive/chains.ts';
 import { FCV_CHANGED, RESTORED } from '../../../backup/oplog/operation.ts';
 import { DAY, formatMoment, HOUR, MINUTE } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
+import { SEGMENT_LOST } from '../../../protocol/archive.ts';
 import type { Thresholds } from '../../../protocol/notifications.ts';
 import { OPLOG_NOT_SAVED } from '../../../protocol/pbm.ts';
 import { databaseFindings, hostFindings, type Measured } from './conditions.ts';

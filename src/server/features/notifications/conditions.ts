@@ -1,6 +1,5 @@
 /** The problems worth a notification, read from the stored status and the agents' measurements. Pure. */
 
-import { SEGMENT_LOST } from '../../../backup/archive/chains.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { remembered } from '../../../base/memo.ts';
 import { DAY, formatLimit, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
@@ -23,6 +22,7 @@ import type { ArchiveProblem } from '../../../mongodb/plan/protection/backup/arc
 import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { isFillingWarning } from '../../../mongodb/plan/status/diskReport.ts';
+import { SEGMENT_LOST } from '../../../protocol/archive.ts';
 import {
   ALERT_TYPES,
   type Alert,

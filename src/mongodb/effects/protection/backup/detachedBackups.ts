@@ -15,7 +15,7 @@ import type { BackupStatus } from '../../../plan/protection/backup/types.ts';
 import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../../core/names.ts';
 import { backupsAmong, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { failuresOf, updateMark } from './restoreMarks.ts';
+import { failuresOf, updateMarks } from './restoreMarks.ts';
 import { recordExpiry } from './retentionEvents.ts';
 import { storageHosts } from './storageHosts.ts';
 import { succeeded } from './storages.ts';
@@ -34,7 +34,7 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
   const backup = informer.byUid(uid, 'Backup');
   const fence = deps.fenceOf(uid);
   if (backup === null || fence === null) return null;
-  if (await updateMark(store, backup, backupIndex.restoresFrom(backup))) return null;
+  if (await updateMarks(store, backupIndex, backup)) return null;
   const status = backup.status ?? {};
   const database = informer.get(databaseKeyOf(backup)) ?? (await store.get(databaseKeyOf(backup)));
   const attached = database !== null && isBackupOf(backup, database);

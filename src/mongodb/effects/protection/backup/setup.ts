@@ -53,8 +53,12 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
           storage.metadata.namespace === namespace &&
           (storage.status?.phase !== 'Ready' || !identityOf(storage)?.confirmed),
       );
-    if (isUnfinished(status) || (change.before !== null && change.before.status?.state === status.state))
-      return;
+    // A restore that finds missing files changes an annotation.
+    const same =
+      change.before !== null &&
+      change.before.status?.state === status.state &&
+      equalValues(change.before.metadata.annotations, backup.metadata.annotations);
+    if (isUnfinished(status) || same) return;
     wake(backup);
     wake(informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' }));
   }

@@ -1,6 +1,7 @@
 import { asBelayError, BelayError, check } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
+import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import { lacks, supports } from '../../../../protocol/features.ts';
 import {
   type PbmJob,
@@ -17,6 +18,7 @@ import type { PlannerInput } from '../../../plan/core/planner.ts';
 import { groupsOf, memberHost } from '../../../plan/core/topology.ts';
 import { oldestVersion, views } from '../../../plan/index.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
+import { causeOf } from '../../../plan/protection/backup/releasedCauses.ts';
 import { replicaSetMapping, selects } from '../../../plan/protection/restore/checks.ts';
 import { safetySource, safetyType } from '../../../plan/protection/restore/kept.ts';
 import { foundingConfig } from '../../../plan/protection/restore/members.ts';
@@ -54,6 +56,23 @@ import {
 type StageEffect = (work: Work, via: string, restore: ActiveRestore) => Promise<Effect>;
 
 const NOT_RESTORABLE = 'BackupNotRestorable';
+
+/** The check of a backup has refused it. */
+class Refusal extends BelayError {
+  readonly restoreCause: RestoreCause;
+
+  constructor(message: string, cause: RestoreCause) {
+    super(NOT_RESTORABLE, message);
+    this.restoreCause = cause;
+  }
+}
+
+/** A failed step records only a code and a message, so damage is passed on as the step's result. */
+function reportDamage(failure: unknown): Effect {
+  if (!(failure instanceof Refusal) || ['Unrelated', 'Unknown'].includes(failure.restoreCause.code))
+    throw failure;
+  return done({ restore: { damage: { message: failure.message, cause: failure.restoreCause } } });
+}
 
 /** Every stage is idempotent, so errors and lost replies alike are retried until its time limit. */
 const stage =
@@ -109,7 +128,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   ...DATA_EFFECTS,
   queueClone,
   beginRestore,
-  verifyBackup: stage(verifyBackup),
+  verifyBackup: stage((work, via, restore) => verifyBackup(work, via, restore).catch(reportDamage)),
   freezeWrites: setWriteBlock(true),
   takeSafetyBackup: stage(createSafetyBackup),
   verifySafetyBackup: stage(verifySafetyBackup),
@@ -306,6 +325,8 @@ async function checkFiles(
     hosts,
   );
   if (!result.ok && result.pending) throw new BelayError('CheckInProgress', result.message);
+  if (!result.ok && ['BackupIncomplete', 'OplogMissing'].includes(result.code))
+    throw new Refusal(result.message, causeOf(result));
   if (!result.ok)
     throw new BelayError(
       ['StorageUnavailable', 'StorageNotMounted'].includes(result.code) ? result.code : NOT_RESTORABLE,

@@ -181,3 +181,13 @@ export function baseBackups(input: PlannerInput): readonly BackupRequest[] {
 }
 
 export const hasBase = (input: PlannerInput): boolean => baseBackups(input).length > 0;
+
+/** A restore has found damaged files since the last snapshot on this storage began. The next one must not reuse them unread. */
+export function hasUnrepairedDamage(input: PlannerInput, storage: string): boolean {
+  const snapshots = storedBackups(input).filter(
+    ({ status }) => status.snapshot && status.storage === storage,
+  );
+  const lastStart = timeOf(snapshots.at(-1)?.status.startedAt);
+  // A time in the future comes from a clock that was ahead, and no snapshot would ever follow it.
+  return snapshots.some(({ damageFoundAt = 0 }) => lastStart < damageFoundAt && damageFoundAt <= input.now);
+}

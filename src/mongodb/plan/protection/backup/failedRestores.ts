@@ -1,55 +1,15 @@
-/** What the result of a restore says about its backup. */
+/** What the result of a restore says about its backup and the saved oplog. */
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Restore } from '../../../../model/kinds/backup.ts';
+import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
+import { SEGMENT_LOST } from '../../../../protocol/archive.ts';
 import { timeOf } from './catalog.ts';
+import { causeOf, causeOfReleasedText } from './releasedCauses.ts';
 import type { ReplayLimit } from './types.ts';
-
-/**
- * The errors that the same files would cause on any host. PBM reports only text. An unlisted error, such as a time limit, a
- * full disk or a broken connection, marks no backup.
- */
-const BAD_CONTENTS = [
-  /is missing or damaged|does not match the (source|saved oplog)|deleted and inserted again|which PBM cannot load/,
-  /E11000|invalid BSONSize|crc mismatch/i,
-  /\((BadValue|BSONObjectTooLarge|CannotCreateIndex|DocumentValidationFailure|DuplicateKey|ImmutableField|InvalidOptions|Location17419|NamespaceExists|NamespaceNotFound|TypeMismatch|UpdateOperationFailed)\)/,
-];
-/** These outweigh the errors above, which may be their consequence. */
-const OTHER_CAUSES = [
-  // A damaged oplog chunk ends the range instead, and a backup without its metadata is Missing.
-  /pbmPitr\/\S+ is missing|\.pbm\.json is missing|another release of PBM/,
-  /could not (take a|check the) safety backup/,
-  /no space left|quota exceeded|out of memory|cannot allocate|too many open files|input\/output error/i,
-  /timed out|i\/o timeout|deadline exceeded|connection (reset|refused)|no progress|stopped responding/i,
-];
-
-/** A rollback reads another backup. */
-const ownPart = (failure = ''): string => failure.split(/; (?:the rollback|warning:) /)[0] ?? '';
-const hasOtherCause = (failure?: string): boolean =>
-  OTHER_CAUSES.some((cause) => cause.test(ownPart(failure)));
-
-export const showsBadContents = (failure?: string): boolean =>
-  BAD_CONTENTS.some((error) => error.test(ownPart(failure))) && !hasOtherCause(failure);
-
-/** These come from the backup's own files. Any other error may come from the oplog after it, also in a later index build or check. */
-const IN_BACKUP = [
-  /is missing or damaged|deleted and inserted again|which PBM cannot load|mongorestore/,
-  /^(?!.*replay chunk).*(invalid BSONSize|crc mismatch)/is,
-];
-
-/**
- * For a restore to `time` that failed on its contents, the last time that may still restore. Null if the fault is in the backup
- * itself, whose data is as of `restoreTo`.
- */
-export function lastReplayable(failure: string | undefined, time: Millis, restoreTo: Millis): Millis | null {
-  const text = ownPart(failure);
-  if (time === 0 || IN_BACKUP.some((error) => error.test(text))) return null;
-  const entry = timeOf(/\(document omitted\) on .*? at (\d{4}-\S+Z)/.exec(text)?.[1]) || time;
-  return entry < restoreTo ? null : (Math.floor(Math.min(entry, time) / SECOND) - 1) * SECOND;
-}
 
 export interface RestoreResult {
   readonly name: string;
-  readonly spec: Pick<Restore['spec'], 'namespaces' | 'skipChecks'>;
+  readonly spec: Pick<Restore['spec'], 'namespaces' | 'skipChecks' | 'restoreAs'>;
   /** Its point in time; 0 without one. */
   readonly time: Millis;
   /** That of its backup. */
@@ -57,56 +17,144 @@ export interface RestoreResult {
   readonly status: Partial<NonNullable<Restore['status']>>;
 }
 
-const isFullTest = ({ namespaces, skipChecks }: RestoreResult['spec']): boolean =>
-  namespaces.length === 0 && !skipChecks;
+const secondBefore = (time: Millis): Millis => (Math.floor(time / SECOND) - 1) * SECOND;
 
-const failedOnContents = ({ spec, status }: Pick<RestoreResult, 'spec' | 'status'>): boolean =>
-  isFullTest(spec) && status.state === 'Failed' && showsBadContents(status.message);
-
-/** `next` is the best other backup. An unknown error may be due to the contents too, although it marks no backup. */
-export function adviceAfter(restore: Omit<RestoreResult, 'name'>, next: string | undefined): string | null {
-  const { state, message } = restore.status;
-  if (failedOnContents(restore)) {
-    if (lastReplayable(message, restore.time, restore.restoreTo) !== null)
-      return `restore to an earlier time or without a time${next ? `, or try backup ${next}` : ''}`;
-    return next ? `restore from backup ${next} instead` : 'no other backup can replace this one';
-  }
-  const loading = /could not (restore the data|prepare the data|load the snapshot|check the result)/.test(
-    ownPart(message),
-  );
-  return next && state === 'Failed' && loading && !hasOtherCause(message)
-    ? `if it fails in this way again, restore from backup ${next}`
-    : null;
+/** The last time that may still restore, if the failure lies in the oplog after the backup. Otherwise null. */
+function lastReplayable({ code, from }: RestoreCause, time: Millis, restoreTo: Millis): Millis | null {
+  if (time === 0) return null;
+  // The outcome of a sharded transaction can lie in damaged oplog after the target time.
+  if (code === 'OplogDamaged') return Math.min(timeOf(from), secondBefore(time));
+  const entry = timeOf(from) || time;
+  return code === 'ReplayFailed' && entry >= restoreTo ? secondBefore(Math.min(entry, time)) : null;
 }
 
-/** Kept in an annotation of the Backup, so that it outlives the Restores. */
+/** Whether the backup itself made a restore to `time` fail. Its data is as of `restoreTo`. */
+export const blamesBackup = (cause: RestoreCause, time: Millis, restoreTo: Millis): boolean =>
+  cause.code === 'BackupUnusable' ||
+  (cause.code === 'ReplayFailed' && lastReplayable(cause, time, restoreTo) === null);
+
+/** A collection that is restored under a new name comes from a whole copy of the snapshot. */
+const isFullTest = ({ namespaces, skipChecks, restoreAs }: RestoreResult['spec']): boolean =>
+  (namespaces.length === 0 || restoreAs !== undefined) && !skipChecks;
+
+/** `next` is the best other backup. */
+export function adviceAfter(
+  { spec, status, time, restoreTo }: Omit<RestoreResult, 'name'>,
+  next: string | undefined,
+): string | null {
+  if (status.state !== 'Failed') return null;
+  const cause = causeOf(status);
+  if (cause.code === 'OplogDamaged' || cause.code === 'OplogMissing')
+    return 'restore to an earlier time, or from a later backup';
+  if (cause.code === 'Unrelated' || cause.code === 'RepositoryDamaged') return null;
+  if (cause.code === 'Unknown' || !isFullTest(spec))
+    return next ? `if it fails in this way again, restore from backup ${next}` : null;
+  if (blamesBackup(cause, time, restoreTo))
+    return next ? `restore from backup ${next} instead` : 'no other backup can replace this one';
+  return `restore to an earlier time or without a time${next ? `, or try backup ${next}` : ''}`;
+}
+
+/** Kept in an annotation of the Backup, so that it outlives the Restores. Any change makes the storage check list the files. */
 export interface RestoreMark {
   /** When the restore ended that last changed the mark. */
   readonly at: Millis;
   readonly failure?: { readonly message: string; readonly time: Millis } | undefined;
   readonly replayLimit?: ReplayLimit | undefined;
+  /** When a restore last found damage in files that other snapshots may share. */
+  readonly damageFoundAt?: Millis | undefined;
 }
 
-/** A restore that succeeds to the same or a later time removes the failure. */
+const withLimit = (mark: RestoreMark, limit: ReplayLimit): RestoreMark =>
+  mark.replayLimit && mark.replayLimit.until <= limit.until ? mark : { ...mark, replayLimit: limit };
+
+/** The backup that a mark belongs to. */
+export interface MarkedBackup {
+  readonly restoreTo: Millis;
+  /** The archive continues it. */
+  readonly continuous: boolean;
+}
+
+/** Ends the range at a damaged file of the saved oplog, unless the backup was taken after that file. */
+function withDamagedOplog(mark: RestoreMark, backup: MarkedBackup, to: Millis, until: Millis): RestoreMark {
+  if (backup.restoreTo > to) return mark;
+  const message = backup.continuous ? SEGMENT_LOST : 'a chunk of the saved oplog is damaged';
+  return withLimit(mark, { until, message, damagedUntil: to });
+}
+
+/** Records that the backup's own contents are bad. */
+export const withFailure = (mark: RestoreMark, message: string, time: Millis): RestoreMark => ({
+  ...mark,
+  failure: { message, time },
+  damageFoundAt: mark.at,
+});
+
+/** A restore's result, and whether it used the backup that is marked or another one with the same saved oplog. */
+export interface RelatedResult extends RestoreResult {
+  readonly own: boolean;
+}
+
+/** Returns null if the result says nothing about the backup. */
+function afterFailure(mark: RestoreMark, backup: MarkedBackup, restore: RelatedResult): RestoreMark | null {
+  const { name, spec, time, restoreTo, status, own } = restore;
+  const cause = causeOf(status);
+  const until = lastReplayable(cause, time, restoreTo);
+  if (cause.code === 'OplogDamaged' && until !== null)
+    return withDamagedOplog(mark, backup, timeOf(cause.to), until);
+  if (!own) return null;
+  // The listing finds missing files, and also notices when they are back.
+  if (cause.code === 'OplogMissing') return mark;
+  if (cause.code === 'RepositoryDamaged') return { ...mark, damageFoundAt: mark.at };
+  if (!isFullTest(spec)) return null;
+  const message = `restore ${name} failed: ${status.message?.split('; ')[0]}`;
+  if (blamesBackup(cause, time, restoreTo)) return withFailure(mark, message, time);
+  return until === null ? null : withLimit(mark, { until, message });
+}
+
+/** Removes what the restore has disproved. Returns null if that is nothing. */
+function afterSuccess(mark: RestoreMark, restore: RelatedResult): RestoreMark | null {
+  const { failure, replayLimit } = mark;
+  const { spec, time, restoreTo, own } = restore;
+  const backupWorks = own && isFullTest(spec) && failure !== undefined && time >= failure.time;
+  const damagedUntil = replayLimit?.damagedUntil;
+  const oplogWorks =
+    damagedUntil !== undefined && restoreTo <= (replayLimit?.until ?? 0) && time > damagedUntil;
+  if (!backupWorks && !oplogWorks) return null;
+  return {
+    ...mark,
+    ...(backupWorks && { failure: undefined }),
+    ...(oplogWorks && { replayLimit: undefined }),
+  };
+}
+
+/** Applies the restores that have ended since the mark last changed. */
 export function markAfter(
   before: RestoreMark | undefined,
-  restores: readonly RestoreResult[],
+  backup: MarkedBackup,
+  restores: readonly RelatedResult[],
 ): RestoreMark | undefined {
   const endOf = ({ status }: RestoreResult): Millis => timeOf(status.finishedAt);
-  return restores
-    .filter((restore) => isFullTest(restore.spec) && endOf(restore) > (before?.at ?? 0))
-    .sort((a, b) => endOf(a) - endOf(b))
-    .reduce<RestoreMark | undefined>((mark, restore) => {
-      const [{ name, time, restoreTo, status }, at] = [restore, endOf(restore)];
-      const [cause] = (status.message ?? '').split('; ');
-      const { failure, replayLimit } = mark ?? {};
-      if (!failedOnContents(restore))
-        return failure && status.state === 'Succeeded' && time >= failure.time ? { at, replayLimit } : mark;
-      const message = `restore ${name} failed: ${cause}`;
-      const until = lastReplayable(status.message, time, restoreTo);
-      if (until === null) return { at, failure: { message, time }, replayLimit };
-      return replayLimit && replayLimit.until <= until
-        ? mark
-        : { at, failure, replayLimit: { until, message } };
-    }, before);
+  const ended = restores.filter((restore) => endOf(restore) > (before?.at ?? 0));
+  let mark = before;
+  for (const restore of ended.sort((a, b) => endOf(a) - endOf(b))) {
+    const dated = { ...mark, at: endOf(restore) };
+    if (restore.status.state === 'Failed') mark = afterFailure(dated, backup, restore) ?? mark;
+    if (restore.status.state === 'Succeeded') mark = afterSuccess(dated, restore) ?? mark;
+  }
+  return mark;
+}
+
+/** Belay 0.4.0 blamed a snapshot for the damage to a segment after it. Returns that damage, or null for another failure. */
+export function misplacedBlame(message: string | undefined): RestoreCause | null {
+  const cause = causeOfReleasedText(message ?? '');
+  return cause.code === 'OplogDamaged' || cause.code === 'OplogMissing' ? cause : null;
+}
+
+/** Moves such blame in a stored mark from the snapshot to its range. */
+export function correctedMark(mark: RestoreMark, backup: MarkedBackup): RestoreMark {
+  const cause = mark.damageFoundAt === undefined ? misplacedBlame(mark.failure?.message) : null;
+  if (cause === null) return mark;
+  const cleared = { ...mark, failure: undefined };
+  return cause.code === 'OplogDamaged'
+    ? withDamagedOplog(cleared, backup, timeOf(cause.to), timeOf(cause.from))
+    : cleared;
 }

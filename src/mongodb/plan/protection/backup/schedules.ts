@@ -21,7 +21,7 @@ import { configObstacle, storageObstacle } from './config.ts';
 import { agentObstacle, inventoryOf, isResharding } from './goals.ts';
 import { isContinuous } from './policy.ts';
 import { databaseObstacle } from './queue.ts';
-import { nextRenewal, renewalReason } from './renewal.ts';
+import { isRenewalDue } from './renewal.ts';
 import { isSnapshot, prefersSnapshots, SNAPSHOT_PATIENCE, snapshotWait } from './snapshots.ts';
 import { backupState, withBackup } from './state.ts';
 import type { BackupStep, ScheduleState } from './types.ts';
@@ -148,7 +148,7 @@ function baseType(input: PlannerInput, storage: string): 'snapshot' | 'logical' 
 
 function isBaseDue(input: PlannerInput, storage: string): boolean {
   const { base, idleSince } = backupState(input.state);
-  const renews = input.now >= nextRenewal(input.state) && renewalReason(input) !== null;
+  const renews = isRenewalDue(input);
   if (base === null || !(needsBase(input) || renews)) return false;
   // The backup would be inconsistent, and would use up an attempt.
   if (isResharding(input)) return false;

@@ -10,7 +10,15 @@ import type { PlannerInput } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { componentOf, memberHost } from '../../core/topology.ts';
 import type { Desired } from '../../core/types.ts';
-import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedBackups } from './catalog.ts';
+import {
+  backupsOf,
+  hasUnrepairedDamage,
+  isUnfinished,
+  mainBackups,
+  storageNameOf,
+  storageOf,
+  storedBackups,
+} from './catalog.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { inventoryOf } from './goals.ts';
 import { mountObstacle } from './mounts.ts';
@@ -227,7 +235,7 @@ function memberTask(input: PlannerInput, backup: BackupRequest, set: ReplicaSetS
     },
     interrupts,
     ...(stallLimit !== null && { stallLimit }),
-    readData: last?.status.problem !== undefined,
+    readData: last?.status.problem !== undefined || hasUnrepairedDamage(input, storage),
   };
 }
 

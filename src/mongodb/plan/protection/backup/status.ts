@@ -30,6 +30,7 @@ import { foreignAgents } from './existingPbm.ts';
 import { inventoryOf, isResharding, usesPbm } from './goals.ts';
 import { historyWarnings } from './histories.ts';
 import { reportOf, startedStatus } from './jobs.ts';
+import { lostRanges } from './lostRanges.ts';
 import { missingDataConditions, searchWarnings, sourceWarnings } from './missingData.ts';
 import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
 import { pbmPolicyRefusal } from './pbmVersions.ts';
@@ -158,6 +159,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
   if (input.desired.backup === undefined && running === null) return {};
   const last = goodBackups(input).at(-1);
   const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
+  const restorable = restorableRanges(input);
   const members = snapshotMembers(input.state);
   const stallLimit = input.desired.backup?.maxWriteStall ?? impliedStallLimit(input);
   return {
@@ -172,7 +174,8 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
         lastSnapshot: { addedBytes: snapshot.addedBytes, lockedMillis: snapshot.lockedMillis },
       }),
       ...(stallLimit && { maxWriteStall: stallLimit }),
-      restorable: restorableRanges(input),
+      restorable,
+      ...lostRanges(input, restorable),
       pitr: pitrState(input),
       ...(isContinuous(input) && { archive: archiveStatus(input) }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
@@ -399,7 +402,7 @@ function pitrObstacle(input: PlannerInput): Obstacle | null {
     return { reason: 'WaitingForBase', message: 'waiting for the storage check to find the new base backup' };
   const ended = renewalReason(input);
   if (ended !== null) {
-    const next = nextRenewal(input.state);
+    const next = nextRenewal(input);
     const when =
       next > input.now && unfinishedBackups(input).length === 0
         ? `is due at ${formatMoment(next)}; any earlier backup also starts a new range`

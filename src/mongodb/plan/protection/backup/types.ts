@@ -26,6 +26,8 @@ export interface DesiredBackup
 export interface ReplayLimit {
   readonly until: Millis;
   readonly message: string;
+  /** The end of the damaged file, if one was the cause. A restore across it removes the limit. */
+  readonly damagedUntil?: Millis;
 }
 
 /** A Backup object of the database. */
@@ -42,6 +44,8 @@ export interface BackupRequest {
   /** Why its contents made a restore fail. */
   readonly restoreFailure?: string | undefined;
   readonly replayLimit?: ReplayLimit | undefined;
+  /** When a restore last found damage in files that other snapshots may share. */
+  readonly damageFoundAt?: Millis | undefined;
   /** The unfinished restore or clone that depends on it. */
   readonly neededBy: string | null;
 }

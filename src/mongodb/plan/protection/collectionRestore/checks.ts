@@ -58,6 +58,7 @@ export function collectionProblems(
       source: source === null ? request.source : { ...source, replicaSets },
       time: request.time,
       increment: request.increment,
+      skipChecks: request.skipChecks === true,
       namespaces: [],
     },
     input.desired,

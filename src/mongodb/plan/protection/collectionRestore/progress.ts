@@ -2,6 +2,7 @@
 
 import { equalValues } from '../../../../base/equal.ts';
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { type JobState, jobState } from '../../core/agentJob.ts';
 import { isHealthy, type MemberView, views } from '../../core/interpret.ts';
@@ -9,6 +10,7 @@ import { advanceQueue } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
+import { causeOf } from '../backup/releasedCauses.ts';
 import { describeSource } from '../restore/checks.ts';
 import { withMemoryRemedy } from '../restore/jobMemory.ts';
 import { hasPrimaries } from '../restore/members.ts';
@@ -30,7 +32,11 @@ const WAIT_LIMIT: Millis = 30 * MINUTE;
 
 type Outcome = Omit<RestoreOutcome, 'at'>;
 
-const failed = (message: string): Outcome => ({ state: 'Failed', message });
+const failed = (message: string, cause?: RestoreCause): Outcome => ({
+  state: 'Failed',
+  message,
+  ...(cause && { cause }),
+});
 
 export function jobOf(
   { state, now }: PlannerInput,
@@ -90,9 +96,9 @@ function follow(
   const job = jobOf(input, active, view);
   if (job.kind === 'silent')
     return job.overdue ? reassign(input, request, active) : { ...active, waitingSince: job.since };
-  if (job.kind === 'failed' && job.fault !== 'member') return failed(job.reason);
-  const { name } = view.member;
   const report = reportOf(view, active.uid);
+  if (job.kind === 'failed' && job.fault !== 'member') return failed(job.reason, report && causeOf(report));
+  const { name } = view.member;
   // The agent finds the primary through its own member.
   const stranded = report?.fault === 'transient' && !isHealthy(view, all);
   const other = stranded && chooseMember(input, request, [name, ...Object.keys(active.failures)]);

@@ -29,7 +29,8 @@ import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import type { HostFacts } from '../../../../protocol/facts.ts';
 import { timeOf, timeText } from '../backup/catalog.ts';
-import { lastReplayable, showsBadContents } from '../backup/failedRestores.ts';
+import { blamesBackup } from '../backup/failedRestores.ts';
+import { causeOf } from '../backup/releasedCauses.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
 import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
 
@@ -240,9 +241,9 @@ function largestShardStorage(spec: ShardedClusterSpec): ShardedClusterSpec['shar
 }
 
 /** After a failure in the oplog, the drill's Restore ends the backup's range instead. */
-function failedOnBackup({ restore: { message }, status, backups }: DrillInput): boolean {
+function failedOnBackup({ restore, status, backups }: DrillInput): boolean {
   const restoreTo = timeOf(backups.find(({ name }) => name === status.backup)?.status.restoreTo);
-  return showsBadContents(message) && lastReplayable(message, timeOf(status.pointInTime), restoreTo) === null;
+  return restore.state === 'Failed' && blamesBackup(causeOf(restore), timeOf(status.pointInTime), restoreTo);
 }
 
 function awaitRestore(input: DrillInput, { status, createdAt }: Database): DrillAction {

@@ -1,5 +1,6 @@
 /** State updates for the result of a restore: holds, the kept data's expiry, and the release of the locks. */
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { parseDirectory } from '../../core/backupDirectory.ts';
 import { isRouter } from '../../core/topology.ts';
@@ -54,6 +55,7 @@ export function withDataProven(state: State, restore: ActiveRestore, now: Millis
     failure === undefined
       ? { state: 'Succeeded', message, at: now }
       : {
+          ...failure,
           state: 'Failed',
           message: `${failure.message}; rolled back to the previous data`,
           at: now,
@@ -185,7 +187,7 @@ export function finish(before: State, restore: ActiveRestore, outcome: RestoreOu
     ...(restore.outageSince !== undefined &&
       (succeeded || outcome.rolledBack) && { outageMillis: Math.max(0, outcome.at - restore.outageSince) }),
     ...outcome,
-    ...(unverified !== undefined && { state: 'Failed' }),
+    ...(unverified !== undefined && { state: 'Failed', cause: UNKNOWN }),
     message: [[summary, ...notes].join('; '), ...(restore.warnings ?? [])].join('; warning: '),
     ...(pbmName === undefined ? {} : { pbmName }),
   });

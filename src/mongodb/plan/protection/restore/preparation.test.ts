@@ -3,6 +3,7 @@ import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { GIB, HOUR, MIB, MINUTE } from '../../../../base/units.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
+import { oplogDamaged, UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { withMember } from '../../core/state.ts';
 import { previewRestore } from '../../preview/restore.ts';
 import { acceptRestore } from './method.ts';
@@ -302,4 +303,13 @@ test.each([
   expect(replayNotes(new Fixture().scene(), { source: SOURCE, time: 15_000, replayBytes }).join()).toMatch(
     note,
   );
+});
+
+test("a failed restore reports the damage that a member found, and not another member's own failure", () => {
+  const f = new Fixture();
+  const cause = oplogDamaged(12_000, 15_000);
+  f.next();
+  f.report([0], { ...FAILED, cause: UNRELATED });
+  f.report([1], { ...FAILED, fault: 'source', cause });
+  expect(f.status).toMatchObject({ state: 'Failed', cause });
 });

@@ -23,13 +23,20 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import { groupsOf, isRouter, memberHost } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
+import { causeOf } from '../backup/releasedCauses.ts';
 import { jobsAtOnce, withMemoryRemedy } from './jobMemory.ts';
 import { nextEpoch } from './memberData.ts';
 import { newConfig } from './members.ts';
 import { wantedConfig } from './settings.ts';
 import { sourceSetOf } from './source.ts';
 import { withRestore } from './state.ts';
-import type { AcceptedRestore, Preparation, PreparingMember, RestoreSource } from './types.ts';
+import type {
+  AcceptedRestore,
+  Preparation,
+  PreparingMember,
+  RestoreFailure,
+  RestoreSource,
+} from './types.ts';
 
 /** How long a silent agent is waited for, before and after another member is ready. */
 const SILENCE_LIMIT: Millis = 15 * MINUTE;
@@ -219,10 +226,13 @@ function followMember(
   }
   if (job.kind === 'succeeded') return { ...known, state: 'ready', position: job.report.position ?? '' };
   if (job.kind === 'failed') {
-    const reason = reportOf(preparation, view)?.outOfMemory
-      ? withMemoryRemedy(input, view, job.reason)
-      : job.reason;
-    return { ...leftOut(reason), ...(job.fault === 'source' && { sourceFault: true }) };
+    const report = reportOf(preparation, view);
+    const reason = report?.outOfMemory ? withMemoryRemedy(input, view, job.reason) : job.reason;
+    return {
+      ...leftOut(reason),
+      ...(job.fault === 'source' && { sourceFault: true }),
+      ...(report?.state === 'failed' && { cause: causeOf(report) }),
+    };
   }
   const limit = 3 * ((firstReadyAt ?? now) - startedAt) + STRAGGLER_MARGIN;
   const elapsed = now - (entry.startedAt ?? startedAt);
@@ -293,13 +303,17 @@ const leftOutReasons = (members: readonly PreparingMember[]): readonly string[] 
   ].map(([reason, group]) => `${group.map(({ name }) => name).join(', ')}: ${reason}`);
 
 /** Null while a member of each replica set may still succeed. One that is ready disproves a fault in its source. */
-export function preparationFailure(preparation: Preparation): string | null {
+export function preparationFailure(preparation: Preparation): RestoreFailure | null {
   const hopeless = bySet(preparation).filter(
     (members) =>
       members.every(({ state }) => state === 'leftOut') ||
       (members.some(({ sourceFault }) => sourceFault) && !members.some(isReady)),
   );
-  return hopeless.length > 0 ? leftOutReasons(hopeless.flat()).join('; ') : null;
+  const failed = hopeless.flat();
+  if (hopeless.length === 0) return null;
+  // A member that failed for a reason of its own must not hide the damage that another has found.
+  const { cause } = failed.find(({ sourceFault }) => sourceFault) ?? failed.find((each) => each.cause) ?? {};
+  return { message: leftOutReasons(failed).join('; '), ...(cause && { cause }) };
 }
 
 /** Known after a check, and after a replica set has refused to prepare for lack of space. Zero otherwise. */

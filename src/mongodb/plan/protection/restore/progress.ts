@@ -3,12 +3,14 @@
 import { formatDuration, type Millis } from '../../../../base/units.ts';
 import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
 import type { PbmRequest } from '../../../../protocol/pbm.ts';
+import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { type MemberView, views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { pbmLeader } from '../backup/goals.ts';
+import { causeOf } from '../backup/releasedCauses.ts';
 import { resolveInterrupted } from './interrupted.ts';
 import { confirmKeptData, expireKeptData, safetySource, withKeptData } from './kept.ts';
 import { linkRestores } from './keptRecovery.ts';
@@ -56,7 +58,8 @@ import { isCheckRunning, jobId, openTasks, reportedJob, STAGES, stageObstacle } 
 import { keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
 import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
 import { trackExpiry } from './ttlExpiry.ts';
-import type { ActiveRestore, RestoreOutcome, RestoreStage } from './types.ts';
+import type { ActiveRestore, RestoreFailure, RestoreOutcome, RestoreStage } from './types.ts';
+import { unprotectedWarning } from './unprotected.ts';
 
 export function trackRestores(before: State, desired: Desired, observed: Observed, now: Millis): State {
   const inputOf = (state: State): PlannerInput => ({
@@ -117,7 +120,7 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
       desired.sharded !== null && restore.source?.snapshot !== undefined && restore.failure === undefined;
     return nextStage(input, readsBalancer ? { ...restore, balancer: keptBalancer(input, restore) } : restore);
   }
-  const failure = snapshotFailure(input, restore);
+  const failure = restore.damage ?? snapshotFailure(input, restore);
   if (failure !== null) return fail(input, restore, failure, false);
   const moved =
     (restore.stage === 'openSnapshot' ? withoutFailedMembers(input, restore) : null) ??
@@ -133,8 +136,9 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
     : nextStage(input, restore);
 }
 
-function snapshotFailure(input: PlannerInput, restore: ActiveRestore): string | null {
-  if (restore.stage === 'openSnapshot') return openingFailure(input, restore);
+function snapshotFailure(input: PlannerInput, restore: ActiveRestore): RestoreFailure | null {
+  const message = restore.stage === 'openSnapshot' ? openingFailure(input, restore) : null;
+  if (message !== null) return { message };
   const preparation = preparationOf(input.state, restore.uid);
   return restore.stage === 'loadSnapshot' && preparation ? preparationFailure(preparation) : null;
 }
@@ -192,7 +196,13 @@ function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
 const endJob = (input: PlannerInput, restore: ActiveRestore, report: PbmRequest): State =>
   report.state === 'succeeded'
     ? nextStage(input, report.settings ? { ...restore, clusterSettings: report.settings } : restore)
-    : fail(input, restore, report.message, report.state === 'unknown');
+    : fail(input, restore, jobFailure(restore, report), report.state === 'unknown');
+
+/** The other jobs only prepare PBM. */
+const jobFailure = ({ stage }: ActiveRestore, report: PbmRequest): RestoreFailure => ({
+  message: report.message,
+  ...(stage === 'restoreData' && { cause: causeOf(report) }),
+});
 
 const LOST_HOSTS = 'a host that it needed was declared lost; another restore will use other hosts';
 /** After this many, a check still runs to its end, but no longer resets its stage's time limit. */
@@ -215,17 +225,24 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
   const lost = awaitsLostHosts(input, restore);
   const overdue = now - waitingSince >= limit || lost;
   if (outcome === undefined) {
-    if (refused) return fail(input, restore, obstacle, false);
+    // A difference in the result may come from the backup, but also from the versions of MongoDB and PBM.
+    if (refused)
+      return fail(
+        input,
+        restore,
+        { message: obstacle, ...(stage === 'checkResult' && { cause: UNKNOWN }) },
+        false,
+      );
     if (!overdue) return state;
     // The data is back, and the ordinary repairs can deal with a missing majority.
     if (stage === 'switchBack' && (restore.failure !== undefined || unopenedSet(input) === undefined))
       return nextStage(input, restore);
     const mayHaveStarted = stage === 'restoreData' && restore.touched && restore.job !== null;
     const why = lost ? LOST_HOSTS : `${obstacle} (gave up after ${formatDuration(limit)})`;
-    return fail(input, restore, why, mayHaveStarted);
+    return fail(input, restore, { message: why }, mayHaveStarted);
   }
   if (!overdue && (outcome.state === 'Succeeded' || now - outcome.at < CLEANUP_LIMIT)) return state;
-  if (STAGES[stage].optional) return fail(input, restore, obstacle, false);
+  if (STAGES[stage].optional) return fail(input, restore, { message: obstacle }, false);
   if (tasks === undefined) return nextStage(input, restore);
   // Cleanup must not block the repair that it may be waiting for. Only a full restore makes it unnecessary.
   const superseded = queuedRestores(input).some(({ namespaces }) => namespaces.length === 0);
@@ -235,9 +252,14 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
 const withWarning = (restore: ActiveRestore, warning: string | null): ActiveRestore =>
   warning === null ? restore : { ...restore, warnings: [...(restore.warnings ?? []), warning] };
 
-function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknown: boolean): State {
+function fail(
+  input: PlannerInput,
+  restore: ActiveRestore,
+  { message, cause }: RestoreFailure,
+  unknown: boolean,
+): State {
   const { stage, touched, failure } = restore;
-  const problem = `could not ${STAGES[stage].description}: ${cause}`;
+  const problem = `could not ${STAGES[stage].description}: ${message}`;
   const checking = stage === 'restoreSettings' || stage === 'dropIndexes' || stage === 'checkResult';
   if (STAGES[stage].optional || (checking && !wantsCheck(restore)))
     return nextStage(input, withWarning(restore, problem));
@@ -248,9 +270,12 @@ function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknow
       { ...restore, unverified: problem },
       remainingStages(restore).filter(followsOutcome),
     );
+  // A rollback reads another backup, so its own failure says nothing about the requested one.
+  const firstCause = failure === undefined ? cause : failure.cause;
   const own: RestoreOutcome = {
     state: unknown ? 'Unknown' : 'Failed',
-    message: unknown ? `lost track of PBM: ${cause}` : problem,
+    message: unknown ? `lost track of PBM: ${message}` : problem,
+    ...(firstCause && { cause: firstCause }),
     at: input.now,
   };
   const rollingBack = touched && failure === undefined ? rollBack(input, restore, own) : null;
@@ -294,7 +319,16 @@ function rollBack(input: PlannerInput, restore: ActiveRestore, failure: RestoreO
 const atStage = (state: State, restore: ActiveRestore, stage: RestoreStage): State =>
   withActive(
     { ...state, retries: state.retries.filter(({ action }) => action !== restore.stage) },
-    { ...restore, stage, completed: [], left: undefined, restarts: undefined, waitingSince: null, job: null },
+    {
+      ...restore,
+      stage,
+      completed: [],
+      damage: undefined,
+      left: undefined,
+      restarts: undefined,
+      waitingSince: null,
+      job: null,
+    },
   );
 
 function nextStage(
@@ -311,7 +345,7 @@ function nextStage(
       : input.state;
   const next = remaining.find(({ needed }) => needed(restore, { ...input, state: before }));
   if (outcome === undefined && (next === undefined || next.section === 'cleanup')) {
-    const noted = resultNotes(input, restore).reduce(withWarning, restore);
+    const noted = [...resultNotes(input, restore), unprotectedWarning(input)].reduce(withWarning, restore);
     const proven = withDataProven(withActive(before, noted), noted, now);
     return nextStage({ ...input, state: proven }, proven.restore?.active ?? restore, remaining);
   }
@@ -321,7 +355,7 @@ function nextStage(
   // The prepared members may have become unreachable since the restore began.
   const unprepared =
     stage === 'openSnapshot' && preparationPending(input, preparationOf(before, restore.uid));
-  if (unprepared) return fail(input, { ...restore, stage }, unprepared, false);
+  if (unprepared) return fail(input, { ...restore, stage }, { message: unprepared }, false);
   const reachesSave = includesStage(remaining.slice(0, remaining.indexOf(next) + 1), 'saveOplog');
   const warning = reachesSave ? unsavedOplogWarning(input, restore) : null;
   let state = atStage(before, withWarning(restore, warning), stage);

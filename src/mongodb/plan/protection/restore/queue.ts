@@ -9,6 +9,7 @@ import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, majority } from '../../core/interpret.ts';
 import { ELECTION_GRACE } from '../../core/limits.ts';
+import { workOf } from '../../core/memberWork.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { stepText } from '../../core/stepNames.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
@@ -30,7 +31,7 @@ import {
   startPreparation,
 } from './preparation.ts';
 import { membersWithRoom } from './snapshotMethod.ts';
-import type { AcceptedRestore, RestoreRequest } from './types.ts';
+import type { AcceptedRestore, RestoreFailure, RestoreRequest } from './types.ts';
 
 export const DELETED = 'the database is being deleted';
 
@@ -91,31 +92,38 @@ function waitingSince({ state, now }: PlannerInput, { uid, createdAt = now }: Re
 
 export function rejectRequests(input: PlannerInput): State {
   return queuedRestores(input).reduce((state, request) => {
-    const problem = rejection(input, request);
-    if (problem === null) return state;
-    const outcome = { state: 'Failed', message: `${problem}; no data was changed`, at: input.now } as const;
+    const failure = rejection(input, request);
+    if (failure === null) return state;
+    const message = `${failure.message}; no data was changed`;
+    const outcome = { ...failure, state: 'Failed', message, at: input.now } as const;
     const held =
       awaitsClone(state) && state.restore?.hold === undefined ? withHold(state, request, outcome) : state;
     return withEnded(held, { uid: request.uid, ...outcome });
   }, input.state);
 }
 
-function rejection(input: PlannerInput, request: RestoreRequest): string | null {
+function rejection(input: PlannerInput, request: RestoreRequest): RestoreFailure | null {
   const { desired, state, now } = input;
-  if (desired.deleting !== null) return DELETED;
+  if (desired.deleting !== null) return { message: DELETED };
   const preparation = preparationOf(state, request.uid);
   const failure = preparation && preparationFailure(preparation);
   const accepted = acceptRestore(input, request);
   // A refusal for lack of space names more remedies than the agents know.
   if (failure && (accepted.ok || measuredReplay(preparation) === 0))
-    return `could not ${preparation.checkOnly ? 'read the snapshot' : 'prepare the data'} on ${failure}`;
+    return {
+      ...failure,
+      message: `could not ${preparation.checkOnly ? 'read the snapshot' : 'prepare the data'} on ${failure.message}`,
+    };
   const { startWithinMillis = Number.POSITIVE_INFINITY } = request;
   // A clone has no data that a late restore could replace.
   if (now - waitingSince(input, request) > startWithinMillis && !awaitsClone(state)) {
     const reason = waitReason(input, request);
-    return `expired: it could not start within ${formatDuration(startWithinMillis)}${reason === null ? '' : ` (${reason})`}`;
+    return {
+      message: `expired: it could not start within ${formatDuration(startWithinMillis)}${reason === null ? '' : ` (${reason})`}`,
+    };
   }
-  return accepted.ok || state.restore?.active?.exclusive ? null : (accepted.error[0]?.message ?? null);
+  const [problem] = accepted.ok || state.restore?.active?.exclusive ? [] : accepted.error;
+  return problem ? { message: problem.message } : null;
 }
 
 export function waitReason(input: PlannerInput, request: RestoreRequest): string | null {
@@ -140,9 +148,16 @@ export function abandonBackup(input: PlannerInput): State {
   return endBackup(idle, job, job.task, { state: 'failed', message }, now);
 }
 
-function databaseObstacle({ state, desired }: PlannerInput): string | null {
+/** The members could not prepare the data yet. A long recovery extends the wait, but a member that cannot start does not. */
+const isResuming = ({ state, all }: PlannerInput): boolean =>
+  state.resumingSince !== undefined ||
+  (state.operation?.work.kind === 'Suspension' && all.some((view) => workOf(view)?.phase === 'starting'));
+
+function databaseObstacle(input: PlannerInput): string | null {
+  const { state, desired } = input;
   if (desired.paused) return 'the database is paused';
   if (desired.suspend) return 'the database is suspended; resume it first';
+  if (isResuming(input)) return 'the database is being resumed';
   if (state.restore?.active !== undefined) return `restore ${state.restore.active.name} is running`;
   if (state.replicaSets.some(({ role, stage }) => role !== 'shardServer' && stage !== 'ready'))
     return 'the database is being created';

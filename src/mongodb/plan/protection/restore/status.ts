@@ -3,6 +3,7 @@
 import { withoutUndo } from '../../../../model/display/undo.ts';
 import type { Restore } from '../../../../model/kinds/backup.ts';
 import type { Phase } from '../../../../model/schema/meta.ts';
+import { UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -28,7 +29,7 @@ const PHASES = {
 export function statusOf(
   state: keyof typeof PHASES,
   message: string,
-  { startedAt, pbmName, at, rolledBack, outageMillis }: Partial<EndedRestore>,
+  { startedAt, pbmName, at, rolledBack, outageMillis, cause = UNRELATED }: Partial<EndedRestore>,
 ): Status {
   return {
     state,
@@ -36,6 +37,7 @@ export function statusOf(
     message,
     conditions: [],
     warnings: [],
+    ...(state === 'Failed' && { cause }),
     ...(rolledBack ? { rolledBack } : {}),
     ...(pbmName === undefined ? {} : { pbmName }),
     ...(startedAt === undefined ? {} : { startedAt: formatTime(startedAt) }),

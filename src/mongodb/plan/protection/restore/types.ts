@@ -2,6 +2,7 @@
 
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { DataSource } from '../../../../model/index.ts';
+import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
@@ -103,6 +104,8 @@ export interface PreparingMember extends JobRecord {
   readonly replayBytes?: Bytes;
   /** It found a fault that any member would find. */
   readonly sourceFault?: boolean;
+  /** Of its failed job. */
+  readonly cause?: RestoreCause;
   /** How many members on its host may work at the same time, if the memory is too small for all. */
   readonly atOnce?: number;
   /** With `atOnce`, when its turn came. */
@@ -214,9 +217,14 @@ export interface BalancerSetting {
   readonly autoMerge?: boolean;
 }
 
-export interface RestoreOutcome {
-  readonly state: 'Succeeded' | 'Failed' | 'Unknown';
+export interface RestoreFailure {
   readonly message: string;
+  /** Absent: `Unrelated`. */
+  readonly cause?: RestoreCause | undefined;
+}
+
+export interface RestoreOutcome extends RestoreFailure {
+  readonly state: 'Succeeded' | 'Failed' | 'Unknown';
   readonly at: Millis;
   /** It failed, and the database has its previous data again. */
   readonly rolledBack?: true;
@@ -258,6 +266,8 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly unverified?: string;
   /** Those that a shard was still building at the target time. Other shards may have finished them. */
   readonly unfinishedIndexes?: readonly IndexName[];
+  /** The damage that this stage's check has found in the stored files. */
+  readonly damage?: RestoreFailure | undefined;
   /** Appended to the message of the result. */
   readonly warnings?: readonly string[];
   /** Present during the rollback, which runs the stages again with the kept data as their source. */

@@ -1,0 +1,116 @@
+/** Damage to each kind of file of a recovery window, found by each kind of restore. The tests build on each other. */
+import { chmodSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { timeOf } from '../../../src/backup/storage/layout.ts';
+import { SEGMENT_LOST } from '../../../src/protocol/archive.ts';
+import { addReceiver, alertsOf } from '../../support/alerts.ts';
+import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { Backups } from '../../support/backups.ts';
+import { nextSecond } from '../../support/bank.ts';
+import { untilSaved } from '../../support/comparison/restores.ts';
+import { Database, type Fields } from '../../support/database.ts';
+import { contents, insert, ONE_MEMBER, restoreDocument, untilRestore } from '../../support/restores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
+import type { Stack } from '../../support/stack.ts';
+
+let stack: Stack;
+let db: Database;
+let backups: Backups;
+let path: string;
+
+beforeAll(async () => {
+  stack = await startWithoutPbm();
+  const spec = { ...ONE_MEMBER, maintenance: { interruption: 'Allowed' }, ...windowPolicy() };
+  db = await Database.create(stack, 'shop', spec);
+  backups = new Backups(db);
+  path = (await backups.finished(await nextBackup(db))).destination ?? '';
+  await insert(db, 'shop.orders', [1]);
+});
+afterAll(() => stack?.stop());
+
+/** Keeps the file's size. Returns a function that repairs it. */
+function alter(file: string, from = 0): () => void {
+  const intact = readFileSync(file);
+  chmodSync(file, 0o600);
+  writeFileSync(file, Buffer.from(intact).fill(0, from));
+  return () => writeFileSync(file, intact);
+}
+
+/** A new time, and the segments that have it. The archive is past them, or the agent would upload them again. */
+async function archivedTime(backup: string): Promise<{ pointInTime: string; files: readonly string[] }> {
+  const pointInTime = await nextSecond();
+  const time = Date.parse(pointInTime);
+  await untilSaved(db, backup, pointInTime);
+  await untilSaved(db, backup, await nextSecond().then(nextSecond));
+  const files = (await segmentsIn({ type: 'filesystem', path }, db.name))
+    .filter(({ start, end }) => timeOf(start.ts) < time && time <= timeOf(end.ts))
+    .map(({ key }) => `${path}/${key}`);
+  return { pointInTime, files };
+}
+
+async function copyOrders(name: string, spec: Fields): ReturnType<typeof untilRestore> {
+  await stack.apply(
+    restoreDocument(db, name, { namespaces: ['shop.orders'], restoreAs: `shop.${name}`, ...spec }),
+  );
+  return untilRestore(stack, name);
+}
+
+test('a collection restore finds an altered first segment, and the range returns with the file', async () => {
+  const receiver = await addReceiver(stack);
+  const backup = await nextBackup(db);
+  const { pointInTime } = await archivedTime(backup);
+  const later = await archivedTime(backup);
+  const repairs = (await segmentsIn({ type: 'filesystem', path }, db.name))
+    .filter(({ start }) => timeOf(start.ts) < Date.parse(pointInTime))
+    .map(({ key }) => alter(`${path}/${key}`));
+  expect(await copyOrders('altered', { backup, pointInTime })).toMatchObject({
+    cause: { code: 'OplogDamaged' },
+  });
+  const { problem, restorableUntil } = await backups.until(backup, (s) => s.rangeEndReason === SEGMENT_LOST);
+  expect([problem, restorableUntil]).toEqual([undefined, undefined]);
+  await nextBackup(db, Date.parse(pointInTime));
+  await stack.until(() => alertsOf(receiver, 'RestorableRangeEnded').length > 0, 'the alert');
+
+  for (const repair of repairs) repair();
+  const collection = ['--collection', 'shop.orders', '--as', 'shop.repaired'];
+  const source = ['--backup', backup, '--time', later.pointInTime, '--skip-checks'];
+  await stack.run('restore', 'create', 'shop', ...collection, ...source, '--yes');
+  await backups.until(backup, ({ rangeEndReason }) => rangeEndReason === undefined);
+});
+
+test('a restore that finds a segment missing ends the range, until the file is back', async () => {
+  const backup = await nextBackup(db);
+  const { pointInTime, files } = await archivedTime(backup);
+  const removed = files.map((file) => ({ file, data: readFileSync(file) }));
+  for (const file of files) rmSync(file);
+  expect(await copyOrders('missing', { backup, pointInTime })).toMatchObject({
+    cause: { code: 'OplogMissing' },
+  });
+  const { problem, restorableUntil = '' } = await backups.until(
+    backup,
+    (s) => s.rangeEndReason === SEGMENT_LOST,
+  );
+  expect([problem, restorableUntil < pointInTime]).toEqual([undefined, true]);
+  await nextBackup(db, Date.parse(pointInTime));
+  for (const { file, data } of removed) writeFileSync(file, data);
+  await backups.until(backup, ({ rangeEndReason }) => rangeEndReason === undefined);
+});
+
+test('an altered key is repaired', async () => {
+  const [key = ''] = globSync(`${path}/oplog/*/key-*`);
+  const intact = readFileSync(key);
+  alter(key, statSync(key).size - 20);
+  await stack.until(() => readFileSync(key).equals(intact), 'the key');
+});
+
+test('a drill finds an altered pack, and a new snapshot that does not reuse it follows', async () => {
+  const damaged = await nextBackup(db);
+  for (const pack of globSync(`${path}/restic/data/*/*`)) alter(pack, 100);
+  const since = Date.now();
+  await stack.belay(['backup', 'drill', 'shop']);
+  await backups.until(damaged, ({ problem }) => problem !== undefined);
+  const backup = await nextBackup(db, since);
+  await backups.condition('Configured');
+  expect(await copyOrders('renewed', { backup })).toMatchObject({ state: 'Succeeded' });
+  expect(await contents(db)).toMatchObject({ 'shop.renewed': [1] });
+});
