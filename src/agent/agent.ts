@@ -321,7 +321,9 @@ class Agent implements LocalAgent {
 
   async stopMembers(): Promise<void> {
     await Promise.all(
-      [...this.#members.values()].map((member) => member.redirectSecondaries().then(() => member.stop())),
+      [...this.#members.values()].map((member) =>
+        member.redirectSecondaries().then(() => member.stop({ uncoordinated: true })),
+      ),
     );
   }
 

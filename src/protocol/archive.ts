@@ -14,7 +14,7 @@ export const oplogRange = object({
   endReason: text.exactOptional(),
 });
 
-/** Every member gets it. They agree through the storage on which of them uploads. */
+/** Every member gets it. They agree through the storage and the oplog on which of them uploads. */
 export const archiveGoal = object({
   /** The database's own directory. */
   storage,
@@ -29,7 +29,7 @@ export const archiveFacts = object({
   location: text,
   /** An `active` member uploads. `stopped` follows the removal of the goal and a last upload. */
   state: z.enum(['starting', 'standby', 'active', 'stopped']),
-  /** Oldest first, as listed in the storage. Absent before the first listing. */
+  /** Oldest first. An `active` member knows all of them, and others may know only the newest part or none. */
   ranges: list(oplogRange).exactOptional(),
   /** Redacted. A single failure is not reported. */
   error: text.exactOptional(),

@@ -82,6 +82,11 @@ export class MajorityWriter {
     while (this.#acknowledged.size < before + 2 && !this.#stopped) await setTimeout(20);
   }
 
+  /** The ids of the acknowledged writes. */
+  get acknowledged(): readonly string[] {
+    return [...this.#acknowledged];
+  }
+
   /** Stops without checking the writes. */
   async close(): Promise<void> {
     this.#stopped = true;

@@ -1,5 +1,5 @@
 /** Databases with a recovery window, on hosts that cannot install PBM. */
-import { type MongoClient, Timestamp } from 'mongodb';
+import { BSON, type MongoClient, Timestamp } from 'mongodb';
 import { chainsOf } from '../../src/backup/archive/chains.ts';
 import { segmentEntries } from '../../src/backup/archive/frames.ts';
 import { ArchiveKeys } from '../../src/backup/archive/keys.ts';
@@ -34,6 +34,19 @@ export const segmentsIn = (storage: PbmStorage, set: string): Promise<readonly S
   withStorage(storage, AbortSignal.timeout(60_000), async (files) =>
     segmentsAmong(await listFiles(files, directoryOf(set))),
   );
+
+/** The ids of the documents that the archive's last chain inserts into `live.writes`. */
+export async function archivedWrites(storage: PbmStorage, set: string): Promise<readonly string[]> {
+  const chain = chainsOf(await segmentsIn(storage, set)).at(-1) ?? [];
+  const [keys, cursor] = [new ArchiveKeys(set, secret(PASSWORD)), { ...chain[0]!.start }];
+  return withStorage(storage, AbortSignal.timeout(600_000), async (files) => {
+    const ids: string[] = [];
+    for (const segment of chain)
+      for await (const entry of segmentEntries(files, keys, segment, cursor))
+        if (entry.text('ns') === 'live.writes') ids.push(BSON.deserialize(entry.bytes)['o']._id);
+    return ids;
+  });
+}
 
 /** Compares the last chain of the archive with the same part of a server's oplog. */
 export async function compareWithOplog(

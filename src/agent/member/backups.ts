@@ -8,6 +8,7 @@ import type { PbmCommand, PbmFacts, PbmGoal, PbmJob } from '../../protocol/pbm.t
 import { pbmGoal } from '../../protocol/pbm.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../core/database/commandContext.ts';
+import type { MemberStop } from '../features/archive/lastWrites.ts';
 import { MemberArchive } from '../features/archive/memberArchive.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
 import { KeptConfig } from '../features/pbm/keptConfig.ts';
@@ -160,7 +161,6 @@ export class MemberBackups {
   }
 
   async #stopProcesses(): Promise<void> {
-    this.#archive.close();
     this.#puttingBack?.abort.abort();
     await this.#puttingBack?.ended;
     await this.#sidecar?.stop();
@@ -171,6 +171,7 @@ export class MemberBackups {
   async reset(): Promise<void> {
     this.#resetting = true;
     try {
+      this.#archive.close();
       await this.#stopProcesses();
       this.#keptConfig.discard();
       this.#sidecar = null;
@@ -182,6 +183,12 @@ export class MemberBackups {
     }
   }
 
+  /** Ends the writes of a member with an archive, and uploads the last ones. */
+  archiveLastWrites(stop: MemberStop): Promise<void> {
+    return this.#archive.beforeStop(stop);
+  }
+
+  /** The archive continues until `close`, because mongod is still running. */
   async stop(): Promise<void> {
     this.#closed = true;
     await this.#stopProcesses();

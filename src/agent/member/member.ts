@@ -91,6 +91,9 @@ export class Member {
   #config: MemberGoalConfig | null = null;
   /** The last config before a switch of data directories, whose credentials the process accepts. */
   #outgoing: MemberGoalConfig | null = null;
+  /** The config with which the process runs. `#config` is ahead of it before a restart. */
+  #running: MemberGoalConfig | null = null;
+  #stopsUncoordinated = false;
   #observedPid: number | null = null;
   #observedVersion = 0;
 
@@ -138,7 +141,7 @@ export class Member {
       extendsShutdown: () => this.shutdownTimeoutMillis === undefined && this.#work.facts !== undefined,
       beforeShutdown: () =>
         this.#config?.product === 'mongod' && this.#observer.client !== null
-          ? this.diagnostics.beforeShutdown()
+          ? this.diagnostics.beforeShutdown().then(() => this.#archiveLastWrites())
           : undefined,
       beforeRestart: () => this.#shutDownOutgoing() ?? this.redirectSecondaries(),
       beforeStop: async () => this.#shutDownOutgoing(),
@@ -423,6 +426,13 @@ export class Member {
     };
   }
 
+  /** Data that a restore replaces, or has replaced elsewhere, does not continue the archive. */
+  async #archiveLastWrites(): Promise<void> {
+    const config = this.#running;
+    if (config === null || this.#outgoing !== null || this.#identity.refusal !== null) return;
+    await this.#pbm.archiveLastWrites({ config, uncoordinated: this.#stopsUncoordinated });
+  }
+
   #shutDownOutgoing(): Promise<void> | undefined {
     return this.#outgoing && this.#ownsPort(this.#outgoing) ? this.#data.shutDown(this.#outgoing) : undefined;
   }
@@ -454,12 +464,16 @@ export class Member {
       this.#resources.processChanged();
       this.diagnostics.processChanged();
       this.#clients.clear();
+      this.#running = config;
       if (pid === null || !config) this.#observer.stop();
       else this.#observer.start(config, this.#isAdopted);
     } else if (configVersion !== this.#observedVersion && config) this.#observer.update(config);
     if (configVersion !== this.#observedVersion) {
       this.#observedVersion = configVersion;
-      if (config?.configVersion === configVersion) void this.#certificate.refresh(config);
+      if (config?.configVersion === configVersion) {
+        this.#running = config;
+        void this.#certificate.refresh(config);
+      }
     }
     this.#report();
   }
@@ -527,8 +541,9 @@ export class Member {
     if (pid !== null) rotateLog(this.#options.paths.log, () => signal(pid, 'SIGUSR1'));
   }
 
-  /** Stops the process permanently. */
-  async stop(): Promise<void> {
+  /** Stops the process permanently. An `uncoordinated` stop was not ordered by the control plane. */
+  async stop({ uncoordinated = false } = {}): Promise<void> {
+    this.#stopsUncoordinated ||= uncoordinated;
     await Promise.all([this.#pbm.stop(), this.#recoveries.close(), this.#supervisor.stop()]);
     await this.close();
   }

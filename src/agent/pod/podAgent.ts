@@ -172,7 +172,7 @@ class PodAgent {
     this.#registerAt = performance.now() + delay;
   }
 
-  /** The container's end would kill the members. The channel stays open meanwhile, to report their shutdown. */
+  /** Stops the members, which first archive their last writes. The channel stays open meanwhile, to report their shutdown. */
   async close(): Promise<void> {
     this.#stopping = true;
     await this.#agent.stopMembers();

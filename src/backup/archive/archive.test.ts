@@ -78,9 +78,9 @@ async function save(
     end,
     entries: Buffer.concat(entries.map((entry) => BSON.serialize(entry))),
   });
-  const writer = new ArchiveWriter(files, keys, newMerger());
-  await writer.listAll();
-  await writer.add(draft);
+  const writer = new ArchiveWriter(keys, newMerger());
+  await writer.listAll(files);
+  await writer.add(files, draft);
 }
 
 async function read(from: number, term = 1n): Promise<readonly number[]> {

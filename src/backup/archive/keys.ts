@@ -86,11 +86,11 @@ export class ArchiveKeys {
     return identity;
   }
 
-  /** Writes the opened keys that are not among `stored`. A bucket's lifecycle rule would delete them before their segments. */
-  async putBack(files: StorageFiles, stored: readonly string[]): Promise<boolean> {
+  /** Writes the opened keys that are not among `stored`, and returns their ids. A bucket's lifecycle rule would delete them before their segments. */
+  async putBack(files: StorageFiles, stored: readonly string[]): Promise<readonly string[]> {
     const missing = [...this.#opened].filter(([id]) => !stored.includes(id));
     for (const [id, { file }] of missing) await files.write(keyFileOf(this.set, id), file);
-    return missing.length > 0;
+    return missing.map(([id]) => id);
   }
 
   async #identity(files: StorageFiles, id: string): Promise<string> {

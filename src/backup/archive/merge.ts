@@ -16,25 +16,40 @@ export const MERGE_PERIOD: Millis = 15 * MINUTE;
 /** Larger segments are rewritten only once. */
 const MERGED_BY_DAY: Bytes = 4 * MIB;
 
+/** Splits a chain into runs of segments with the same slot. A segment whose slot is null stays alone. */
+export function runsOf(chain: Chain, slotOf: (segment: Segment) => number | null): readonly Chain[] {
+  const runs: Segment[][] = [];
+  let previous: number | null = null;
+  for (const segment of chain) {
+    const slot = slotOf(segment);
+    const run = slot !== null && slot === previous ? runs.at(-1) : undefined;
+    // A segment's name can record only one break, so two segments with breaks are not joined.
+    if (run && !(segment.break && run.some((other) => other.break))) run.push(segment);
+    else runs.push([segment]);
+    previous = slot;
+  }
+  return runs;
+}
+
+/** Describes the contents of a run as one segment. The key and size are those of its last file. */
+export const joinRun = (run: Chain): Segment => ({
+  ...run.at(-1)!,
+  start: run[0]!.start,
+  break: run.find((segment) => segment.break)?.break,
+  plainBytes: run.reduce((sum, { plainBytes }) => sum + plainBytes, 0),
+});
+
 /** Runs of segments that start in one period or, if they are small, on one day. The newest period and day may still grow. */
 export function mergeGroups(segments: readonly Segment[], period: Millis): readonly Chain[] {
   const chains = chainsOf(segments);
   const newest = timeOf(chains.at(-1)?.at(-1)?.start.ts ?? 0n);
-  const groupsBy = (length: Millis, limit: Bytes): readonly Chain[] =>
-    chains.flatMap((chain) => {
-      const groups: Segment[][] = [];
-      let previous: number | null = null;
-      for (const segment of chain) {
-        const slot = Math.floor(timeOf(segment.start.ts) / length);
-        const fits = slot !== Math.floor(newest / length) && segment.size <= limit && !segment.cold;
-        const group = fits && slot === previous ? groups.at(-1) : undefined;
-        // A name has room for one break.
-        if (group && !(segment.break && group.some((other) => other.break))) group.push(segment);
-        else groups.push([segment]);
-        previous = fits ? slot : null;
-      }
-      return groups.filter(({ length }) => length > 1);
-    });
+  const groupsBy = (length: Millis, limit: Bytes): readonly Chain[] => {
+    const slotOf = (segment: Segment): number | null => {
+      const slot = Math.floor(timeOf(segment.start.ts) / length);
+      return slot !== Math.floor(newest / length) && segment.size <= limit && !segment.cold ? slot : null;
+    };
+    return chains.flatMap((chain) => runsOf(chain, slotOf)).filter((run) => run.length > 1);
+  };
   const byPeriod = groupsBy(period, Number.POSITIVE_INFINITY);
   return byPeriod.length > 0 ? byPeriod : groupsBy(DAY, MERGED_BY_DAY);
 }
@@ -58,9 +73,10 @@ export class Merger {
     return segmentsAmong(listed.filter((file) => !this.#damaged.has(idOf(file))));
   }
 
-  /** It can be interrupted anywhere. */
-  async pass(files: StorageFiles): Promise<void> {
-    const segments = this.intact(await listFiles(files, directoryOf(this.#keys.set)));
+  /** Can be interrupted anywhere. `listed` saves the pass its own listing. Returns whether it has found a damaged segment. */
+  async pass(files: StorageFiles, listed?: readonly Segment[]): Promise<boolean> {
+    const segments = listed ?? this.intact(await listFiles(files, directoryOf(this.#keys.set)));
+    const damagedBefore = this.#damaged.size;
     const needed = new Set(chainsOf(segments).flat());
     let outer: Segment | undefined;
     const families = Map.groupBy(segments, (segment) => {
@@ -72,6 +88,7 @@ export class Merger {
         await this.#noteDamage([whole], this.#deleteParts(files, whole, parts));
     for (const group of mergeGroups(segments, this.#period))
       await this.#noteDamage(group, this.#merge(files, group));
+    return this.#damaged.size > damagedBefore;
   }
 
   async #noteDamage(segments: readonly Segment[], work: Promise<void>): Promise<void> {
@@ -90,12 +107,7 @@ export class Merger {
   }
 
   async #merge(files: StorageFiles, group: Chain): Promise<void> {
-    const merged = {
-      ...group.at(-1)!,
-      start: group[0]!.start,
-      break: group.find((segment) => segment.break)?.break,
-      plainBytes: group.reduce((sum, { plainBytes }) => sum + plainBytes, 0),
-    };
+    const merged = joinRun(group);
     const { keyId, plainBytes } = merged;
     const { data, size } = await this.#keys.encrypt(files, keyId, this.#contents(files, group), plainBytes);
     const key = segmentKey(this.#keys.set, merged, keyId, size);

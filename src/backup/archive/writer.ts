@@ -1,94 +1,180 @@
-/** One replica set's archive, for a member that may add to it. It knows the segments only from listings. */
-import { MINUTE, type Millis } from '../../base/units.ts';
+/**
+ * What a member knows about its replica set's archive, and how it adds to it. An upload needs only the tip, so it lists nothing,
+ * and its cost does not depend on the number of stored files.
+ */
+import { type Bytes, MINUTE, type Millis } from '../../base/units.ts';
 import type { PbmRange } from '../../protocol/pbm.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { whileProgressing } from '../../system/progress.ts';
 import { type StorageFiles, type StoredFile, withReadProgress } from '../storage/files.ts';
 import { listFiles } from '../storage/layout.ts';
-import { archiveRanges, chainsOf } from './chains.ts';
+import { archiveRanges, type Chain, chainsOf } from './chains.ts';
 import type { SegmentDraft } from './draft.ts';
 import type { ArchiveKeys } from './keys.ts';
-import { directoryOf, hourOf, keyIdOf, type Segment, segmentKey } from './layout.ts';
-import type { Merger } from './merge.ts';
+import {
+  directoryOf,
+  hourOf,
+  keyFileOf,
+  keyIdOf,
+  type Segment,
+  segmentKey,
+  segmentsAmong,
+} from './layout.ts';
+import { joinRun, type Merger, runsOf } from './merge.ts';
 
 const REQUEST_LIMIT: Millis = 2 * MINUTE;
+/** A bucket with many delete markers can take minutes to return its first file. */
+const FULL_LISTING_LIMIT: Millis = 10 * MINUTE;
+/** The newest segments stay apart in the outline, because a later one can change what they mean for the ranges. */
+const UNJOINED_SEGMENTS = 100;
+
+/** The least that identifies a stored segment. */
+export interface SegmentFile {
+  readonly key: string;
+  readonly keyId: string;
+  readonly size: Bytes;
+}
+
+const endsAfter = (segment: Segment, other: Segment | undefined): boolean =>
+  other === undefined ||
+  segment.timeline > other.timeline ||
+  (segment.timeline === other.timeline && segment.end.ts > other.end.ts);
+
+const list = (files: StorageFiles, directory: string, limit: Millis): Promise<readonly StoredFile[]> =>
+  whileProgressing({ what: 'listing the archive', limit }, ({ advance }) =>
+    listFiles(withReadProgress(files, advance), directory),
+  );
 
 export class ArchiveWriter {
   /** The segment that the next one continues. */
   tip: Segment | undefined;
+  /** Whether `ranges` describes the whole archive. Otherwise it has only the newest part. */
+  isComplete = false;
   ranges: readonly PbmRange[] = [];
-  readonly #files: StorageFiles;
   readonly #keys: ArchiveKeys;
   readonly #merger: Merger;
-  #listed: readonly StoredFile[] = [];
-  /** It has been read back since the last full listing. */
-  #keyId: string | undefined;
+  readonly #checksumsWrites: boolean;
+  /** The known segments, with the older ones joined. They give the same ranges as the files. */
+  #outline: readonly Segment[] = [];
+  /** For each running full listing, the segments that became known after it began. */
+  readonly #arrivals = new Set<Segment[]>();
+  /** The ids of the keys in the last full listing, sorted. */
+  #keyIds: readonly string[] = [];
+  /** The key for uploads, once it has been read back after the last full listing. */
+  #checkedKeyId: string | undefined;
 
-  constructor(files: StorageFiles, keys: ArchiveKeys, merger: Merger) {
-    this.#files = files;
+  /** `checksumsWrites`: the storage refuses an upload that does not match its checksum. */
+  constructor(keys: ArchiveKeys, merger: Merger, { checksumsWrites = false } = {}) {
+    this.#checksumsWrites = checksumsWrites;
     this.#keys = keys;
     this.#merger = merger;
   }
 
-  get #keyIds(): readonly string[] {
-    return this.#listed.flatMap((file) => keyIdOf(file) ?? []).sort();
+  /** Parses a segment's name. Undefined if the name does not describe such a file. */
+  parse({ key, keyId, size }: SegmentFile): Segment | undefined {
+    return segmentsAmong([this.#keyFile(keyId), { key, size, version: '' }])[0];
   }
 
-  async listAll(): Promise<void> {
-    const directory = directoryOf(this.#keys.set);
-    this.#keyId = undefined;
-    await this.#list(directory);
-    if (await bounded(systemClock, this.#keys.putBack(this.#files, this.#keyIds), REQUEST_LIMIT))
-      await this.#list(directory);
+  /** Moves the tip to the last of these segments, if that is later. After a gap, only a full listing can tell what lies between. */
+  learn(segments: readonly Segment[]): void {
+    const later = segments.filter((segment) => endsAfter(segment, this.tip));
+    if (later.length === 0) return;
+    const chainsBefore = chainsOf(this.#outline).length;
+    this.#append(later);
+    if (chainsOf(this.#outline).length > chainsBefore) this.forgetHistory();
   }
 
-  /** Lists the directories in which the archive continues. Returns the keys of the new segments that pass the known tip. */
-  async refresh(): Promise<readonly string[]> {
-    const known = this.tip;
-    if (known === undefined) await this.listAll();
-    let segments: readonly Segment[] = [];
-    for (let listed = ''; this.tip !== undefined && listed !== hourOf(this.#keys.set, this.tip.end); ) {
-      listed = hourOf(this.#keys.set, this.tip.end);
-      segments = await this.#list(listed);
+  /** Keeps only the newest chain, until the next full listing. */
+  forgetHistory(): void {
+    this.isComplete = false;
+    this.#setOutline(chainsOf(this.#outline).slice(-1));
+  }
+
+  /** Replaces all knowledge with a listing, and returns its segments. Uploads may continue meanwhile. */
+  async listAll(files: StorageFiles): Promise<readonly Segment[]> {
+    const arrivals: Segment[] = [];
+    this.#arrivals.add(arrivals);
+    try {
+      const listed = await list(files, directoryOf(this.#keys.set), FULL_LISTING_LIMIT);
+      const storedIds = listed.flatMap((file) => keyIdOf(file) ?? []);
+      const putBack = await bounded(systemClock, this.#keys.putBack(files, storedIds), REQUEST_LIMIT);
+      this.#keyIds = [...storedIds, ...putBack].sort();
+      this.#checkedKeyId = undefined;
+      const overlooked = new Map(arrivals.map((segment) => [segment.key, segment]));
+      for (const { key } of listed) overlooked.delete(key);
+      const keyFiles = putBack.map((id) => this.#keyFile(id));
+      const segments = this.#merger.intact([...listed, ...keyFiles, ...overlooked.values()]);
+      const chains = chainsOf(segments);
+      this.tip = chains.at(-1)?.at(-1);
+      this.#setOutline(chains);
+      this.isComplete = true;
+      return segments;
+    } finally {
+      this.#arrivals.delete(arrivals);
     }
-    return segments.flatMap(({ timeline, end, key }) =>
-      timeline === this.tip?.timeline && end.ts > (known?.end.ts ?? 0n) ? key : [],
-    );
   }
 
-  /** Returns whether another member is uploading too. */
-  async add(draft: SegmentDraft): Promise<boolean> {
-    const key = await bounded(systemClock, this.#upload(draft), REQUEST_LIMIT);
-    if (draft.timeline !== this.tip?.timeline) await this.listAll();
-    const added = await this.refresh();
-    if (!this.#merger.intact(this.#listed).some((segment) => segment.key === key))
-      throw new Error(`the storage does not list ${key} with the size that was written`);
-    return added.some((other) => other !== key);
+  /** Finds the segments after the known tip by listing only their hours. Returns false if the storage lacks that tip, or none is known. */
+  async followTip(files: StorageFiles): Promise<boolean> {
+    const known = this.tip;
+    if (known === undefined) return false;
+    const keyFiles = [known.keyId, ...this.#keyIds].map((id) => this.#keyFile(id));
+    const hours = new Set([known.start, known.end].map((position) => hourOf(this.#keys.set, position)));
+    let confirmed = false;
+    for (const hour of hours) {
+      const segments = this.#merger.intact([...keyFiles, ...(await list(files, hour, REQUEST_LIMIT))]);
+      confirmed ||= segments.some((segment) => !endsAfter(known, segment));
+      this.learn(segments);
+      hours.add(hourOf(this.#keys.set, (this.tip ?? known).end));
+    }
+    return confirmed;
   }
 
-  async #upload(draft: SegmentDraft): Promise<string> {
-    const [files, keys] = [this.#files, this.#keys];
-    const keyId = this.#keyId ?? this.#keyIds[0] ?? (await keys.create(files));
-    if (this.#keyId === undefined) await keys.open(files, keyId);
-    this.#keyId = keyId;
-    const { data, size } = await keys.encrypt(files, keyId, draft.frames, draft.plainBytes);
-    const key = segmentKey(keys.set, draft, keyId, size);
+  /** Uploads a segment and reads its size back. After a checksum, that request is left to the next full listing. */
+  async add(files: StorageFiles, draft: SegmentDraft): Promise<Segment> {
+    const segment = await bounded(systemClock, this.#upload(files, draft), REQUEST_LIMIT);
+    if (endsAfter(segment, this.tip)) this.#append([segment]);
+    return segment;
+  }
+
+  async #upload(files: StorageFiles, draft: SegmentDraft): Promise<Segment> {
+    const keyId = await this.#keyForUpload(files);
+    const { data, size } = await this.#keys.encrypt(files, keyId, draft.frames, draft.plainBytes);
+    const key = segmentKey(this.#keys.set, draft, keyId, size);
     const whole = Buffer.allocUnsafe(size);
     let filled = 0;
     for await (const chunk of data) filled += chunk.copy(whole, filled);
     await files.write(key, whole.subarray(0, filled));
-    return key;
+    const storedSize = this.#checksumsWrites ? filled : await files.size(key);
+    const segment = this.parse({ key, keyId, size: storedSize });
+    if (segment === undefined)
+      throw new Error(`the storage does not have ${key} with the size that was written`);
+    return segment;
   }
 
-  async #list(directory: string): Promise<readonly Segment[]> {
-    const found = await whileProgressing(
-      { what: 'listing the archive', limit: REQUEST_LIMIT },
-      ({ advance }) => listFiles(withReadProgress(this.#files, advance), directory),
-    );
-    this.#listed = [...this.#listed.filter(({ key }) => !key.startsWith(directory)), ...found];
-    const segments = this.#merger.intact(this.#listed);
+  async #keyForUpload(files: StorageFiles): Promise<string> {
+    if (this.#checkedKeyId !== undefined) return this.#checkedKeyId;
+    const keyId = this.#keyIds[0] ?? this.tip?.keyId ?? (await this.#keys.create(files));
+    await this.#keys.open(files, keyId);
+    this.#checkedKeyId = keyId;
+    return keyId;
+  }
+
+  /** Stands in for a key file that is known to exist, because segments count only together with their key. */
+  #keyFile(id: string): StoredFile {
+    return { key: keyFileOf(this.#keys.set, id), size: 1, version: '' };
+  }
+
+  #append(segments: readonly Segment[]): void {
+    for (const arrivals of this.#arrivals) arrivals.push(...segments);
     this.tip = chainsOf(segments).at(-1)?.at(-1);
-    this.ranges = archiveRanges(segments);
-    return segments;
+    this.#setOutline(chainsOf([...this.#outline, ...segments]));
+  }
+
+  #setOutline(chains: readonly Chain[]): void {
+    const newest = new Set(chains.at(-1)?.slice(-UNJOINED_SEGMENTS));
+    const slotOf = (segment: Segment): number | null => (newest.has(segment) ? null : 0);
+    this.#outline = chains.flatMap((chain) => runsOf(chain, slotOf).map(joinRun));
+    this.ranges = archiveRanges(this.#outline);
   }
 }

@@ -1,7 +1,8 @@
 /** The suspension, deletion and return of a database with a recovery window. PBM cannot be installed. */
 import { globSync, writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { archivedWrites, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
@@ -39,6 +40,28 @@ test('a suspension archives the last writes', async () => {
   await stack.run('suspend', 'shop');
   expect(Date.parse((await backups.finished(base)).restorableUntil ?? '')).toBeGreaterThan(written);
   await stack.run('resume', 'shop');
+  await backups.condition('Configured');
+  expect((await backups.finished(base)).rangeEndReason).toBeUndefined();
+});
+
+test('the stop of the only member archives every write that was acknowledged with w: 1', async () => {
+  const path = (await backups.finished(base)).destination ?? '';
+  const acknowledged: string[] = [];
+  await db.withClient(async (client) => {
+    const writes = client.db('live').collection<{ _id: string }>('writes', { writeConcern: { w: 1 } });
+    const write = async (): Promise<void> => {
+      for (let n = 0; ; n++, await sleep(5)) {
+        await writes.insertOne({ _id: `${n}` }, { timeoutMS: 5_000 });
+        acknowledged.push(`${n}`);
+      }
+    };
+    await Promise.all([stack.run('suspend', 'shop'), expect(write()).rejects.toThrow()]);
+    const archived = await archivedWrites({ type: 'filesystem', path }, 'shop');
+    expect(acknowledged).not.toEqual([]);
+    expect(archived).toEqual(expect.arrayContaining(acknowledged));
+    await stack.run('resume', 'shop');
+    await writes.drop();
+  });
   await backups.condition('Configured');
   expect((await backups.finished(base)).rangeEndReason).toBeUndefined();
 });

@@ -1,16 +1,20 @@
 import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 
-/** The server's own default. The agent's stop timeout is sized for it. */
-const MAX_QUIESCE: Millis = 15_000;
+/** The server's own default. The agent's stop timeout is sized for it, so it is also the maximum. */
+export const DEFAULT_QUIESCE: Millis = 15_000;
 
 /** `BELAY_QUIESCE_MILLIS`: how long this host's members quiesce before they shut down. Null when it is not set. */
 export function quiesceMillis(env: NodeJS.ProcessEnv = process.env): Millis | null {
   const text = env['BELAY_QUIESCE_MILLIS'] ?? '';
   if (text === '') return null;
-  if (/^\d+$/.test(text) && Number(text) <= MAX_QUIESCE) return Number(text);
-  throw new BelayError('Malformed', `BELAY_QUIESCE_MILLIS must be a whole number from 0 to ${MAX_QUIESCE}`, {
-    retry: 'never',
-    fix: 'Correct or unset the variable, and start the agent again.',
-  });
+  if (/^\d+$/.test(text) && Number(text) <= DEFAULT_QUIESCE) return Number(text);
+  throw new BelayError(
+    'Malformed',
+    `BELAY_QUIESCE_MILLIS must be a whole number from 0 to ${DEFAULT_QUIESCE}`,
+    {
+      retry: 'never',
+      fix: 'Correct or unset the variable, and start the agent again.',
+    },
+  );
 }

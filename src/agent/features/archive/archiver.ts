@@ -5,34 +5,38 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { ArchiveKeys } from '../../../backup/archive/keys.ts';
-import type { Position } from '../../../backup/archive/layout.ts';
-import { MERGE_PERIOD, Merger } from '../../../backup/archive/merge.ts';
-import { ArchiveWriter } from '../../../backup/archive/writer.ts';
-import { timestampAt } from '../../../backup/oplog/space.ts';
+import type { Position, Segment } from '../../../backup/archive/layout.ts';
+import type { ArchiveWriter } from '../../../backup/archive/writer.ts';
 import { Redactor } from '../../../backup/redact.ts';
-import { withReadProgress } from '../../../backup/storage/files.ts';
-import { timeOf } from '../../../backup/storage/layout.ts';
+import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { requireMarker } from '../../../backup/storage/marker.ts';
 import { openStorage, withStorage } from '../../../backup/stored/run.ts';
 import { equalValues } from '../../../base/equal.ts';
 import { asBelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { type ArchiveFacts, type ArchiveGoal, IDLE_INTERVALS } from '../../../protocol/archive.ts';
+import type { ArchiveFacts, ArchiveGoal } from '../../../protocol/archive.ts';
 import { storageLocation } from '../../../protocol/pbm.ts';
-import { bounded, systemClock } from '../../../system/clock.ts';
-import { whileProgressing } from '../../../system/progress.ts';
+import { abortable, bounded, systemClock } from '../../../system/clock.ts';
 import { Backlog } from './backlog.ts';
-import { appendNote, commitPoint, hasWritesSince } from './source.ts';
-import { uploadOplog } from './upload.ts';
+import { Housekeeping } from './housekeeping.ts';
+import { appendNote, ProgressNotes } from './notes.ts';
+import { firstUnrestorable, nextAction, type RoundState, type UploaderRole } from './round.ts';
+import { commitPoint, hasWritesFrom } from './source.ts';
+import type { StoppedWrites } from './stopWrites.ts';
+import { continueTimeline, uploadOplog } from './upload.ts';
 
 const TICK: Millis = 250;
 const RETRY: Millis = 5 * SECOND;
 const LEAST_PATIENCE: Millis = 8 * SECOND;
 const LAST_UPLOAD_LIMIT: Millis = 30 * SECOND;
-const MERGE_STALL_LIMIT: Millis = 10 * MINUTE;
-/** A merge joins at most this many intervals, and there are three passes in that time. */
-const MERGED_INTERVALS = 90;
+const LAST_UPLOAD_ATTEMPTS = 3;
+/** How long an upload or a final report waits for a listing that it can do without. */
+const OPTIONAL_LISTING_LIMIT: Millis = SECOND;
+/** The backlog is measured when the archive has not reached the commit point for this long. */
+const BEHIND_AFTER: Millis = MINUTE;
+/** A suspension or deletion removes the goal before it stops the members, which accept writes until then. */
+const STOP_FOLLOWS_WITHIN: Millis = 10 * MINUTE;
 
 /** A primary or secondary. Addresses are `host:port`. */
 export interface Role {
@@ -52,111 +56,295 @@ export interface ArchiveMember {
   readonly log: Log;
 }
 
+/** Its times are those of `performance.now`, so a jump of the host's clock does not affect it. */
 export class Archiver {
   facts: ArchiveFacts;
   readonly #member: ArchiveMember;
   readonly #goal: ArchiveGoal;
-  readonly #keys: ArchiveKeys;
-  readonly #merger: Merger;
-  readonly #passInterval: Millis;
-  readonly #closed = new AbortController();
+  readonly #housekeeping: Housekeeping;
+  readonly #writer: ArchiveWriter;
+  readonly #notes: ProgressNotes;
   readonly #backlog = new Backlog();
-  readonly #startedAt: Millis = Date.now();
+  readonly #closed = new AbortController();
+  /** Its random part keeps two secondaries from taking over together. */
+  readonly #patience: Millis;
   readonly #loop: Promise<void>;
-  #storage: { readonly writer: ArchiveWriter; readonly close: () => void } | null = null;
-  #uploadsAs: 'primary' | 'secondary' | null = null;
-  /** The tip after which a secondary has seen writes, and when it takes over. */
-  #stalled: { readonly key: string | undefined; readonly deadline: Millis } | null = null;
+  #storage: { readonly files: StorageFiles; readonly close: () => void } | null = null;
+  #uploaderRole: UploaderRole | null = null;
+  #isFirstUpload = true;
+  /** The tip that this member last uploaded or saw, and when. */
+  #seen: { readonly key: string | undefined; readonly at: Millis } = {
+    key: undefined,
+    at: performance.now(),
+  };
+  #dueSince: Millis | null = null;
+  #caughtUpAt: Millis = performance.now();
+  /** The backlog begins here while no tip is known. */
+  #firstCommitted: bigint | undefined;
+  #isLookingForOthers = false;
   #failures = 0;
-  #stopping = false;
-  #nextListing: Millis = 0;
-  #nextPass: Millis;
+  #problem: Pick<ArchiveFacts, 'error' | 'backlogShare'> = {};
+  #stoppedAt: Millis | null = null;
 
   constructor(member: ArchiveMember, goal: ArchiveGoal) {
     this.#member = member;
     this.#goal = goal;
     this.facts = { location: storageLocation(goal.storage), state: 'starting' };
-    const period = Math.min(MERGE_PERIOD, MERGED_INTERVALS * goal.intervalMillis);
-    this.#keys = new ArchiveKeys(member.replicaSet, goal.password);
-    this.#merger = new Merger(this.#keys, period);
-    this.#passInterval = period / 3;
-    this.#nextPass = performance.now() + this.#passInterval;
+    this.#housekeeping = new Housekeeping({
+      goal,
+      keys: new ArchiveKeys(member.replicaSet, goal.password),
+      listed: () => this.#report(),
+      mergeFailed: (error) =>
+        member.log.warn('cannot merge the oplog archive', { error: this.#describe(error) }),
+    });
+    this.#writer = this.#housekeeping.writer;
+    this.#notes = new ProgressNotes(this.#writer, this.facts.location);
+    this.#patience = Math.max(LEAST_PATIENCE, goal.intervalMillis) * (1.2 + Math.random());
     this.#loop = this.#run();
   }
 
   /** Uploads the writes until now, if this member is the one that uploads. */
   async finish(): Promise<void> {
     if (this.#stopping) return;
-    this.#stopping = true;
+    this.#stoppedAt = performance.now();
     const last = async (): Promise<void> => {
-      // A restore leaves out the second of the last entry.
+      // A restore to a time needs an entry of a later second.
       await Promise.all([this.#loop, sleep(SECOND - (Date.now() % SECOND))]);
       const role = this.#member.role();
-      if (role !== null && (role.isPrimary || this.#uploadsAs !== null)) await this.#round(role);
+      if (role === null || !(role.isPrimary || this.#uploaderRole !== null)) return;
+      await this.#round(role, performance.now());
+      if (this.#uploaderRole === null || this.#writer.isComplete) return;
+      await Promise.race([this.#writer.listAll(await this.#open()).catch(() => {}), sleep(RETRY)]);
     };
     const error = await bounded(systemClock, last(), LAST_UPLOAD_LIMIT).then(() => '', this.#describe);
     this.close();
-    const { error: _, backlogShare: __, ...facts } = this.facts;
-    this.facts = { ...facts, state: 'stopped', ...(error && { error }) };
+    this.facts = {
+      location: this.facts.location,
+      state: 'stopped',
+      ...this.#ranges,
+      ...(error && { error }),
+    };
     this.#member.changed();
   }
 
   close(): void {
-    this.#stopping = true;
+    this.#stoppedAt ??= performance.now();
     this.#closed.abort();
-    this.#storage?.close();
+    this.#housekeeping.stop();
+    this.#closeStorage();
+  }
+
+  /** Whether a stop of the member must be preceded by `uploadBeforeStop`. */
+  get expectsLastWrites(): boolean {
+    return this.#stoppedAt === null || performance.now() - this.#stoppedAt < STOP_FOLLOWS_WITHIN;
+  }
+
+  /**
+   * Uploads the rest of the oplog of a member that no longer accepts writes. It does not wait for a running round, and only
+   * continues the archive, so it adds nothing to one that has been deleted. Never rejects.
+   */
+  async uploadBeforeStop(member: MongoClient, { until, primary }: StoppedWrites): Promise<void> {
+    if (primary === 'another member' && this.#uploaderRole !== 'secondary') return;
+    const signal = AbortSignal.timeout(LAST_UPLOAD_LIMIT);
+    const upload = (files: StorageFiles): Promise<void> => this.#uploadRest(files, member, until);
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await abortable(withStorage(this.#goal.storage, signal, upload), signal);
+        break;
+      } catch (error) {
+        if (signal.aborted || attempt === LAST_UPLOAD_ATTEMPTS)
+          return this.#member.log.warn('cannot archive the last writes', { error: this.#describe(error) });
+        await sleep(SECOND);
+      }
+    }
+    this.facts = { ...this.facts, ...this.#ranges };
+    this.#member.changed();
+  }
+
+  async #uploadRest(files: StorageFiles, member: MongoClient, until: Position): Promise<void> {
+    const writer = this.#writer;
+    if (this.#uploaderRole === null || this.#stopping) {
+      await this.#notes.read(member, until);
+      // A full listing would put the key back into an archive that has been deleted.
+      if (!this.#stopping) await this.#findTip(files);
+      else if (!(await writer.followTip(files))) return;
+    }
+    const { sharded } = this.#member;
+    await continueTimeline({
+      writer,
+      files,
+      member,
+      sharded,
+      until,
+      readConcern: 'local',
+      peers: () => [],
+      uploaded: async () => true,
+    });
+  }
+
+  get #stopping(): boolean {
+    return this.#stoppedAt !== null;
   }
 
   async #run(): Promise<void> {
     while (!this.#stopping) {
       const [began, role] = [performance.now(), this.#member.role()];
-      if (role !== null) await this.#round(role).catch((error: unknown) => this.#fail(error));
-      else if (this.facts.state === 'active') this.#report({ ...this.facts, state: 'standby' });
-      const settled = this.#failures === 0 && this.facts.state !== 'starting';
-      const due = began + Math.min(this.#goal.intervalMillis, settled ? Number.POSITIVE_INFINITY : RETRY);
+      if (role === null) this.#standBy(null, began);
+      else await this.#round(role, began).catch((error: unknown) => this.#fail(error));
+      this.#keepHouse();
+      const retries = this.#failures > 0 || (this.#uploaderRole !== null && this.#isFirstUpload);
+      const due = began + Math.min(this.#goal.intervalMillis, retries ? RETRY : Number.POSITIVE_INFINITY);
       while (!this.#stopping && performance.now() < due && this.#member.role()?.isPrimary === role?.isPrimary)
         await sleep(Math.min(TICK, due - performance.now() + 1), undefined, { ref: false });
     }
   }
 
-  async #round(role: Role): Promise<void> {
-    const { client, sharded } = this.#member;
-    const writer = await this.#open();
-    const as = role.isPrimary ? 'primary' : 'secondary';
-    const begins = this.#uploadsAs !== as || this.facts.state !== 'active';
-    if (this.#uploadsAs !== as) {
-      this.#uploadsAs = null;
-      if (!role.isPrimary && !(await this.#isAbandoned(writer))) return this.#show(writer);
-      await writer.listAll();
-      if (!role.isPrimary && writer.tip?.key !== this.#stalled?.key) return this.#show(writer);
-      this.#uploadsAs = as;
-    } else if (!role.isPrimary && (await writer.refresh()).length > 0) {
-      this.#uploadsAs = null;
-      return this.#show(writer);
+  /** Carries out the decisions of `nextAction`. */
+  async #round(role: Role, now: Millis): Promise<void> {
+    const member = this.#member.client();
+    const isSteadyPrimary = role.isPrimary && this.#uploaderRole === 'primary' && this.#failures === 0;
+    if (!isSteadyPrimary) await this.#notes.read(member, await commitPoint(member));
+    const progress: { checkedStorage: boolean; note: RoundState['note'] } = {
+      checkedStorage: false,
+      note: 'none',
+    };
+    for (;;) {
+      const committed = await commitPoint(member);
+      const state = { ...(await this.#observe(role, committed)), ...progress, now };
+      const action = nextAction(state);
+      switch (action.kind) {
+        case 'findTip':
+          await this.#findTip(await this.#open());
+          progress.checkedStorage = true;
+          break;
+        case 'lookForOtherUploader':
+          await this.#lookForOtherUploader();
+          progress.checkedStorage = true;
+          break;
+        case 'takeOver':
+          this.#uploaderRole = state.role;
+          this.#isFirstUpload = true;
+          this.#dueSince = null;
+          this.#keepHouse();
+          break;
+        case 'appendNote':
+          progress.note = (await appendNote(this.#primary(role))) ? 'committed' : 'failed';
+          break;
+        case 'upload':
+          return this.#upload(role, committed, now);
+        case 'rest':
+          return this.#caughtUp(now);
+        case 'standBy':
+          return this.#standBy(action.dueSince, now);
+      }
     }
-    const noted = await appendNote(client(role.isPrimary ? undefined : (role.primary ?? undefined)));
-    const until = await commitPoint(client());
-    // A primary's new entry precedes the archive's end only if the archive has another history, with a wrong clock.
-    const ahead = until.ts > (writer.tip?.end.ts ?? 0n) || (role.isPrimary && noted);
-    if (!ahead || !(begins || this.#stopping || (await this.#isDue(writer, until)))) return;
-    const uploaded = async (alsoByAnother: boolean): Promise<boolean> => {
-      if (alsoByAnother && !role.isPrimary) this.#uploadsAs = null;
-      const behind = timeOf(until.ts) - timeOf(writer.tip?.end.ts ?? 0n) > MINUTE;
-      this.#show(writer, behind ? await this.#measureBacklog() : {});
-      if (performance.now() >= this.#nextPass) void this.#merge();
-      return !alsoByAnother;
+  }
+
+  async #observe(
+    role: Role,
+    { ts: committed }: Position,
+  ): Promise<Omit<RoundState, 'now' | 'checkedStorage' | 'note'>> {
+    this.#firstCommitted ??= committed;
+    const { tip } = this.#writer;
+    const archived = tip?.end.ts;
+    return {
+      interval: this.#goal.intervalMillis,
+      patience: this.#patience,
+      sharded: this.#member.sharded,
+      role: role.isPrimary ? 'primary' : 'secondary',
+      uploaderRole: this.#uploaderRole,
+      isFirstOrLastUpload: this.#isFirstUpload || this.#stopping,
+      committed,
+      archived,
+      advancedAt: tip?.key === this.#seen.key ? this.#seen.at : performance.now(),
+      advancedByOther: tip?.key !== this.#seen.key,
+      hasWrites:
+        archived === undefined ||
+        (await hasWritesFrom(this.#member.client(), firstUnrestorable(archived, committed))),
+      dueSince: this.#dueSince,
+    };
+  }
+
+  #standBy(dueSince: Millis | null, now: Millis): void {
+    const advanced = this.#noteTip(now);
+    this.#uploaderRole = null;
+    this.#dueSince = dueSince;
+    this.#housekeeping.stop();
+    this.#closeStorage();
+    this.#writer.forgetHistory();
+    if (advanced || dueSince === null) this.#caughtUp(now);
+    else this.#report();
+  }
+
+  async #findTip(files: StorageFiles): Promise<void> {
+    if (!(await this.#writer.followTip(files))) await this.#writer.listAll(files);
+  }
+
+  async #lookForOtherUploader(): Promise<void> {
+    if (this.#isLookingForOthers) return;
+    const listing = this.#writer.followTip(await this.#open()).catch(() => {});
+    this.#isLookingForOthers = true;
+    void listing.then(() => {
+      this.#isLookingForOthers = false;
+    });
+    await Promise.race([listing, sleep(OPTIONAL_LISTING_LIMIT, undefined, { ref: false })]);
+  }
+
+  async #upload(role: Role, until: Position, now: Millis): Promise<void> {
+    const { client, sharded } = this.#member;
+    const uploaded = async (segment: Segment): Promise<boolean> => {
+      this.#isFirstUpload = false;
+      this.#seen = { key: segment.key, at: now };
+      void this.#notes.announce(this.#primary(role), segment);
+      if (segment.end.ts >= until.ts) {
+        this.#caughtUp(now);
+        return true;
+      }
+      this.#failures = 0;
+      this.#problem = performance.now() - this.#caughtUpAt > BEHIND_AFTER ? await this.#measureBacklog() : {};
+      this.#report();
+      this.#keepHouse();
+      if (role.isPrimary) return true;
+      await this.#notes.read(client(), await commitPoint(client()));
+      return this.#writer.tip?.key === segment.key;
     };
     await uploadOplog({
-      writer,
+      writer: this.#writer,
+      files: await this.#open(),
+      member: client(),
+      peers: () => role.members.map(client),
+      readConcern: 'majority',
       sharded,
       until,
       uploaded,
-      member: client(),
-      peers: () => role.members.map(client),
     });
   }
 
-  async #open(): Promise<ArchiveWriter> {
+  #primary({ isPrimary, primary }: Role): MongoClient {
+    return this.#member.client(isPrimary ? undefined : (primary ?? undefined));
+  }
+
+  /** Returns whether the tip has changed. */
+  #noteTip(now: Millis): boolean {
+    const key = this.#writer.tip?.key;
+    if (key === this.#seen.key) return false;
+    this.#seen = { key, at: now };
+    return true;
+  }
+
+  #caughtUp(now: Millis): void {
+    this.#noteTip(now);
+    this.#caughtUpAt = now;
+    this.#failures = 0;
+    this.#problem = {};
+    this.#report();
+  }
+
+  #keepHouse(): void {
+    if (this.#uploaderRole !== null && !this.#stopping) this.#housekeeping.startIfDue();
+  }
+
+  async #open(): Promise<StorageFiles> {
     await requireMarker(this.#goal.storage);
     this.#closed.signal.throwIfAborted();
     if (this.#storage === null) {
@@ -169,80 +357,60 @@ export class Archiver {
         ended.abort();
         files.close?.();
       };
-      this.#storage = { writer: new ArchiveWriter(files, this.#keys, this.#merger), close };
-      this.#nextListing = 0;
+      this.#storage = { files, close };
     }
-    const { writer } = this.#storage;
-    if (performance.now() >= this.#nextListing) {
-      this.#nextListing = performance.now() + 2 * this.#passInterval;
-      await writer.listAll();
-    }
-    return writer;
+    return this.#storage.files;
   }
 
-  /** A sharded cluster can be restored only as far as its idlest replica set is archived. */
-  async #isDue({ tip }: ArchiveWriter, committed: Position): Promise<boolean> {
-    if (tip === undefined) return true;
-    const [end, idle] = [timeOf(tip.end.ts), IDLE_INTERVALS * this.#goal.intervalMillis];
-    if (committed.ts <= tip.end.ts) return false;
-    if (this.#member.sharded || timeOf(committed.ts) - end >= idle) return true;
-    return hasWritesSince(this.#member.client(), end);
+  #closeStorage(): void {
+    this.#storage?.close();
+    this.#storage = null;
   }
 
-  /** The random part of the wait keeps two secondaries from taking over together. */
-  async #isAbandoned(writer: ArchiveWriter): Promise<boolean> {
-    if (!(await this.#isDue(writer, await commitPoint(this.#member.client())))) return false;
-    await writer.refresh();
-    const key = writer.tip?.key;
-    if (this.#stalled !== null && this.#stalled.key === key)
-      return performance.now() >= this.#stalled.deadline;
-    const patience = Math.max(LEAST_PATIENCE, this.#goal.intervalMillis) * (1.2 + Math.random());
-    const due = await this.#isDue(writer, await commitPoint(this.#member.client()));
-    this.#stalled = due ? { key, deadline: performance.now() + patience } : null;
-    return false;
-  }
-
-  /** Runs beside the uploads. */
-  async #merge(): Promise<void> {
-    this.#nextPass = Number.POSITIVE_INFINITY;
-    const limit = { what: 'merging', limit: MERGE_STALL_LIMIT, signal: this.#closed.signal };
-    await whileProgressing(limit, ({ signal, advance }) =>
-      withStorage(this.#goal.storage, signal, (files) => this.#merger.pass(withReadProgress(files, advance))),
-    ).catch((error: unknown) => {
-      if (!this.#stopping)
-        this.#member.log.warn('cannot merge the oplog archive', { error: this.#describe(error) });
-    });
-    this.#nextPass = performance.now() + this.#passInterval;
-    this.#nextListing = 0;
-  }
-
-  /** An agent that has never listed the archive counts from its own start. */
   async #measureBacklog(): Promise<Pick<ArchiveFacts, 'backlogShare'>> {
-    const saved = timestampAt(this.facts.ranges?.at(-1)?.end ?? this.#startedAt);
+    const saved = this.#writer.tip?.end.ts ?? this.#firstCommitted;
+    if (saved === undefined) return {};
     return { backlogShare: await this.#backlog.shareAfter(this.#member.client(), saved).catch(() => 0) };
   }
 
-  /** The next round lists the storage, because a failed upload may have arrived. */
+  /** A primary tries again from the known tip. If the failed upload has arrived, readers skip its duplicate. */
   async #fail(failure: unknown): Promise<void> {
-    this.#storage?.close();
-    [this.#storage, this.#stalled, this.#uploadsAs] = [null, null, null];
+    this.#closeStorage();
+    // A secondary waits again, so that the primary is the first to try after an outage.
+    if (this.#uploaderRole !== 'primary') this.#standBy(performance.now(), performance.now());
     if (this.#stopping || ++this.#failures === 1) return;
     const error = this.#describe(failure);
-    if (error !== this.facts.error) this.#member.log.warn('cannot archive the oplog', { error });
-    const state = this.facts.state === 'starting' ? 'starting' : 'standby';
-    this.#report({ ...this.facts, state, error, ...(await this.#measureBacklog()) });
+    if (error !== this.#problem.error) this.#member.log.warn('cannot archive the oplog', { error });
+    this.#problem = { error, ...(await this.#measureBacklog()) };
+    this.#report();
   }
 
   readonly #describe = (error: unknown): string =>
     new Redactor().add(this.#goal).message(asBelayError(error).message || String(error));
 
-  #show({ ranges }: ArchiveWriter, more: Partial<ArchiveFacts> = {}): void {
-    this.#failures = 0;
-    const state = this.#uploadsAs === null ? 'standby' : 'active';
-    this.#report({ location: this.facts.location, state, ranges, ...more });
+  get #ranges(): Pick<ArchiveFacts, 'ranges'> {
+    const { tip, isComplete, ranges } = this.#writer;
+    return tip !== undefined || isComplete ? { ranges } : {};
   }
 
-  #report(facts: ArchiveFacts): void {
+  /** The control plane takes the ranges of an active member for the whole archive. */
+  get #state(): ArchiveFacts['state'] {
+    if (this.#uploaderRole === null || this.#problem.error !== undefined) return 'standby';
+    return this.#writer.isComplete && !this.#isFirstUpload ? 'active' : 'starting';
+  }
+
+  #report(): void {
+    const [, listingError] = this.#housekeeping.listingErrors;
+    const facts: ArchiveFacts = {
+      location: this.facts.location,
+      state: this.#state,
+      ...this.#ranges,
+      // A restore needs the same listing.
+      ...(listingError !== undefined && {
+        error: `cannot list the archive: ${this.#describe(listingError)}`,
+      }),
+      ...this.#problem,
+    };
     if (this.#closed.signal.aborted || equalValues(facts, this.facts)) return;
     this.facts = facts;
     this.#member.changed();

@@ -9,6 +9,7 @@ import { type PbmFacts, type PbmGoal, storageLocation } from '../../../protocol/
 import { systemClock } from '../../../system/clock.ts';
 import { ClientPool, internalLogin, memberEndpoint } from '../../core/database/mongo.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
+import { archiveLastWrites, type MemberStop } from './lastWrites.ts';
 
 interface Options extends Pick<ArchiveMember, 'changed' | 'log'> {
   readonly config: () => MemberGoalConfig | null;
@@ -73,6 +74,11 @@ export class MemberArchive {
       client: (peer) => this.#client(this.#options.config() ?? config, peer),
     };
     return { goal, archiver: new Archiver(member, goal) };
+  }
+
+  beforeStop(stop: MemberStop): Promise<void> {
+    const archivers = this.#archives.map(({ archiver }) => archiver);
+    return archiveLastWrites(archivers, stop, this.#options.log);
   }
 
   #role(): Role | null {

@@ -6,19 +6,18 @@ import { readEntries } from '../../../backup/oplog/live.ts';
 import { trackPrepared } from '../../../backup/oplog/prepared.ts';
 import { timestampAt } from '../../../backup/oplog/space.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
-import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { type Bytes, MIB, MINUTE } from '../../../base/units.ts';
 import { OPLOG, oplogOf } from '../../../driver/oplog.ts';
 
 const BOUNDED = { timeoutMS: MINUTE, readPreference: 'primaryPreferred' } as const;
 export const LOCAL = { ...BOUNDED, readConcern: { level: 'local' } } as const;
 const POSITION = { ...LOCAL, projection: { ts: 1, t: 1 } } as const;
-const NOTE_LIMIT: Millis = 2 * SECOND;
 const BATCH_BYTES: Bytes = 2 * MIB;
 /** The server limits a batch only by its number of entries, and to 16 MiB. */
 const FIRST_BATCH = 100;
 
 /** The first entry of a replica set has no term. */
-const position = ({ ts, t }: Document): Position => ({
+export const position = ({ ts, t }: Document): Position => ({
   ts: ts.toBigInt(),
   term: BigInt(Math.max(0, Number(t ?? 0))),
 });
@@ -29,26 +28,14 @@ export async function commitPoint(client: MongoClient): Promise<Position> {
   return position(lastWrite.majorityOpTime);
 }
 
-/** A time can be restored only if the archive has a later entry. Returns whether the note was committed. */
-export function appendNote(primary: MongoClient): Promise<boolean> {
-  const writeConcern = { w: 'majority', wtimeout: NOTE_LIMIT };
-  const command = { appendOplogNote: 1, data: { msg: 'oplog archive' }, writeConcern };
-  return primary
-    .db('admin')
-    .command(command, { timeoutMS: NOTE_LIMIT })
-    .then(
-      (reply) => reply['writeConcernError'] === undefined,
-      () => false,
-    );
-}
-
 export async function hasEntry(client: MongoClient, { ts, term }: Position): Promise<boolean> {
   const filter = { ts: new Timestamp(ts), t: Long.fromBigInt(term) };
   return (await oplogOf(client).findOne(filter, POSITION)) !== null;
 }
 
-export async function hasWritesSince(client: MongoClient, time: Millis): Promise<boolean> {
-  const filter = { ts: { $gte: new Timestamp(timestampAt(time)) }, op: { $ne: 'n' } };
+/** Whether an entry other than a no-op has this timestamp or a later one. */
+export async function hasWritesFrom(client: MongoClient, ts: bigint): Promise<boolean> {
+  const filter = { ts: { $gte: new Timestamp(ts) }, op: { $ne: 'n' } };
   return (await oplogOf(client).findOne(filter, POSITION)) !== null;
 }
 
@@ -95,10 +82,11 @@ export async function* batchesOf(
   client: MongoClient,
   from: Position,
   until: Position,
+  level: 'majority' | 'local',
 ): AsyncGenerator<Batch> {
   for (let [start, batchSize] = [from, FIRST_BATCH]; start.ts < until.ts; ) {
     const filter = { ts: { $gt: new Timestamp(start.ts), $lte: new Timestamp(until.ts) } };
-    const find = { find: OPLOG, filter, batchSize, singleBatch: true, readConcern: { level: 'majority' } };
+    const find = { find: OPLOG, filter, batchSize, singleBatch: true, readConcern: { level } };
     const { cursor } = await client.db('local').command(find, { ...BOUNDED, raw: true });
     const reply = new RawDocument(Buffer.from(cursor.buffer, cursor.byteOffset, cursor.length));
     const { entries, lastAt, count } = joinEntries(reply.rawField('firstBatch')!.value);

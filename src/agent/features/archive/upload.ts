@@ -1,8 +1,9 @@
 /** Brings the archive up to a member's commit point. */
 import type { MongoClient } from 'mongodb';
 import { SegmentDraft } from '../../../backup/archive/draft.ts';
-import type { Position } from '../../../backup/archive/layout.ts';
+import type { Position, Segment } from '../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../backup/archive/writer.ts';
+import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { type Bytes, MIB } from '../../../base/units.ts';
 import { batchesOf, findPosition, hasEntry, openTransactions } from './source.ts';
 
@@ -11,12 +12,15 @@ const SEGMENT_BYTES: Bytes = 4 * MIB;
 
 interface Upload {
   readonly writer: ArchiveWriter;
+  readonly files: StorageFiles;
   readonly member: MongoClient;
   readonly peers: () => readonly MongoClient[];
   readonly sharded: boolean;
   readonly until: Position;
+  /** `local` reads past the commit point. The caller must know that the entries up to `until` cannot be rolled back. */
+  readonly readConcern: 'majority' | 'local';
   /** Called after each segment. Returns whether to continue. */
-  readonly uploaded: (alsoByAnother: boolean) => Promise<boolean>;
+  readonly uploaded: (segment: Segment) => Promise<boolean>;
 }
 
 /** A member that has had an initial sync lacks entries that its peers still have. */
@@ -30,20 +34,28 @@ async function serverWith(entry: Position, { member, peers }: Upload): Promise<M
   return (await Promise.all(peers().map((peer) => links(peer).catch(() => undefined)))).find(Boolean);
 }
 
-/** Begins a new timeline if no member has the archive's last entry. */
-export async function uploadOplog(upload: Upload): Promise<void> {
-  const { writer, member, until } = upload;
-  const { tip } = writer;
+/** Uploads the entries after the known tip. Returns false if no member has the tip's last entry. */
+export async function continueTimeline(upload: Upload): Promise<boolean> {
+  const { tip } = upload.writer;
   const server = tip && (await serverWith(tip.end, upload));
-  if (tip && server) return copy(upload, server, tip.timeline, tip.end, await openTransactions(server, tip));
-  await writer.listAll();
+  if (tip === undefined || server === undefined) return false;
+  await copy(upload, server, tip.timeline, tip.end, await openTransactions(server, tip));
+  return true;
+}
+
+/** Continues the archive, or else begins a new timeline, whose number must follow all others in the storage. */
+export async function uploadOplog(upload: Upload): Promise<void> {
+  const { writer, files, member, until } = upload;
+  const { tip } = writer;
+  if (await continueTimeline(upload)) return;
+  await writer.listAll(files);
   const start = writer.tip?.key === tip?.key ? await findPosition(member, until) : null;
   if (start !== null) await copy(upload, member, (tip?.timeline ?? 0) + 1, start, new Set());
 }
 
 /** One segment is uploaded while the next is compressed, and the server reads a batch meanwhile. */
 async function copy(
-  { writer, sharded, until, uploaded }: Upload,
+  { writer, files, sharded, until, readConcern, uploaded }: Upload,
   server: MongoClient,
   timeline: number,
   start: Position,
@@ -51,12 +63,12 @@ async function copy(
 ): Promise<void> {
   let draft = new SegmentDraft(timeline, start, open);
   let uploading = Promise.resolve(true);
-  const batches = batchesOf(server, start, until);
+  const batches = batchesOf(server, start, until, readConcern);
   for (let next = await batches.next(); !next.done; ) {
     [next] = await Promise.all([batches.next(), draft.add(next.value, sharded)]);
     if (!next.done && draft.plainBytes < SEGMENT_BYTES) continue;
     if (!(await uploading)) return;
-    uploading = writer.add(draft).then(uploaded);
+    uploading = writer.add(files, draft).then(uploaded);
     // Its failure is thrown when it is awaited.
     uploading.catch(() => {});
     draft = new SegmentDraft(timeline, draft.end, open);
