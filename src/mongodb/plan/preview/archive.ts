@@ -1,7 +1,7 @@
 /** The restorable time that a change or an operation costs, for the warnings of `belay plan`. */
 import { lacks } from '../../../protocol/features.ts';
 import type { PlannerInput } from '../core/planner.ts';
-import { isFailing, mainLocation } from '../protection/backup/archive.ts';
+import { failureIn, mainLocation } from '../protection/backup/archive.ts';
 import { continuedLag, continuedSnapshots, locationOf } from '../protection/backup/coverage.ts';
 import { backupState } from '../protection/backup/state.ts';
 import type { PreviewStep } from './preview.ts';
@@ -34,8 +34,8 @@ function storageWarnings(input: PlannerInput): readonly string[] {
   const old = snapshots[0]?.status.storage;
   if (old === undefined || snapshots.some((each) => locationOf(input, each) === mainLocation(input)))
     return [];
-  const lag = continuedLag(input);
-  if (isFailing(lag)) return [`${lag.message}; unless ${old} recovers first, ${UNTIL_BASE}`];
+  const lag = failureIn(continuedLag(input));
+  if (lag !== null) return [`${lag.message}; unless ${old} recovers first, ${UNTIL_BASE}`];
   const outdated = input.all.find(
     ({ member, facts }) => member.role !== 'router' && lacks(facts, 'previousArchive'),
   );
@@ -59,12 +59,12 @@ function stepWarnings(input: PlannerInput, steps: readonly PreviewStep[]): reado
   const { desired, state } = input;
   if (!desired.backup?.pitr || backupState(state).base === null) return [];
   const verbs = steps.map(({ verb }) => verb);
-  const lag = continuedLag(input);
+  const lag = failureIn(continuedLag(input));
   return [
     ...(verbs.includes('addShard')
       ? [`the restorable range ends when the shard is added, and ${UNTIL_BASE}`]
       : []),
-    ...(isFailing(lag) ? backlogRisks(verbs).map((risk) => `${lag.message}; ${risk}`) : []),
+    ...(lag !== null ? backlogRisks(verbs).map((risk) => `${lag.message}; ${risk}`) : []),
   ];
 }
 

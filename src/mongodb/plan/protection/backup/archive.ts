@@ -186,13 +186,14 @@ export function archiveLag(input: PlannerInput, location: string | undefined): A
   };
 }
 
-export const isFailing = (lag: ArchiveProblem | null): lag is ArchiveProblem =>
-  lag !== null && lag.reason !== 'Starting';
+/** Ignores an archive that is only starting. */
+export const failureIn = (lag: ArchiveProblem | null): ArchiveProblem | null =>
+  lag?.reason === 'Starting' ? null : lag;
 
 /** The lag of the archive on the main storage, with its reason for BackupReady. */
 export function archiveObstacle(input: PlannerInput): Notice | null {
   const lag = archiveLag(input, mainLocation(input));
-  return isFailing(lag) ? { ...lag, reason: 'ArchiveBehind' } : lag;
+  return lag && { ...lag, reason: failureIn(lag) ? 'ArchiveBehind' : 'Starting' };
 }
 
 /** Half of an oplog is taken up by entries that are not archived. */

@@ -1,22 +1,15 @@
 /** Moves a database between PBM and the oplog archive. Each keeps saving the oplog until the other has a base backup. */
 
-import type { Millis } from '../../../../base/units.ts';
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
-import {
-  hasUploadedLastWrites,
-  isArchivedTo,
-  isArchiving,
-  LAST_UPLOAD_LIMIT,
-  lastUploaders,
-} from './archive.ts';
+import { isArchivedTo } from './archive.ts';
 import { backupsOf, baseBackups, hasArchive, storageOf, unfinishedBackups } from './catalog.ts';
 import { pbmStorageRefusal, storageObstacle } from './config.ts';
-import { continuedLag, continuedSnapshots, locationOf } from './coverage.ts';
 import { ownsPbm } from './existingPbm.ts';
 import { inventoryOf, pbmGoalsAcknowledged, pbmLeader } from './goals.ts';
 import { newMemberFields, previousTarget, shardRemovalFields } from './handover.ts';
+import { lastUploadFields } from './lastUpload.ts';
 import { isContinuous } from './policy.ts';
 import { rangeEndOf } from './ranges.ts';
 import { archivePruning } from './retention.ts';
@@ -46,36 +39,6 @@ function checkedTarget(input: PlannerInput, name: string): ArchiveTarget | undef
   return { storage: name, location: storage.location, revision, interval };
 }
 
-/** Since when the members have been uploading their last writes. They keep archiving while a suspension waits for other work. */
-function stoppingSince({ desired, state, observed, all, now }: PlannerInput): Millis | undefined {
-  const { archive, job } = backupState(state);
-  const deleting = desired.deleting !== null;
-  if (!deleting && !desired.suspend) return undefined;
-  const waits = desired.paused || job !== null || state.restore?.active || observed.maintenance?.length;
-  return archive?.stoppingSince ?? (all.some(isArchiving) && (deleting || !waits) ? now : undefined);
-}
-
-/** Pending from the start of the last upload until the members report it. A suspension keeps the result. */
-function isLastUploadPending(input: PlannerInput): boolean {
-  const { stoppingSince, lastUploadPending } = backupState(input.state).archive ?? {};
-  if (stoppingSince === undefined) return true;
-  return (
-    lastUploadPending === true &&
-    !continuedSnapshots(input).some((snapshot) => hasUploadedLastWrites(input, locationOf(input, snapshot)))
-  );
-}
-
-/** From a last upload that has failed or that no member can make, until the archive follows the writes again. */
-function holdsDeletion(input: PlannerInput): boolean {
-  const { desired, state, now } = input;
-  if (desired.deleting?.awaitsArchive !== true || continuedSnapshots(input).length === 0) return false;
-  const { holdsDeletion: held, stoppingSince } = backupState(state).archive ?? {};
-  if (held) return continuedLag(input) !== null;
-  if (stoppingSince === undefined) return !input.all.some(isArchiving) && !state.suspended;
-  const ended = Math.abs(now - stoppingSince) >= LAST_UPLOAD_LIMIT || !lastUploaders(input).some(isArchiving);
-  return ended && isLastUploadPending(input);
-}
-
 /** Adds a new target, and forgets a storage that the database has left once all of its oplog has expired. */
 function prunedArchives(input: PlannerInput, target: ArchiveTarget | undefined): ArchiveState['pruned'] {
   const known = backupState(input.state).archive?.pruned;
@@ -96,10 +59,9 @@ export function updateArchive(input: PlannerInput): State {
   const { archive, used } = backupState(state);
   const window = desired.backup?.continuous?.window ?? archive?.window;
   if (window === undefined) return state;
-  const held = holdsDeletion(input);
-  const since = held ? undefined : stoppingSince(input);
-  const target =
-    desired.deleting === null && since === undefined ? targetOf(input, archive?.target) : undefined;
+  const lastUpload = lastUploadFields(input);
+  const isStopping = desired.deleting !== null || lastUpload.stoppingSince !== undefined;
+  const target = isStopping ? undefined : targetOf(input, archive?.target);
   const obsolete = !isContinuous(input) && target === undefined && !backupsOf(input).some(hasArchive);
   if (obsolete && archivePruning(input).length === 0) {
     const { archive: _, ...backup } = backupState(state);
@@ -112,9 +74,7 @@ export function updateArchive(input: PlannerInput): State {
       pruned: prunedArchives(input, target),
       ...(target && { target }),
       ...(previous && { previous: checkedTarget(input, previous.storage) ?? previous }),
-      ...(since !== undefined && { stoppingSince: since }),
-      ...(since !== undefined && isLastUploadPending(input) && { lastUploadPending: true }),
-      ...(held && { holdsDeletion: true }),
+      ...lastUpload,
       ...newMemberFields(input),
       ...shardRemovalFields(input),
     },

@@ -1,7 +1,7 @@
 /** Whether a snapshot and an archive, on any storage, can restore the latest writes. */
 import { awaitsClone, restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { type ArchiveProblem, archiveLag, isArchivedTo, isFailing, mainLocation } from './archive.ts';
+import { type ArchiveProblem, archiveLag, failureIn, isArchivedTo, mainLocation } from './archive.ts';
 import { goodBackups, hasArchive, storageOf } from './catalog.ts';
 import { storageObstacle } from './config.ts';
 import { hasTakenOver } from './existingPbm.ts';
@@ -39,7 +39,7 @@ export const continuedLag = (input: PlannerInput): ArchiveProblem | null =>
 function storageProblem(input: PlannerInput, name = ''): ArchiveProblem | null {
   const lag = archiveLag(input, storageOf(input, name)?.location);
   const failure = storageObstacle(input, name);
-  if (lag !== null && lag.reason !== 'Starting') return lag;
+  if (failureIn(lag)) return lag;
   if (failure !== null && failure.reason !== 'Starting')
     return { reason: 'StorageFailing', message: failure.message };
   return lag && { ...lag, message: `not every replica set is uploading its oplog to BackupStorage ${name}` };
@@ -61,10 +61,14 @@ const hasWrites = ({ state }: PlannerInput): boolean =>
   !restoreOwnsPbm(state);
 
 /** Why the latest writes cannot be restored; null if they can. */
-export function unprotectedWrites(input: PlannerInput): ArchiveProblem | null {
+function unprotectedWrites(input: PlannerInput): ArchiveProblem | null {
   if (!isContinuous(input) || !hasWrites(input) || isSavedByPbm(input)) return null;
   const { stoppingSince, lastUploadPending } = backupState(input.state).archive ?? {};
-  const snapshots = continuedSnapshots(input);
+  // The range of a snapshot with a removed shard ends at the removal, even if the archive has not reached it yet.
+  const sets = input.state.replicaSets.map(({ name }) => name);
+  const snapshots = continuedSnapshots(input).filter(({ status: { replicaSets = [] } }) =>
+    replicaSets.every((name) => sets.includes(name)),
+  );
   if (snapshots.length === 0)
     return { reason: 'NoBase', message: 'new writes cannot be restored until a base snapshot succeeds' };
   if (stoppingSince === undefined && !input.state.suspended)
@@ -83,5 +87,5 @@ export function archiveProblem(input: PlannerInput): ArchiveProblem | null {
   const { state } = input;
   const stopped = backupState(state).archive?.stoppingSince !== undefined || restoreOwnsPbm(state);
   const lag = stopped ? null : archiveLag(input, mainLocation(input));
-  return isFailing(lag) ? lag : unprotectedWrites(input);
+  return failureIn(lag) ?? unprotectedWrites(input);
 }

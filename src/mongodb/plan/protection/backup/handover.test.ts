@@ -185,6 +185,18 @@ test('writes count as unprotected without a snapshot, and while its storage fail
   expect(db.problem).toBe('NoBase');
 });
 
+test('the oplog on the new storage is not pruned before its first snapshot', () => {
+  const db = new Archived();
+  const movedAt = db.now;
+  db.moveTo('second');
+  db.wait(3 * DAY);
+  db.snapshot('second');
+  const cutoffs = archivePruning(db.scene()).map(
+    (step) => step.kind === 'pruneOplog' && step.before < movedAt,
+  );
+  expect([db.expired(), cutoffs.includes(false), db.endReasons]).toEqual([[], false, [undefined]]);
+});
+
 test('a removed window ends the range with a reason, which the plan announces', () => {
   const db = new Archived();
   const { continuous: _, ...backup } = db.desired.backup!;

@@ -2,7 +2,7 @@
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { isOnLostHost } from '../../core/damage.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { archiveLag, isFailing, lagLimit, mainLocation } from './archive.ts';
+import { archiveLag, failureIn, lagLimit, mainLocation } from './archive.ts';
 import { baseBackups, goodBackups, storageOf, timeOf, wasChecked } from './catalog.ts';
 import { continuedLag, continuedSnapshots, locationOf } from './coverage.ts';
 import { rangeEndOf } from './ranges.ts';
@@ -92,7 +92,6 @@ export function shardRemovalFields(input: PlannerInput): Pick<ArchiveState, 'beh
     .map(({ name, othersFollowSince = now }) => ({ name, ...(othersFollow && { othersFollowSince }) }))
     .filter((shard) => hasOplogToArchive(input, shard));
   // A preview runs ahead of the reports, and restarts members without predicting their archivers.
-  const lag = continuedLag({ ...input, now: input.observed.at });
-  const behind = isFailing(lag) && lag.message;
+  const behind = failureIn(continuedLag({ ...input, now: input.observed.at }))?.message;
   return { ...(behind && { behind }), ...(removedShards.length > 0 && { removedShards }) };
 }

@@ -209,7 +209,7 @@ export interface ArchiveTarget {
   readonly interval: Millis;
 }
 
-export interface PrunedArchive {
+interface PrunedArchive {
   /** The oplog before this time is deleted. */
   readonly before: Millis;
   readonly done: boolean;
@@ -227,7 +227,7 @@ export interface RemovedShard {
 export interface ArchiveState {
   readonly window: Millis;
   readonly target?: ArchiveTarget;
-  /** An earlier target. The members keep archiving to it until `target` has a base snapshot. */
+  /** An earlier target, which gets the oplog until `target` has a base snapshot. It also outlasts a suspension. */
   readonly previous?: ArchiveTarget;
   /** The start of the last upload before a deletion or suspension. */
   readonly stoppingSince?: Millis;

@@ -5,7 +5,7 @@ import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
-import { archiveObstacle, isArchiving, isFailing } from '../backup/archive.ts';
+import { archiveObstacle, failureIn, isArchiving } from '../backup/archive.ts';
 import { continuedLag } from '../backup/coverage.ts';
 import { inventoryOf, pbmLeader } from '../backup/goals.ts';
 import { isContinuous } from '../backup/policy.ts';
@@ -350,7 +350,7 @@ export const unsavedOplogWarning = (input: PlannerInput, restore: ActiveRestore)
   restore.switches &&
   restore.failure === undefined &&
   !(isContinuous(input)
-    ? restore.stage === 'saveArchive' || (canSaveArchive(restore, input) && !isFailing(continuedLag(input)))
+    ? restore.stage === 'saveArchive' || (canSaveArchive(restore, input) && !failureIn(continuedLag(input)))
     : canSaveOplog(restore, input) && (supports(pbmLeader(input)?.facts, 'saveOplog') || isSlicing(input)))
     ? 'the latest writes before the restore may be missing from the saved oplog'
     : null;
