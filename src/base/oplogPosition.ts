@@ -28,3 +28,7 @@ export const formatPoint = ({ time, increment }: RestorePoint): string =>
   `${formatMoment(time)}${increment === undefined ? '' : ` (before position ${time / SECOND}:${increment})`}`;
 
 export const formatPosition = (ts: bigint): string => `${ts >> 32n}:${ts & 0xffff_ffffn}`;
+
+/** The first timestamp that a restore to the point leaves out. */
+export const timestampOf = ({ time, increment = 0 }: RestorePoint): bigint =>
+  (BigInt(Math.floor(time / SECOND)) << 32n) + BigInt(increment);

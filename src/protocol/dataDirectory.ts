@@ -60,3 +60,6 @@ export type DiscardDataCommand = UnionOf<typeof dataDirectoryCommands>;
 
 /** The `codeName` with which `dropData` asks to be sent again. Its message says what is left. */
 export const STILL_DROPPING = 'StillDropping';
+
+/** Whether a restore lies between these election terms. Every restore raises the term to its epoch. */
+export const isLaterHistory = (from: number, to: number): boolean => to - from >= EPOCH_STEP / 2;

@@ -74,6 +74,8 @@ export const FEATURES = [
   'oplogArchive',
   /** Archives the oplog to two storages at once. */
   'previousArchive',
+  /** Restores to the position that follows the last archived entry. */
+  'lastPosition',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -38,6 +38,7 @@ export const ALERT_TYPES = [
   'ArchiveBehind',
   'ArchiveOplogRunningOut',
   'RestorableRangeEnded',
+  'ClockSkew',
   'Test',
 ] as const;
 export type AlertType = (typeof ALERT_TYPES)[number];

@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { type Bytes, formatBytes, GIB, HOUR, type Millis } from '../base/units.ts';
+import { opTime } from './archive.ts';
 import { backupOrigin } from './backupOrigin.ts';
 import { databaseSettings } from './recordedSettings.ts';
 import { flag, list, number, object, record, secretText, text, time, type UnionOf } from './schema.ts';
@@ -54,9 +55,6 @@ export type SnapshotRepository = z.output<typeof snapshotRepository>;
 
 /** Used as a file name and as a restic tag. */
 export const snapshotName = text.regex(/^snapshot-[\w-]+$/);
-
-/** The position of an oplog entry: the two parts of its `ts`, and its `t`. */
-const opTime = object({ seconds: z.uint32(), increment: z.uint32(), term: z.int() });
 
 /** What only the control plane knows about the database. */
 const snapshotSource = object({
@@ -128,6 +126,8 @@ export const snapshotMetadata = object({
   ...methodFields,
   startedAt: time,
   finishedAt: time,
+  /** When the data was captured, by the agent's clock. The timestamp of `lastWrite` can be ahead of that. */
+  capturedAt: time.exactOptional(),
   /** Of a sharded cluster. The sizes above are then totals, the lock is the longest, and the rest is of the config servers. */
   cluster: clusterSnapshot.exactOptional(),
 });

@@ -163,6 +163,12 @@ groups:
         annotations:
           summary: The recovery window of {{ $labels.namespace }}/{{ $labels.database }} has a new gap
           description: Run belay describe mongodb {{ $labels.database }} -n {{ $labels.namespace }}
+      - alert: BelayClockSkew
+        expr: max by (namespace, database) (belay_oplog_clock_skew) == 1
+        labels: { severity: warning }
+        annotations:
+          summary: A wrong clock keeps recent times of {{ $labels.namespace }}/{{ $labels.database }} from being restored
+          description: Run belay describe mongodb {{ $labels.database }} -n {{ $labels.namespace }}
       - alert: BelayDrillFailed
         expr: max by (namespace, database) (belay_drill_failed) == 1
         for: 1m

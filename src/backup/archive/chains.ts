@@ -1,10 +1,13 @@
 /** Which segments continue each other, and which times they can restore. */
 
+import { SECOND } from '../../base/units.ts';
 import { SEGMENT_LOST } from '../../protocol/archive.ts';
 import { OPLOG_NOT_SAVED, type PbmRange } from '../../protocol/pbm.ts';
 import { splitRanges, UNCHECKED } from '../oplog/breaks.ts';
 import { FCV_CHANGED, RESTORED } from '../oplog/operation.ts';
+import { timestampAt } from '../oplog/space.ts';
 import { timeOf } from '../storage/layout.ts';
+import { clockMarkOf, uncertainPeriods } from './clockSkew.ts';
 import { type Position, type Segment, samePosition } from './layout.ts';
 
 const BREAK_REASONS: ReadonlyMap<string, string> = new Map([
@@ -41,18 +44,50 @@ export function chainsOf(segments: readonly Segment[]): readonly Chain[] {
   return chains;
 }
 
+const opTimeOf = ({ ts, term }: Position): NonNullable<PbmRange['first']> => ({
+  seconds: Number(ts >> 32n),
+  increment: Number(ts & 0xffff_ffffn),
+  term: Number(term),
+});
+
+/** The timestamp before which the chain has every write, and the outcome of every prepared transaction. */
+function limitOf(chain: Chain): bigint {
+  const settled = chain.findLast(({ openSince }) => openSince === undefined);
+  const afterSettled = settled === undefined ? 0n : settled.end.ts + 1n;
+  const beforeOpen = timestampAt(chain.at(-1)?.openSince ?? 0);
+  return afterSettled > beforeOpen ? afterSettled : beforeOpen;
+}
+
+function rangesOfChain(chain: Chain, endReason: string | undefined): readonly PbmRange[] {
+  const [first, last, limit] = [chain[0]!.start, chain.at(-1)!, limitOf(chain)];
+  const breaks = chain
+    .flatMap((segment) => (clockMarkOf(segment) ? [] : (segment.break ?? [])))
+    .map(({ kind, ...period }) => ({ ...period, reason: BREAK_REASONS.get(kind) ?? kind }));
+  const periods = uncertainPeriods(chain);
+  const mark = clockMarkOf(last);
+  return splitRanges([{ start: timeOf(first.ts), end: timeOf(limit) }], { ...UNCHECKED, breaks }).map(
+    (range) => {
+      const reachesEnd = range.endReason === undefined && range.end === timeOf(limit);
+      const uncertain = periods.filter(({ from, to }) => from < range.end && to > range.start);
+      return {
+        ...(endReason && { endReason }),
+        ...range,
+        first: opTimeOf(first),
+        limit: opTimeOf({ ts: reachesEnd ? limit : timestampAt(range.end), term: last.end.term }),
+        ...(mark && { writtenAt: Math.min(range.end, mark.to - SECOND) }),
+        ...(uncertain.length > 0 && { uncertain }),
+      };
+    },
+  );
+}
+
 export const archiveRanges = (segments: readonly Segment[]): readonly PbmRange[] =>
   chainsOf(segments).flatMap((chain, index, all) => {
-    const [start, last, next] = [timeOf(chain[0]!.start.ts), chain.at(-1)!, all[index + 1]?.[0]];
-    const breaks = chain
-      .flatMap((segment) => segment.break ?? [])
-      .map(({ kind, ...period }) => ({ ...period, reason: BREAK_REASONS.get(kind) ?? kind }));
-    const endReason = next && (next.timeline === last.timeline ? SEGMENT_LOST : OPLOG_NOT_SAVED);
-    const end = last.openSince ?? timeOf(last.end.ts);
-    return splitRanges([{ start, end }], { ...UNCHECKED, breaks }).map((range) => ({
-      ...(endReason && { endReason }),
-      ...range,
-    }));
+    const next = all[index + 1]?.[0];
+    return rangesOfChain(
+      chain,
+      next && (next.timeline === chain[0]!.timeline ? SEGMENT_LOST : OPLOG_NOT_SAVED),
+    );
   });
 
 /** The segments after a position, in its timeline. Without a term, the position is anywhere in its second. */

@@ -18,7 +18,7 @@ const SEGMENT = new RegExp(
 
 export type Position = Readonly<Cursor>;
 
-/** A period that no restore can cross. */
+/** A period that no restore can cross, unless its kind is `CLOCK_MARK`. */
 export interface SegmentBreak {
   readonly kind: string;
   readonly from: Millis;
@@ -40,6 +40,8 @@ export interface SegmentContents {
 
 export interface Segment extends SegmentContents, StoredFile {
   readonly keyId: string;
+  /** It stands for several files, which can span any time. */
+  readonly isJoined?: true;
 }
 
 export const directoryOf = (set: string): string => `${ARCHIVE}${set}/`;

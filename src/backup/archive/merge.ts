@@ -2,12 +2,14 @@
  * Merges segments, so that their number does not depend on the upload interval. One pass writes a merged segment. A later pass
  * reads it back and deletes its parts, so a listing that runs meanwhile sees at least one of the two.
  */
+
 import { crc32 } from 'node:zlib';
 import { type Bytes, DAY, MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import { inBatches, type StorageFiles, type StoredFile } from '../storage/files.ts';
-import { listFiles, timeOf } from '../storage/layout.ts';
+import { listFiles } from '../storage/layout.ts';
 import { type Chain, chainsOf, contains } from './chains.ts';
+import { joinRuleOf, mergedMark, mergeTimeOf } from './clockSkew.ts';
 import { framesOf } from './frames.ts';
 import type { ArchiveKeys, Data } from './keys.ts';
 import { directoryOf, type Segment, segmentKey, segmentsAmong } from './layout.ts';
@@ -19,12 +21,12 @@ const MERGED_BY_DAY: Bytes = 4 * MIB;
 /** Splits a chain into runs of segments with the same slot. A segment whose slot is null stays alone. */
 export function runsOf(chain: Chain, slotOf: (segment: Segment) => number | null): readonly Chain[] {
   const runs: Segment[][] = [];
+  const mayJoin = joinRuleOf(chain);
   let previous: number | null = null;
   for (const segment of chain) {
     const slot = slotOf(segment);
     const run = slot !== null && slot === previous ? runs.at(-1) : undefined;
-    // A segment's name can record only one break, so two segments with breaks are not joined.
-    if (run && !(segment.break && run.some((other) => other.break))) run.push(segment);
+    if (run && mayJoin(run, segment)) run.push(segment);
     else runs.push([segment]);
     previous = slot;
   }
@@ -35,17 +37,19 @@ export function runsOf(chain: Chain, slotOf: (segment: Segment) => number | null
 export const joinRun = (run: Chain): Segment => ({
   ...run.at(-1)!,
   start: run[0]!.start,
-  break: run.find((segment) => segment.break)?.break,
+  ...(run.length > 1 && { isJoined: true }),
+  break: mergedMark(run) ?? run.find((segment) => segment.break)?.break,
   plainBytes: run.reduce((sum, { plainBytes }) => sum + plainBytes, 0),
 });
 
 /** Runs of segments that start in one period or, if they are small, on one day. The newest period and day may still grow. */
 export function mergeGroups(segments: readonly Segment[], period: Millis): readonly Chain[] {
   const chains = chainsOf(segments);
-  const newest = timeOf(chains.at(-1)?.at(-1)?.start.ts ?? 0n);
+  const tip = chains.at(-1)?.at(-1);
+  const newest = tip === undefined ? 0 : mergeTimeOf(tip);
   const groupsBy = (length: Millis, limit: Bytes): readonly Chain[] => {
     const slotOf = (segment: Segment): number | null => {
-      const slot = Math.floor(timeOf(segment.start.ts) / length);
+      const slot = Math.floor(mergeTimeOf(segment) / length);
       return slot !== Math.floor(newest / length) && segment.size <= limit && !segment.cold ? slot : null;
     };
     return chains.flatMap((chain) => runsOf(chain, slotOf)).filter((run) => run.length > 1);

@@ -1,4 +1,5 @@
 /** The saved oplog of a replica set, from the archive or from PBM's chunks. */
+
 import { Timestamp } from 'mongodb';
 import type { Secret } from '../../base/secret.ts';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
@@ -85,9 +86,10 @@ export async function savedSpace(
   oplog: SavedOplog,
   from: Millis,
   to: Millis,
+  increment = 0,
 ): Promise<Bytes> {
   return (await savedFiles(files, oplog, { ts: timestampAt(from), term: 0n }, to))
-    .filter(({ start }) => start < timestampAt(to))
+    .filter(({ start }) => start < timestampAt(to, increment))
     .reduce((sum, { size, suffix }) => sum + replaySpace(size, suffix), 0);
 }
 

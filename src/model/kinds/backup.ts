@@ -22,6 +22,32 @@ import {
 } from './mongodbParts.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
 
+/** What the timestamps of the oplog add to a range of times. */
+const oplogRangeFields = {
+  latest: z
+    .strictObject({
+      position: z.string().describe('The oplogPosition that restores every archived write.'),
+      time: timestampText().describe('Approximate time of the last of these writes.'),
+    })
+    .optional()
+    .describe('The end of the oplog archive that follows the snapshot.'),
+  uncertainTimes: z
+    .array(
+      z.strictObject({
+        from: timestampText().describe('Last exact time before the period.'),
+        to: timestampText().describe('First exact time after the period.'),
+        seenInFuture: z
+          .boolean()
+          .optional()
+          .describe("The saved oplog was ahead of the control plane's clock."),
+      }),
+    )
+    .optional()
+    .describe(
+      'Periods in which a wrong clock made the timestamps differ from the time of day. Only an oplogPosition restores into them.',
+    ),
+};
+
 const bucket = checkedText('belay-backups', (text) =>
   /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(text)
     ? undefined
@@ -236,6 +262,7 @@ const storageStatus = z.strictObject({
         problem: z.string().optional().describe('Why it cannot be restored in full.'),
         restorableUntil: timestampText().optional().describe('End of the stored oplog that follows it.'),
         rangeEndReason: z.string().optional().describe('Why later oplog does not extend its range.'),
+        ...oplogRangeFields,
       }),
     )
     .optional()
@@ -270,6 +297,7 @@ const snapshotFields = {
   id: z.string().describe('ID of the snapshot in the restic repository.'),
   path: z.string().describe('The data directory within the snapshot.'),
   member: z.string().describe('Member whose files were copied.'),
+  term: z.int().optional().describe('Election term of the last write in the files.'),
   restoredBytes: z.number().describe('Size of the files once they are restored.'),
   addedBytes: z.number().describe('Bytes that the snapshot added to the storage.'),
   lockedMillis: z.number().describe('Time for which the member was under fsyncLock, in milliseconds.'),
@@ -367,12 +395,17 @@ const backupStatus = z.strictObject({
   startedAt: timestampText().optional().describe('Start time.'),
   finishedAt: timestampText().optional().describe('Completion time.'),
   restoreTo: timestampText().optional().describe('Point in time at which the backup is consistent.'),
+  oplogPosition: z
+    .string()
+    .optional()
+    .describe('The backup has the writes before this oplog timestamp, "SECONDS:INCREMENT".'),
   restorableUntil: timestampText()
     .optional()
     .describe(
       'Latest point in time that this backup can be restored to, using the contiguous oplog after it.',
     ),
   rangeEndReason: z.string().optional().describe('Why later oplog does not extend restorableUntil.'),
+  ...oplogRangeFields,
   problem: z
     .strictObject({
       reason: z

@@ -35,7 +35,9 @@ export function unsavedWritesText({ metadata, spec, status }: Database): string 
   const { problem, previousStorage } = status?.backup?.archive ?? {};
   const runs = status?.backup?.pitr === (status?.phase === 'Suspended' ? 'Starting' : 'Running');
   const follows = problem === undefined && (runs || previousStorage !== undefined);
-  if (follows && last !== undefined && last.endReason === undefined) return null;
+  const isOpen =
+    status?.backup?.latestPosition !== undefined || (last !== undefined && last.endReason === undefined);
+  if (follows && isOpen) return null;
   const cause =
     problem ?? status?.conditions?.find(({ type, status }) => type === 'BackupReady' && status !== 'True');
   return `the writes to ${metadata.name}${last ? ` after ${last.to}` : ''} cannot be restored${cause ? `: ${cause.message}` : ' yet'}`;

@@ -210,6 +210,17 @@ const backupSummarySchema = z.strictObject({
       }),
     )
     .describe('Time ranges for point-in-time recovery, oldest first.'),
+  latestPosition: z
+    .string()
+    .optional()
+    .describe('The oplogPosition that restores every archived write. Absent if the newest range has ended.'),
+  clockSkew: z
+    .strictObject({
+      from: timestampText().describe('Last exact time before the period.'),
+      to: timestampText().describe('First exact time after the period.'),
+    })
+    .optional()
+    .describe('A current or recent period that cannot be restored by time, because a clock was wrong.'),
   pitr: z
     .enum(['Disabled', 'WaitingForBase', 'Starting', 'Running'])
     .describe('Whether the oplog is being saved.'),

@@ -20,7 +20,12 @@ type Action =
   | { readonly action: 'ForceReconfig' }
   /** Belay forces no configuration on a replica set that it shares with external members. */
   | { readonly action: 'ForceReconfigManually' }
-  | { readonly action: 'RestoreBackup'; readonly backup: string; readonly time?: string }
+  | {
+      readonly action: 'RestoreBackup';
+      readonly backup: string;
+      readonly time?: string;
+      readonly position?: string;
+    }
   | { readonly action: 'UndoRestore'; readonly restore: string }
   | { readonly action: 'CancelOperation'; readonly operation: string }
   | { readonly action: 'CancelBackup'; readonly backup: string }
@@ -153,6 +158,7 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
         '--backup',
         remedy.backup,
         ...option('--time', remedy.time),
+        ...option('--position', remedy.position),
       );
     case 'UndoRestore':
       return belay(namespace, 'restore', 'undo', remedy.restore);
@@ -237,7 +243,11 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'ForceReconfig':
       return operation('ForceReconfig', { acknowledge: 'LoseUnreplicatedWrites' });
     case 'RestoreBackup':
-      return kubectlCreate(namespace, name, 'Restore', { backup: remedy.backup, pointInTime: remedy.time });
+      return kubectlCreate(namespace, name, 'Restore', {
+        backup: remedy.backup,
+        pointInTime: remedy.time,
+        oplogPosition: remedy.position,
+      });
     case 'UndoRestore':
       return kubectlCreate(namespace, name, 'Restore', { undo: remedy.restore });
     case 'CancelOperation':

@@ -26,6 +26,8 @@ const TRANSIENT = [
   'stage',
   'progress',
   'restorableUntil',
+  'latest',
+  'uncertainTimes',
   'currentMember',
   'releasedPod',
   'attempts',

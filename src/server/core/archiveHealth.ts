@@ -1,5 +1,7 @@
 /** What notifications and metrics read about the oplog archive from a database's status. */
+
 import type { MongoDBStatus } from '../../model/index.ts';
+import { WRONG_CLOCK } from '../../model/kinds/clockSkew.ts';
 import { SEGMENT_LOST } from '../../protocol/archive.ts';
 
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
@@ -7,7 +9,7 @@ type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 /** The ends of ranges that follow from a user's request to Belay. */
 const REQUESTED = /restored|other data|feature compatibility|shard was added|window was removed/;
 
-/** The ranges that ended unexpectedly, each with the beginning of the next. */
+/** The ranges that ended unexpectedly, each with the beginning of the next. A wrong clock has its own alert. */
 export function archiveGaps({
   backup,
 }: Partial<MongoDBStatus>): readonly (Range & { readonly resumedAt: string | undefined })[] {
@@ -18,7 +20,9 @@ export function archiveGaps({
   return [...backup.restorable, ...empty]
     .sort((a, b) => Date.parse(a.from) - Date.parse(b.from))
     .map((range, index, all) => ({ ...range, resumedAt: all[index + 1]?.from }))
-    .filter(({ endReason }) => endReason !== undefined && !REQUESTED.test(endReason));
+    .filter(
+      ({ endReason }) => endReason !== undefined && endReason !== WRONG_CLOCK && !REQUESTED.test(endReason),
+    );
 }
 
 const reasonOf = ({ conditions }: Partial<MongoDBStatus>): string =>

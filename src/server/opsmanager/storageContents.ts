@@ -140,10 +140,10 @@ export async function resolveDataSource(
   const entries = await contentsOf(deps, await storageNamed(call, wanted.storage), RESTORED_FOR, '');
   const chosen = selectInStorage(entries.map(candidateOf), wanted, project.namespace);
   if (!chosen.ok) throw invalidRequest([{ path: 'spec.dataSource', message: chosen.error }]);
-  const { backup, pointInTime } = chosen.value;
+  const { backup, pointInTime, oplogPosition } = chosen.value;
   audit.changed = (await importBackup(deps.store, backup.listed)) !== null;
   audit.target = `Backup/${backup.name}`;
-  const { oplogPosition, pauseExpiry } = wanted;
+  const { pauseExpiry } = wanted;
   return { dataSource: { backup: backup.name, pointInTime, oplogPosition, pauseExpiry } };
 }
 
@@ -178,7 +178,7 @@ export async function backupForTime(
   const invalid = (message: string): Error => invalidRequest([{ path: `spec.${field}`, message }]);
   const point = pointOf({ [field]: format.safeParse(spec[field]).data });
   if (point === undefined) throw invalid(`must be ${example}, or set spec.backup`);
-  const wanted = { database, uid, time: point.time };
+  const wanted = { database, uid, ...point };
   const select = selectorFor({
     namespaces: listAt(spec, 'namespaces'),
     restoreAs: textAt(spec, 'restoreAs'),

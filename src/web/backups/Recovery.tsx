@@ -3,9 +3,10 @@
 import { Button, Checkbox, Group, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
+import { parsePosition } from '../../base/oplogPosition.ts';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import {
-  latestTimeOf,
+  hasOplog,
   rangeNote,
   reachOf,
   selectBackup,
@@ -50,7 +51,7 @@ export function Recovery({
   );
   const oplogEnd = Math.max(
     0,
-    ...points.filter((each) => each.type === 'snapshot' && latestTimeOf(each)).map(reachOf),
+    ...points.filter((each) => each.type === 'snapshot' && hasOplog(each)).map(reachOf),
   );
   const search = useWriteSearch(database, oplogEnd);
   if (points.length === 0) return null;
@@ -59,9 +60,10 @@ export function Recovery({
     choose({ ...atTime(write.time), ...(write.backup && { backup: write.backup }), before: write });
   const ranges = database.status?.backup?.restorable ?? [];
   const time = choice.time === undefined ? undefined : Date.parse(`${choice.time}Z`);
+  const point = parsePosition(before?.position ?? '') ?? { time };
   const found = Number.isNaN(time)
     ? ({ ok: false, error: 'Enter a date and time.' } as const)
-    : selectBackup(points, { database: name, uid, backup: choice.backup, time });
+    : selectBackup(points, { database: name, uid, backup: choice.backup, ...point });
   const chosen = points.find((each) => found.ok && each.name === found.value.name);
   const source = chosen && {
     backup: chosen.name,
@@ -69,7 +71,7 @@ export function Recovery({
       ? { oplogPosition: before.position }
       : time !== undefined && { pointInTime: formatMoment(time) }),
   };
-  const snapshot = source && selectSnapshot(points, { database: name, uid, backup: choice.backup, time });
+  const snapshot = source && selectSnapshot(points, { database: name, uid, backup: choice.backup, ...point });
   const clone = (): void => {
     const spec = specForBackup(chosen!, undefined, database.spec, {
       storage: database.spec.storage,

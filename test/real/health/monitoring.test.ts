@@ -170,6 +170,7 @@ const SCENARIOS: readonly (readonly [
     { backup_last_success_timestamp_seconds: -100_000, backup_restorable_until_timestamp_seconds: 0 },
   ],
   [['ArchiveBehind', 'ArchiveOplogRunningOut'], { archive_behind: 1, archive_oplog_running_out: 1 }],
+  [['ClockSkew'], { oplog_clock_skew: 1 }],
   [['RestorableRangeEnded'], { archive_last_gap_timestamp_seconds: '0+0x100 5000+0x20' }],
   [[], { archive_last_gap_timestamp_seconds: 5000 }],
   [['ReconcilesFailing'], { engine_pass_failures_total: '0+1x120' }],

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type MongoClient, Timestamp } from 'mongodb';
+import { Binary, Long, type MongoClient, Timestamp } from 'mongodb';
 import { readEntries } from '../../../backup/oplog/live.ts';
 import { clusterBreakOf } from '../../../backup/oplog/operation.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
@@ -14,6 +14,7 @@ import { forget } from '../../../backup/restic/repository.ts';
 import { compressed } from '../../../backup/storage/compress.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { withStorage } from '../../../backup/stored/run.ts';
+import { CLOCK_TOLERANCE } from '../../../base/uncertainTimes.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { compareSeries } from '../../../model/mongodb/series.ts';
 import {
@@ -96,6 +97,9 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
   // A change that this check misses is in the oplog, which ends later.
   await retried(context, () => checkCluster(context));
   const seconds = Math.max(...context.job.parts.map(({ lastWrite }) => lastWrite.seconds)) + 1;
+  for (const { replicaSet } of context.job.parts)
+    await retried(context, () => context.withPrimary(replicaSet, (client) => advanceTo(client, seconds)));
+  const capturedAt = Date.now();
   const parts = [];
   for (const part of context.job.parts) {
     const { id, addedBytes } = await retried(context, () => saveOplog(context, part, seconds));
@@ -126,6 +130,7 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
     addedBytes: parts.reduce((sum, part) => sum + part.addedBytes, 0),
     lockedMillis: Math.max(...parts.map((part) => part.lockedMillis)),
     startedAt,
+    capturedAt,
     finishedAt: Date.now(),
     cluster: { restoreTo: seconds * SECOND, parts },
   };
@@ -151,6 +156,19 @@ async function checkCluster({ job: { parts }, ...cluster }: Completion): Promise
     throw new Inconsistent(
       'a collection is being resharded or moved; take a snapshot when that has finished',
     );
+}
+
+/**
+ * After a clock was ahead, the cluster time stands still until the time of day reaches it. This moves it on by the one second
+ * that the snapshot needs. An internal client may send a cluster time without a signature, and `settle` checks the result.
+ */
+async function advanceTo(client: MongoClient, seconds: number): Promise<void> {
+  if (seconds * SECOND - Date.now() <= CLOCK_TOLERANCE) return;
+  const signature = { hash: new Binary(Buffer.alloc(20)), keyId: Long.ZERO };
+  await client.withSession((session) => {
+    session.advanceClusterTime({ clusterTime: new Timestamp({ t: seconds, i: 0 }), signature });
+    return client.db('admin').command({ ping: 1 }, { session, timeoutMS: MINUTE });
+  });
 }
 
 /** A majority-committed entry after which no write before `limit` can follow, nor the outcome of a transaction prepared by then. */

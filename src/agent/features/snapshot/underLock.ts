@@ -23,7 +23,10 @@ export interface LockOptions {
   readonly bound?: { readonly guard: UnlockGuard; readonly limit: Millis; readonly stalls: boolean };
 }
 
-export type Locked = Pick<SnapshotMetadata, 'mongodbVersion' | 'fcv' | 'lockedMillis' | 'stalledWrites'> & {
+export type Locked = Pick<
+  SnapshotMetadata,
+  'mongodbVersion' | 'fcv' | 'lockedMillis' | 'stalledWrites' | 'capturedAt'
+> & {
   readonly lastWrite: Position;
 };
 
@@ -59,6 +62,7 @@ export async function underLock<T>(
     // The work may take a while to stop, and the member must not wait for that.
     signal.addEventListener('abort', () => void member.lock.release());
     const [lastWrite, versions] = await Promise.all([server.lastWrite(), server.versions()]);
+    const capturedAt = Date.now();
     void watch(new LockWatch(server, interrupts, lastWrite.ts), signal).then((reason) =>
       ended.abort(new Error(`given up: ${reason}`)),
     );
@@ -71,7 +75,7 @@ export async function underLock<T>(
     await unlock(member);
     return [
       result,
-      { ...versions, ...stalls, lastWrite, lockedMillis: Math.round(performance.now() - began) },
+      { ...versions, ...stalls, lastWrite, capturedAt, lockedMillis: Math.round(performance.now() - began) },
     ];
   } finally {
     clearTimeout(timer);

@@ -94,11 +94,11 @@ export async function* saved(
 /** The estimated disk space for replaying the saved oplog. */
 export async function spaceToReplay(
   context: RecoveryContext,
-  { source, time, skipChecks }: Target,
+  { source, time, increment, skipChecks }: Target,
 ): Promise<Bytes> {
   if (time === undefined || skipChecks) return 0;
   return withStorage(source.storage, context.signal, (files) =>
-    savedSpace(files, source, source.restoreTo, time),
+    savedSpace(files, source, source.restoreTo, time, increment),
   );
 }
 

@@ -140,6 +140,8 @@ export async function* savedEntries(
     done += size;
     if (end > covered) covered = end;
   }
-  if (covered < limit || needsMore?.()) refuseDamage();
-  if (covered < limit) throw after('no oplog is saved', OPLOG_MISSING);
+  // No entry can lie between the last saved one and the next increment.
+  const endsEarly = covered + (increment ? 1n : 0n) < limit;
+  if (endsEarly || needsMore?.()) refuseDamage();
+  if (endsEarly) throw after('no oplog is saved', OPLOG_MISSING);
 }

@@ -31,7 +31,9 @@ export function cloneWarnings(
       `the clone stops at ${formatMoment(end)}, but ${source?.name} can be restored up to ${formatMoment(reachOf(best.value))}; for that, clone with --backup ${best.value.name} --time latest`,
     );
   if (time === LATEST && database !== null && database.metadata.uid === source?.uid) {
-    const cause = database.status?.backup?.restorable.at(-1)?.endReason ?? unsavedWritesText(database);
+    const { restorable, latestPosition } = database.status?.backup ?? {};
+    const endReason = latestPosition === undefined ? restorable?.at(-1)?.endReason : undefined;
+    const cause = endReason ?? unsavedWritesText(database);
     if (cause !== null)
       warnings.push(
         `the clone stops at ${formatMoment(end)}, and may differ from the current data of ${source.name}: ${cause}`,

@@ -10,7 +10,9 @@ import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
 import {
   type Candidate,
-  latestTimeOf,
+  latestProblem,
+  latestTargetOf,
+  type RestoreTarget,
   selectorFor,
 } from '../../../mongodb/plan/protection/backup/selection.ts';
 import { specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
@@ -55,26 +57,29 @@ export const findDatabase = (context: Context, name: string): Promise<ApiObject<
     throw error;
   });
 
-/** The value of --time, with `latest` resolved for this backup. */
-async function pointInTimeOf(
+/** The values of --time and --position, with `latest` resolved for this backup. */
+async function targetOf(
   { client, namespace }: Context,
   backup: string,
   options: Options,
-): Promise<string | undefined> {
-  if (options['time'] !== LATEST) return text(options, 'time');
+): Promise<RestoreTarget> {
+  const oplogPosition = text(options, 'position');
+  if (options['time'] !== LATEST) return { pointInTime: text(options, 'time'), oplogPosition };
   const object = await getObject(client, 'backups', text(options, 'backupNamespace') ?? namespace, backup);
   if (object.status?.state === 'Missing')
     throw new BelayError('Refused', `backup ${backup} is Missing, so the end of its oplog is unknown`, {
       retry: 'later',
       fix: 'bring its files back and wait for the next storage check, or omit --time',
     });
-  return latestTimeOf(candidateOf(object));
+  const problem = latestProblem(candidateOf(object));
+  if (problem !== null) throw refused(problem, 'to restore to a time, pass it as --time');
+  return latestTargetOf(candidateOf(object));
 }
 
 async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
   const latest = options['time'] === LATEST;
   const oplogPosition = text(options, 'position');
-  const time = latest ? undefined : pointOf({ pointInTime: text(options, 'time'), oplogPosition })?.time;
+  const point = latest ? undefined : pointOf({ pointInTime: text(options, 'time'), oplogPosition });
   const candidates = await listCandidates(context);
   const source = await findDatabase(context, database);
   // The server looks for the files of a Missing backup again.
@@ -90,13 +95,15 @@ async function chooseBackup(context: Context, database: string, options: Options
       uid: source?.metadata.uid,
       backup: text(options, 'backup'),
       // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
-      time: flag(options, 'skipChecks') && options['backup'] !== undefined ? undefined : time,
+      ...(flag(options, 'skipChecks') && options['backup'] !== undefined ? {} : point),
       latest,
     },
   );
   if (chosen.ok) return chosen.value;
   const wait =
-    options['backup'] === undefined ? unsavedOplogFix(source, time ?? Number.NaN, context.now()) : undefined;
+    options['backup'] === undefined
+      ? unsavedOplogFix(source, point?.time ?? Number.NaN, context.now())
+      : undefined;
   throw refused(
     chosen.error,
     wait ?? `list the backups with: ${belay(context.namespace, 'backup', 'list', '-o', 'wide')}`,
@@ -169,8 +176,7 @@ async function createRestore(
   await runRestore(context, database, options, {
     backup,
     backupNamespace,
-    pointInTime: await pointInTimeOf(context, backup, options),
-    oplogPosition,
+    ...(await targetOf(context, backup, options)),
     namespaces,
     restoreAs,
   });
@@ -222,7 +228,7 @@ async function clone(
   [source = '', name = '']: readonly string[],
 ): Promise<void> {
   const backup = await chooseBackup(context, source, options);
-  const pointInTime = await pointInTimeOf(context, backup.name, options);
+  const target = await targetOf(context, backup.name, options);
   const file = text(options, 'filename');
   const deleted = await deletedSource(context, backup);
   const original = await findDatabase(context, source);
@@ -245,8 +251,7 @@ async function clone(
       : await declaredDatabase(context, file, name);
   const dataSource = {
     backup: backup.name,
-    pointInTime,
-    oplogPosition: options['position'],
+    ...target,
     pauseExpiry: options['pauseExpiry'],
   };
   const spec = { ...mapAt(document, 'spec'), dataSource };

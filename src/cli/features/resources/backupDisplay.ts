@@ -141,6 +141,8 @@ function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field
   return [
     ['Data as of', shown(restoreTo, (time) => ago(time, now))],
     ['Restorable', hasRange ? range(restoreTo, restorableUntil) : undefined],
+    ...(status.uncertainTimes ?? []).map(({ from, to }): Field => ['Wrong clock', range(from, to)]),
+    ['Latest position', state(backup) === 'Succeeded' ? status.latest?.position : undefined],
     ['Range ended', status.rangeEndReason],
     ['Size', shown(status.sizeBytes, formatBytes)],
     ['Full size', shown(snapshot?.restoredBytes, formatBytes)],

@@ -17,7 +17,7 @@ import { goodBackups, storageOf, timeOf } from '../protection/backup/catalog.ts'
 import { fileLayoutOf, layoutChanges } from '../protection/backup/fileLayout.ts';
 import { mountObstacle } from '../protection/backup/mounts.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';
-import { filesBytesOf, sourceOf } from '../protection/restore/source.ts';
+import { filesBytesOf, sourceOf, startOf } from '../protection/restore/source.ts';
 import type { SyncMethod } from './types.ts';
 
 /** Below this, the additional starts of mongod outweigh the gain. */
@@ -47,7 +47,7 @@ function usableBytes(input: PlannerInput, view: MemberView, backup: BackupReques
     return unusable('has collations of another ICU version');
   if (source.fcv !== (fcvOf(all, replicaSet) ?? source.fcv))
     return unusable(`has feature compatibility version ${source.fcv}`);
-  if (source.restoreTo < (primaryOf(setMembers(input, view.member))?.database?.oplogStart ?? 0))
+  if (startOf(source).time < (primaryOf(setMembers(input, view.member))?.database?.oplogStart ?? 0))
     return unusable("is older than the primary's oplog; to seed members, take a snapshot first");
   const { snapshot } = backup.status;
   const suspect = desired.initialSync === 'Auto' && suspectOf(state, view.member);

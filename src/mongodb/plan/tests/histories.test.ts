@@ -77,7 +77,8 @@ test('the undo of a restore from another database begins a history too', () => {
 
 test('the times of an earlier history come from its own oplog', () => {
   const f = backedUp();
-  const to = timeText(f.now + MINUTE);
+  const [from, to] = [timeText(f.now), timeText(f.now + MINUTE)];
+  f.now += MINUTE;
   f.storage = { findings: [{ uid: 'old-2', restorableUntil: to }] };
   restore(f, FOREIGN);
   f.configure();
@@ -86,9 +87,7 @@ test('the times of an earlier history come from its own oplog', () => {
     pitr: { enabled: false, running: false, ranges: [{ start: 0, end: f.now + DAY }] },
   };
   const { backup } = backupSummary(f.scene(), f.plan());
-  expect(backup?.restorable).toEqual([
-    { from: timeText(f.now), to, endReason: 'the database continued with other data' },
-  ]);
+  expect(backup?.restorable).toEqual([{ from, to, endReason: 'the database continued with other data' }]);
   expect(backup?.lastSuccessful).toBeUndefined();
 });
 

@@ -105,8 +105,8 @@ export async function findDestructiveWrites(
     if (stoppedAt !== undefined) break;
     const result = await searchRange(deps, database, range, { ...filter, ...part });
     for (const write of result.writes) {
-      const { time = 0 } = parsePosition(write.position) ?? {};
-      const base = selectBackup(range.snapshots, { database: name, time });
+      const { time = 0, increment } = parsePosition(write.position) ?? {};
+      const base = selectBackup(range.snapshots, { database: name, time, increment });
       const id = `${write.position} ${write.kind} ${write.namespace}`;
       found.set(id, {
         ...found.get(id),

@@ -17,6 +17,7 @@ const IMPACTS: Readonly<Record<AlertType, string>> = {
   ArchiveBehind: 'recent writes not restorable',
   ArchiveOplogRunningOut: 'restorable range at risk',
   RestorableRangeEnded: 'gap in the restorable range',
+  ClockSkew: 'recent times not restorable',
   DrillFailed: 'restore not proven',
   DrillOverdue: 'restore not proven',
   DiskFilling: 'disk full within a week',

@@ -132,6 +132,12 @@ export const RECOVERY_FAMILIES: readonly Family<DatabaseRow>[] = [
     value: ({ status }) => status.backup?.archive && timestamp(archiveGaps(status).at(-1)?.to),
   },
   {
+    name: 'belay_oplog_clock_skew',
+    help: '1 if recent times cannot be restored, because a clock was wrong',
+    value: ({ status: { backup } }) =>
+      backup && backup.pitr !== 'Disabled' ? backup.clockSkew !== undefined : undefined,
+  },
+  {
     name: 'belay_snapshot_added_bytes',
     help: 'Bytes that the newest restorable snapshot added to the storage',
     value: ({ status }) => status.backup?.lastSnapshot?.addedBytes,

@@ -6,6 +6,7 @@ import { DAY, formatLimit, formatMoment, MINUTE, type Millis, SECOND } from '../
 import type { StoredObject } from '../../../engine/store.ts';
 import { isProblem } from '../../../model/display/summary.ts';
 import type { Condition, MongoDBSpec, MongoDBStatus } from '../../../model/index.ts';
+import { clockSkewText } from '../../../model/kinds/clockSkew.ts';
 import { type HealthProblem, isMemberProblem, isOutage, isWritable } from '../../../model/kinds/health.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { risksOf } from '../../../model/kinds/risk.ts';
@@ -116,6 +117,7 @@ export function databaseFindings(
             backupOverdue,
             archiveBehind,
             rangeEnded,
+            clockSkew,
             drills,
             diskSpace,
             diskFilling,
@@ -410,6 +412,14 @@ const rangeEnded: Rule = (database) => {
       message: `the times between ${to} and ${resumedAt} cannot be restored: ${endReason}`,
       remedies: [describe(database, 'see the restorable ranges and the events')],
     }));
+};
+
+const clockSkew: Rule = (database) => {
+  const { clockSkew: period, archive } = database.status.backup ?? {};
+  if (period === undefined) return [];
+  const message = clockSkewText(period, archive !== undefined);
+  const remedies = [describe(database, 'see the restorable ranges')];
+  return [{ type: 'ClockSkew', cause: '', after: 0, message, remedies }];
 };
 
 const rememberedRun = remembered(20_000, (text) => {

@@ -75,6 +75,7 @@ const RESOLUTIONS: Readonly<Record<AlertType, string>> = {
   OplogWindowShort: 'no oplog window is below the threshold',
   ArchiveBehind: 'the oplog archive is no longer behind',
   ArchiveOplogRunningOut: 'the oplog is no longer about to overwrite entries that are not archived',
+  ClockSkew: 'the timestamps in the oplog agree with the clock again',
   RestorableRangeEnded: 'new writes can be restored again',
   Test: '',
 };

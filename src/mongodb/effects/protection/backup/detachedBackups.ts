@@ -9,6 +9,7 @@ import type { StorageCommand, StorageResult } from '../../../../protocol/pbm.ts'
 import type { State } from '../../../plan/index.ts';
 import { isUnfinished, timeText, withChecks } from '../../../plan/protection/backup/catalog.ts';
 import { withListedRange, withRange, withReplayLimit } from '../../../plan/protection/backup/ranges.ts';
+import { withoutFuture } from '../../../plan/protection/backup/restorePoints.ts';
 import { expiryOf } from '../../../plan/protection/backup/retention.ts';
 import { completeStatus } from '../../../plan/protection/backup/status.ts';
 import type { BackupStatus } from '../../../plan/protection/backup/types.ts';
@@ -98,7 +99,8 @@ function detachedStatus(
     const checks = storage?.status ?? {};
     const known = { uid, status, ...failuresOf(backup) };
     const listed = checks.findings?.find((finding) => finding.uid === uid);
-    return withRange(withChecks(known, checks), withReplayLimit(withListedRange(status, listed), known));
+    const range = withoutFuture(withListedRange(status, listed), status, clock.now());
+    return withRange(withChecks(known, checks), withReplayLimit(range, known));
   }
   const message = `MongoDB ${namespace}/${databaseKeyOf(backup).name} does not exist`;
   return annotations[CANCEL_ANNOTATION] === undefined && status.state !== 'Running'

@@ -2,7 +2,7 @@
 import { storageLocation } from '../../../../protocol/pbm.ts';
 import type { StepOf } from '../../../plan/index.ts';
 import { discoveredBackups } from '../../../plan/protection/backup/discovery.ts';
-import { byReach, type Candidate, latestTimeOf, reachOf } from '../../../plan/protection/backup/selection.ts';
+import { byReach, type Candidate, hasOplog, reachOf } from '../../../plan/protection/backup/selection.ts';
 import { latestHistories } from '../../../plan/protection/backup/storageSource.ts';
 import type { RecoveryPoint } from '../../../plan/protection/backup/types.ts';
 import type { Effect } from '../../core/effect.ts';
@@ -30,7 +30,8 @@ export async function findEarlierData(work: Work, { storages }: StepOf<'findEarl
       directory,
       backup: best.name,
       time: reachOf(best),
-      replaysOplog: latestTimeOf(best) !== undefined,
+      replaysOplog: hasOplog(best),
+      ...(best.status.latest && { position: best.status.latest.position }),
     });
   }
   return done({ recoveryPoints });

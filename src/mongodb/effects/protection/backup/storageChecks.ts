@@ -11,6 +11,7 @@ import type { PbmStorage, StorageResult, StoredBackups } from '../../../../proto
 import { isUnfinished, timeOf, timeText, wasCompleted } from '../../../plan/protection/backup/catalog.ts';
 import { NOT_MOUNTED, notMountedText } from '../../../plan/protection/backup/mounts.ts';
 import { listedRangeOf } from '../../../plan/protection/backup/ranges.ts';
+import { compareEnds } from '../../../plan/protection/backup/restorePoints.ts';
 import type { StorageFinding } from '../../../plan/protection/backup/types.ts';
 import { backupsAmong, databaseKeyOf, hasSnapshots, type StorageUser } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
@@ -341,15 +342,11 @@ function compare(
   const findings: StorageFinding[] = [];
   for (const object of expected) {
     const { uid } = object.metadata;
-    const { pbmName = '', restorableUntil } = object.status ?? {};
+    const { pbmName = '' } = object.status ?? {};
     const backup = stored.get(pbmName);
     const range = backup && folder && listedRangeOf(folder, backup);
     if (backup === undefined) missing.push(uid);
-    else if (
-      backup.problem ||
-      range?.rangeEndReason ||
-      timeOf(range?.restorableUntil) > timeOf(restorableUntil)
-    )
+    else if (backup.problem || range?.rangeEndReason || compareEnds(range ?? {}, object.status ?? {}) > 0)
       findings.push({ uid, ...range, ...(backup.problem && { problem: backup.problem }) });
   }
   return { missing, findings };

@@ -7,6 +7,7 @@ import { views } from '../../../plan/index.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { requestIdOf, sourceOf } from '../../../plan/protection/collectionRestore/checks.ts';
 import type { CollectionRestoreStep } from '../../../plan/protection/collectionRestore/types.ts';
+import { replayTargetOf } from '../../../plan/protection/restore/source.ts';
 import { command } from '../../core/commands.ts';
 import type { EffectTable, Work } from '../../core/work.ts';
 import { recoverySource, startRecovery } from '../restore/preparationEffects.ts';
@@ -28,7 +29,7 @@ async function routerAccess({
 export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
   restoreCollection: (work, { member, request }) =>
     startRecovery(work, member, requestIdOf(request.uid), async () => {
-      const { time, increment, namespaces, restoreAs } = request;
+      const { namespaces, restoreAs } = request;
       const source = sourceOf(request);
       if (source === null) throw new BelayError('StorageNotFound', 'the backup is no longer available');
       const [own, ...shards] = source.replicaSets.toSorted(
@@ -42,8 +43,7 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
       return {
         kind: 'collection',
         source: await recoverySource(work, source, own),
-        ...(time !== null && { time }),
-        ...(increment !== undefined && { increment }),
+        ...replayTargetOf(source, request, views(work.state, work.reading)),
         from: namespaces[0] ?? '',
         to: restoreAs,
         ...(cluster && { cluster }),

@@ -9,7 +9,12 @@ import type { MemberState } from '../../../plan/index.ts';
 import { views } from '../../../plan/index.ts';
 import { agentProblems } from '../../../plan/protection/restore/checks.ts';
 import { clusterSeedOf, preparedDirectory } from '../../../plan/protection/restore/preparation.ts';
-import { type SourceSet, sourceSetOf } from '../../../plan/protection/restore/source.ts';
+import {
+  replayTargetOf,
+  type SourceSet,
+  sourceSetOf,
+  startOf,
+} from '../../../plan/protection/restore/source.ts';
 import type { PreparationStep, RestoreSource } from '../../../plan/protection/restore/types.ts';
 import { command } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
@@ -29,13 +34,13 @@ export async function recoverySource(
   source: RestoreSource,
   set: SourceSet | undefined,
 ): Promise<RecoverySource> {
-  const { namespace, storage, prefix, snapshot, restoreTo } = source;
+  const { namespace, storage, prefix, snapshot } = source;
   check(snapshot !== undefined && set !== undefined, 'restore', 'a recovery job needs a snapshot');
   return {
     ...(await storages.resolveRepository(namespace, storage, prefix)),
     snapshot: (set.part ?? snapshot).id,
     replicaSet: set.name,
-    restoreTo,
+    restoreTo: startOf(source).time,
     ...(set.fileLayout && { fileLayout: { ...set.fileLayout, ...journalOption(source, set) } }),
     ...(source.continuous && { continuous: true }),
     ...(set.part && { oplog: set.part.oplog }),
@@ -49,8 +54,7 @@ async function jobOf(work: Work, target: MemberState): Promise<RecoveryJob> {
   const { source } = preparation.request;
   const recovery = {
     source: await recoverySource(work, source, sourceSetOf(source, target)),
-    ...(request.time === null ? {} : { time: request.time }),
-    ...(request.time !== null && request.increment !== undefined && { increment: request.increment }),
+    ...replayTargetOf(source, request, views(work.state, work.reading)),
     ...(request.skipChecks && { skipChecks: true }),
   };
   if (checkOnly) return { kind: 'check', ...recovery };

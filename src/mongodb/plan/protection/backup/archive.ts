@@ -90,7 +90,8 @@ interface SetReport extends Partial<ArchiveFacts> {
   readonly member?: string;
 }
 
-const endOf = ({ ranges }: Partial<ArchiveFacts>): Millis => ranges?.at(-1)?.end ?? 0;
+const endOf = ({ ranges }: Partial<ArchiveFacts>): Millis =>
+  ranges?.at(-1)?.writtenAt ?? ranges?.at(-1)?.end ?? 0;
 
 const archivedSets = ({ state }: PlannerInput): readonly string[] =>
   state.replicaSets.flatMap(({ name, role, registered }) =>
@@ -217,7 +218,7 @@ export function archiveSummary(input: PlannerInput, known: Millis): ArchiveSumma
   const { previous } = backupState(input.state).archive ?? {};
   return {
     ...(previous && previous.location !== mainLocation(input) && { previousStorage: previous.storage }),
-    ...(until > 0 && { savedUntil: new Date(until).toISOString() }),
+    ...(until > 0 && { savedUntil: new Date(Math.min(until, input.now)).toISOString() }),
     members: currentReports(input)
       .flatMap(({ state, member }) => (state === 'active' && member) || [])
       .sort(),

@@ -1,6 +1,7 @@
 /** The database's Backup objects. */
 
-import type { Millis } from '../../../../base/units.ts';
+import { CLOCK_TOLERANCE, type Period } from '../../../../base/uncertainTimes.ts';
+import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { BackupStorage } from '../../../../model/index.ts';
 import type { PbmBackup } from '../../../../protocol/pbm.ts';
 import { methodFieldsOf, type SnapshotMetadata, type SnapshotPart } from '../../../../protocol/snapshot.ts';
@@ -63,8 +64,17 @@ export function withChecks(
 
 function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['snapshot']> {
   const files = (copy: SnapshotMetadata | SnapshotPart) => {
-    const { id, path, member, restoredBytes, addedBytes, lockedMillis } = copy;
-    return { id, path, member, restoredBytes, addedBytes, lockedMillis, ...methodFieldsOf(copy) };
+    const { id, path, member, restoredBytes, addedBytes, lockedMillis, lastWrite } = copy;
+    return {
+      id,
+      path,
+      member,
+      term: lastWrite.term,
+      restoredBytes,
+      addedBytes,
+      lockedMillis,
+      ...methodFieldsOf(copy),
+    };
   };
   const parts = metadata.cluster?.parts.map((part) => ({
     replicaSet: part.replicaSet,
@@ -77,11 +87,27 @@ function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['s
   return { ...files(metadata), ...methodFieldsOf({ ...slowest, stalledWrites }), parts };
 }
 
-export const succeededStatus = (backup: PbmBackup): Partial<BackupStatus> => ({
+/** Where the data ends in the oplog, and its time of day. `job` is when the backup ran, by the control plane's clock. */
+function dataPointOf(
+  backup: PbmBackup,
+  job: Period | undefined,
+): Pick<BackupStatus, 'restoreTo' | 'oplogPosition'> {
+  const { restoreTo, snapshot, finishedAt } = backup;
+  const reported = snapshot?.capturedAt ?? finishedAt;
+  const capturedAt = job ? Math.min(Math.max(reported, job.from), job.to) : reported;
+  const isAhead = restoreTo > capturedAt + CLOCK_TOLERANCE;
+  const increment = snapshot === undefined || snapshot.cluster ? 0 : snapshot.lastWrite.increment + 1;
+  return {
+    restoreTo: timeText(isAhead ? capturedAt - (capturedAt % SECOND) : restoreTo),
+    ...((snapshot || isAhead) && { oplogPosition: `${Math.floor(restoreTo / SECOND)}:${increment}` }),
+  };
+}
+
+export const succeededStatus = (backup: PbmBackup, job?: Period): Partial<BackupStatus> => ({
   state: 'Succeeded',
   pbmName: backup.name,
   sizeBytes: backup.sizeBytes,
-  restoreTo: timeText(backup.restoreTo),
+  ...dataPointOf(backup, job),
   mongodbVersion: backup.mongodbVersion,
   featureCompatibilityVersion: backup.fcv,
   replicaSets: backup.replicaSets.map(({ name }) => name),

@@ -173,6 +173,7 @@ test.each([
       ...f.inventory,
       pitr: { ...f.inventory.pitr, ranges: [{ start: 0, end: f.now + HOUR }] },
     };
+    f.now += HOUR;
     expect(restorableRanges(f.scene()).map((range) => range.cloneOnly)).toEqual([cloneOnly]);
   },
 );
@@ -189,7 +190,8 @@ test('an ended range that only the listing knows is offered until its oplog is p
   f.storage = { findings: [{ uid: 'old', restorableUntil: to, rangeEndReason: endReason }] };
   const ranges = [{ start: f.now + HOUR, end: f.now + 2 * HOUR }];
   f.inventory = { ...f.inventory, pitr: { ...f.inventory.pitr, ranges } };
+  f.now += 2 * HOUR;
   expect(restorableRanges(f.scene())).toMatchObject([{ to, endReason }]);
-  f.state = withBackup(f.state, { oplogPrunedTo: f.now + HOUR });
+  f.state = withBackup(f.state, { oplogPrunedTo: f.now - HOUR });
   expect(restorableRanges(f.scene())).toEqual([]);
 });

@@ -1,11 +1,13 @@
 /** Keeps an earlier storage, a leaving member or a removed shard until the restorable range no longer needs its oplog. */
+
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { isOnLostHost } from '../../core/damage.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { archiveLag, failureIn, lagLimit, mainLocation } from './archive.ts';
 import { baseBackups, goodBackups, storageOf, timeOf, wasChecked } from './catalog.ts';
 import { continuedLag, continuedSnapshots, locationOf } from './coverage.ts';
-import { rangeEndOf } from './ranges.ts';
+import { rangeEndOf, withRange } from './ranges.ts';
+import { reachOf } from './selection.ts';
 import { backupState } from './state.ts';
 import type { ArchiveState, ArchiveTarget, BackupRequest, RemovedShard } from './types.ts';
 
@@ -13,13 +15,13 @@ import type { ArchiveState, ArchiveTarget, BackupRequest, RemovedShard } from '.
 const REMOVED_SHARD_LIMIT: Millis = 15 * MINUTE;
 
 const endOf = (input: PlannerInput, snapshot: BackupRequest): Millis =>
-  timeOf(rangeEndOf(input, snapshot).restorableUntil ?? snapshot.status.restoreTo);
+  reachOf({ ...snapshot, status: withRange(snapshot.status, rangeEndOf(input, snapshot)) });
 
 /** A snapshot on the main storage that a check has found, and that its archive continues. */
 const provenBase = (input: PlannerInput): BackupRequest | undefined =>
   baseBackups(input).find((backup) => {
-    const { restorableUntil, rangeEndReason } = rangeEndOf(input, backup);
-    const isContinued = restorableUntil !== undefined && rangeEndReason === undefined;
+    const { restorableUntil, latest, rangeEndReason } = rangeEndOf(input, backup);
+    const isContinued = (restorableUntil ?? latest) !== undefined && rangeEndReason === undefined;
     return isContinued && backup.status.problem === undefined && wasChecked(input, backup);
   });
 

@@ -140,7 +140,7 @@ export function endBackup(
   report: JobReport,
   now: Millis,
 ): State {
-  const status = { ...startedStatus(job, task), ...resultOf(report, job) };
+  const status = { ...startedStatus(job, task), ...resultOf(report, job, now) };
   const state = withResult(withBackup(before, { idleSince: now }), task.uid, status, now);
   if (!task.balancerWasOn || state.balancer !== null) return state;
   return status.state === 'Succeeded'
@@ -150,10 +150,11 @@ export function endBackup(
 
 function resultOf(
   { state, message, backup }: JobReport,
-  { agentFailure }: RunningJob,
+  { agentFailure, startedAt }: RunningJob,
+  now: Millis,
 ): Partial<BackupStatus> {
   if (state === 'cancelled') return { state: 'Cancelled', message: message || 'cancelled on request' };
   if (state !== 'succeeded' || backup === undefined)
     return { state: 'Failed', message: agentFailure === undefined ? message : `${message}; ${agentFailure}` };
-  return succeededStatus(backup);
+  return succeededStatus(backup, { from: startedAt, to: now });
 }

@@ -41,6 +41,15 @@ export function withSearchResult(
   return earlierData?.source?.database === database ? withNewHistory(state, 'continued', now) : state;
 }
 
+/** The fields of a RestoreBackup remedy that replay all the saved oplog. */
+export function remedyTargetOf({ time, replaysOplog, position }: Omit<RecoveryPoint, 'directory'>): {
+  readonly time?: string;
+  readonly position?: string;
+} {
+  if (position !== undefined) return { position };
+  return replaysOplog ? { time: formatMoment(time) } : {};
+}
+
 /** The condition exists only while it is True. */
 export function missingDataConditions({
   state,
@@ -53,7 +62,7 @@ export function missingDataConditions({
     (point): Remedy => ({
       action: 'RestoreBackup',
       backup: point.backup,
-      ...(point.replaysOplog && { time: formatMoment(point.time) }),
+      ...remedyTargetOf(point),
       description: `replace the current data with the data in ${describeHistory(point)}`,
     }),
   );

@@ -62,6 +62,7 @@ test('the storage shortens the range at a missing chunk, and extends it while PB
   const fixture = withBase();
   const [earlier, later] = [timeText(fixture.now + 5_000), timeText(fixture.now + HOUR)];
   addRange(fixture);
+  fixture.now += HOUR;
   fixture.storage = { findings: [{ uid: 'base', restorableUntil: earlier, rangeEndReason: 'gap' }] };
   expect(restorableRanges(fixture.scene())).toMatchObject([{ to: earlier, endReason: 'gap' }]);
   fixture.state = withBackup(fixture.state, { applied: null });
@@ -130,6 +131,7 @@ test.each([
     ...inventory,
     pitr: { ...inventory.pitr, snapshotRanges, physicalRanges: [{ start: now, end: now + MINUTE / 2 }] },
   };
+  fixture.now += HOUR;
   expect(restorableRanges(fixture.scene())).toMatchObject([{ to: timeText(now + length) }]);
 });
 
@@ -149,6 +151,7 @@ test.each([5_000, 0])('a failed replay ends the range after %i ms, and its backu
   fixture.add('base', 'Succeeded', {}, { replayLimit: { until, message: 'failed' } });
   fixture.configure();
   addRange(fixture);
+  fixture.now += MINUTE;
   const scene = fixture.scene();
   expect(restorableRanges(scene).map(({ to }) => to)).toEqual(length ? [timeText(until)] : []);
   expect([backupsOf(scene)[0]?.status.problem, renewalReason(scene)]).toEqual([undefined, 'failed']);

@@ -1,7 +1,9 @@
 /** The times to which a database can be restored. */
 
+import { timestampOf } from '../../../../base/oplogPosition.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
+import { WRONG_CLOCK } from '../../../../model/kinds/clockSkew.ts';
 import { defaultWriteConcern } from '../../../../protocol/databaseSettings.ts';
 import {
   type CheckedRanges,
@@ -15,14 +17,33 @@ import {
 import { awaitsArchive } from '../../core/activity/backup.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isArchivedTo, reportedArchive } from './archive.ts';
-import { allStoredBackups, hasArchive, isEarlier, storageOf, timeOf, timeText } from './catalog.ts';
+import { archiveRange } from './archiveRange.ts';
+import {
+  allStoredBackups,
+  hasArchive,
+  isEarlier,
+  storageOf,
+  succeededStatus,
+  timeOf,
+  timeText,
+} from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { isContinuous } from './policy.ts';
+import {
+  compareEnds,
+  endPointOf,
+  exactPeriodsOf,
+  periodText,
+  type RangeEnd,
+  rangeFieldsOf,
+  startPointOf,
+  uncertainPeriodsOf,
+  withExactEnd,
+  withoutFuture,
+} from './restorePoints.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
 
-/** How far the oplog continues a backup. */
-type RangeEnd = Pick<BackupStatus, 'restorableUntil' | 'rangeEndReason'>;
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 
 const rangesFor = (
@@ -46,24 +67,6 @@ export function physicalReplayProblem(settings: PbmBackup['settings']): string |
   return w === '1' || w === 'majority'
     ? null
     : `PBM cannot replay the oplog onto a physical backup whose default write concern is ${w}`;
-}
-
-const NOT_ARCHIVED = 'the archive lacks the oplog after the snapshot';
-
-/** It ends with the replica set whose archive ends first. */
-function archiveRange(
-  { archiveRanges = {} }: CheckedRanges,
-  sets: readonly string[],
-  restoreTo: Millis,
-): RangeEnd {
-  const ends = sets.map((set): RangeEnd => {
-    const ranges = archiveRanges[set] ?? [];
-    return ranges.some(({ start }) => start <= restoreTo)
-      ? rangeAfter(ranges, restoreTo)
-      : { rangeEndReason: NOT_ARCHIVED };
-  });
-  const order = (end: RangeEnd): number => timeOf(end.restorableUntil) + Number(!end.rangeEndReason);
-  return ends.sort((a, b) => order(a) - order(b))[0] ?? {};
 }
 
 const SHARD_REMOVED = 'a shard was removed';
@@ -109,7 +112,7 @@ export function listedRangeOf(
     const ended = earlier && range.restorableUntil && sets.length > 1;
     return ended ? { rangeEndReason: SHARD_REMOVED, ...range } : range;
   }
-  return folder.archiveRanges === undefined ? {} : archiveRange(folder, sets, backup.restoreTo);
+  return folder.archiveRanges === undefined ? {} : archiveRange(folder, succeededStatus(backup));
 }
 
 export function rangeOf(
@@ -127,29 +130,36 @@ export function rangeOf(
 
 /** Combines what is known with the last listing of the storage, which may be older but shows missing files. */
 export function withListedRange(known: RangeEnd, listed: RangeEnd = {}): RangeEnd {
-  const later = timeOf(listed.restorableUntil) > timeOf(known.restorableUntil);
-  const preferListed = later
-    ? known.rangeEndReason === undefined
-    : listed.rangeEndReason !== undefined &&
-      (known.rangeEndReason === undefined || listed.restorableUntil !== known.restorableUntil);
-  const { restorableUntil, rangeEndReason } = preferListed ? listed : known;
-  return { ...(restorableUntil && { restorableUntil }), ...(rangeEndReason && { rangeEndReason }) };
+  const order = compareEnds(listed, known);
+  const preferListed =
+    order > 0
+      ? known.rangeEndReason === undefined
+      : listed.rangeEndReason !== undefined && (known.rangeEndReason === undefined || order !== 0);
+  return rangeFieldsOf(preferListed ? listed : known);
 }
 
 export function withReplayLimit(
   range: RangeEnd,
   { status, replayLimit }: Pick<BackupRequest, 'status' | 'replayLimit'>,
 ): RangeEnd {
-  if (replayLimit === undefined || timeOf(range.restorableUntil) <= replayLimit.until) return range;
+  if (replayLimit === undefined || timestampOf(endPointOf(range)) <= timestampOf({ time: replayLimit.until }))
+    return range;
   const { until, message } = replayLimit;
-  return {
-    ...(until > timeOf(status.restoreTo) && { restorableUntil: timeText(until) }),
-    rangeEndReason: message,
-  };
+  const { latest: _, ...times } = range;
+  return withExactEnd(
+    { ...times, restorableUntil: timeText(until), rangeEndReason: message },
+    startPointOf(status).time,
+  );
 }
 
 export const withRange = (
-  { restorableUntil: _, rangeEndReason: __, ...status }: Partial<BackupStatus>,
+  {
+    restorableUntil: _,
+    rangeEndReason: __,
+    latest: ___,
+    uncertainTimes: ____,
+    ...status
+  }: Partial<BackupStatus>,
   range: RangeEnd,
 ): Partial<BackupStatus> => ({ ...status, ...range });
 
@@ -162,7 +172,10 @@ export function inventoryOn(input: PlannerInput, storage: string | undefined): P
 }
 
 export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd {
-  const range = withReplayLimit(reportedRangeEnd(input, backup), backup);
+  const range = withReplayLimit(
+    withoutFuture(reportedRangeEnd(input, backup), backup.status, input.now),
+    backup,
+  );
   if (range.restorableUntil && !range.rangeEndReason && removedShardsOf(input, backup).length > 0)
     return { ...range, rangeEndReason: SHARD_REMOVED };
   if (range.rangeEndReason !== OPLOG_NOT_SAVED) return range;
@@ -186,7 +199,7 @@ function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd 
   const listed = storageOf(input, status.storage)?.findings?.find((finding) => finding.uid === uid);
   if (hasArchive(backup)) return archivedRangeEnd(input, backup, listed);
   if (pitr === undefined || pitr.unchecked) return withListedRange(status, listed);
-  const restoreTo = timeOf(status.restoreTo);
+  const restoreTo = startPointOf(status).time;
   const removed = [
     ...removedShardsOf(input, backup),
     ...(status.replicaSets ?? []).filter((set) => pitr.removedShards?.[set]),
@@ -227,20 +240,19 @@ function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: Ra
   const location = storageOf(input, status.storage)?.location;
   const sets = status.replicaSets ?? [];
   const active = sets.length > 0 && reportedArchive(input, location, 'active', sets);
-  if (active) return withListedRange(archiveRange(active, sets, restoreTo), listed);
+  if (active) return withListedRange(archiveRange(active, status), listed);
   const stopped = reportedArchive(input, location, 'stopped', sets);
-  const last = archiveRange(stopped ?? { ranges: [] }, sets, restoreTo);
+  const last = archiveRange(stopped ?? { ranges: [] }, status);
   const wasStopped = STOP_REASONS.includes(status.rangeEndReason);
   const known = wasStopped ? withoutReason(status) : status;
-  const isLater = timeOf(last.restorableUntil) > timeOf(known.restorableUntil);
+  const isLater = compareEnds(last, known) > 0;
   const range = withListedRange(isLater ? withListedRange(known, last) : known, listed);
   const rangeEndReason =
     range.rangeEndReason ?? (wasStopped ? status.rangeEndReason : stopReason(input, backup, location));
   return { ...range, ...(rangeEndReason && { rangeEndReason }) };
 }
 
-const withoutReason = ({ restorableUntil }: RangeEnd): RangeEnd =>
-  restorableUntil ? { restorableUntil } : {};
+const withoutReason = ({ rangeEndReason: _, ...range }: RangeEnd): RangeEnd => rangeFieldsOf(range);
 
 /** Why the members no longer archive the oplog that would continue this snapshot. */
 function stopReason(
@@ -263,22 +275,34 @@ function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupR
 }
 
 export function restorableRanges(input: PlannerInput): readonly Range[] {
-  const ranges: Range[] = [];
+  const parts: Range[] = [];
   let firstGrowing = Number.POSITIVE_INFINITY;
   for (const backup of allStoredBackups(input).filter(({ status }) => status.problem === undefined)) {
-    const { restorableUntil: to, rangeEndReason } = rangeEndOf(input, backup);
-    const endReason =
-      rangeEndReason ?? (isEarlier(input, backup) && 'the database continued with other data');
-    const { restoreTo: from = '' } = backup.status;
-    if (to === undefined) continue;
-    if (!endReason && hasArchive(backup) === isContinuous(input))
-      firstGrowing = Math.min(firstGrowing, timeOf(from));
+    const status = withRange(backup.status, rangeEndOf(input, backup));
+    const ended =
+      status.rangeEndReason ?? (isEarlier(input, backup) && 'the database continued with other data');
+    if (status.restorableUntil && !ended && hasArchive(backup) === isContinuous(input))
+      firstGrowing = Math.min(firstGrowing, timeOf(status.restoreTo));
     const cloneOnly = isCloneOnly(input, backup);
-    const range = { from, to, ...(endReason && { endReason }), ...(cloneOnly && { cloneOnly }) };
+    const uncertain = uncertainPeriodsOf(status);
+    for (const period of exactPeriodsOf(status)) {
+      const isLast = period.to === timeOf(status.restorableUntil);
+      const endReason =
+        (isLast && ended) || (uncertain.some(({ from }) => from === period.to) && WRONG_CLOCK);
+      const range = {
+        ...periodText(period),
+        ...(endReason && { endReason }),
+        ...(cloneOnly && { cloneOnly }),
+      };
+      parts.push(range);
+    }
+  }
+  const ranges: Range[] = [];
+  for (const range of parts.toSorted((a, b) => timeOf(a.from) - timeOf(b.from))) {
     const last = ranges.at(-1);
-    if (last === undefined || timeOf(from) > timeOf(last.to) || last.cloneOnly !== range.cloneOnly)
+    if (last === undefined || timeOf(range.from) > timeOf(last.to) || last.cloneOnly !== range.cloneOnly)
       ranges.push(range);
-    else if (timeOf(to) > timeOf(last.to)) ranges[ranges.length - 1] = { ...range, from: last.from };
+    else if (timeOf(range.to) > timeOf(last.to)) ranges[ranges.length - 1] = { ...range, from: last.from };
   }
   // The last upload to the old storage can be the latest for a moment, although its successor continues the range.
   return ranges.map((range) => {

@@ -1,7 +1,9 @@
 /** The parts of the saved oplog that a search reads: those that a snapshot can be restored into. */
+
 import { formatMoment, type Millis } from '../../../../base/units.ts';
 import { timeOf } from './catalog.ts';
-import { type Candidate, latestTimeOf, reachOf } from './selection.ts';
+import { endPointOf, startPointOf } from './restorePoints.ts';
+import { type Candidate, hasOplog } from './selection.ts';
 
 /** One history in one directory and format. */
 export interface SearchRange<T> {
@@ -23,14 +25,14 @@ export function searchRanges<T extends Candidate>(
     .filter(
       ({ status }) => status.state === 'Succeeded' && status.snapshot && status.source?.name === database,
     )
-    .filter((each) => latestTimeOf(each) !== undefined)
+    .filter(hasOplog)
     .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo));
   const first = named.find(({ status }) => status.source?.uid === uid);
   const ranges: SearchRange<T>[] = [];
   for (const snapshot of named) {
-    const [from, to] = [timeOf(snapshot.status.restoreTo), reachOf(snapshot)];
+    const [from, to] = [startPointOf(snapshot.status).time, endPointOf(snapshot.status).time];
     // Another database of this name counts only as a predecessor.
-    if (first && snapshot.status.source?.uid !== uid && to > timeOf(first.status.restoreTo)) continue;
+    if (first && snapshot.status.source?.uid !== uid && to > startPointOf(first.status).time) continue;
     const index = ranges.findLastIndex(
       (range) => from <= range.to && oplogOf(range.snapshots[0]) === oplogOf(snapshot),
     );

@@ -1,5 +1,6 @@
 /** The status of each Backup, and the backup part of the database's status. */
 
+import { equalValues } from '../../../../base/equal.ts';
 import { formatMoment, HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
@@ -23,6 +24,7 @@ import {
   timeText,
   unfinishedBackups,
 } from './catalog.ts';
+import { clockSkewOf, clockWarnings } from './clockSkew.ts';
 import { bypassesPbm, configObstacle, failureOf, pbmStorageRefusal, storageObstacle } from './config.ts';
 import { archiveProblem } from './coverage.ts';
 import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
@@ -39,6 +41,7 @@ import { isContinuous } from './policy.ts';
 import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
+import { compareEnds, endPointOf, periodText } from './restorePoints.ts';
 import { failedRuns, finishedBackups, lastGoodRun } from './scheduleResults.ts';
 import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
 import { stallLimitOf } from './snapshotLock.ts';
@@ -113,14 +116,19 @@ function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Parti
 function isMinorAdvance(input: PlannerInput, backup: BackupRequest, next: Partial<BackupStatus>): boolean {
   if (!hasArchive(backup) || (next.rangeEndReason ?? backup.status.rangeEndReason) !== undefined)
     return false;
+  if (!equalValues(next.uncertainTimes, backup.status.uncertainTimes)) return false;
   const shown = timeOf(backup.status.restorableUntil);
-  const advance = timeOf(next.restorableUntil) - shown;
+  const advance = endPointOf(next).time - endPointOf(backup.status).time;
   const succeeds = (other: BackupRequest): boolean => {
     const { state, problem, restoreTo } = other.status;
     const later = timeOf(restoreTo) > timeOf(next.restoreTo) && timeOf(restoreTo) < shown - HOUR;
     return later && hasArchive(other) && state === 'Succeeded' && problem === undefined && !other.deleting;
   };
-  return advance > 0 && advance < 10 * MINUTE && backupsOf(input).findLast(succeeds) !== undefined;
+  return (
+    compareEnds(next, backup.status) > 0 &&
+    advance < 10 * MINUTE &&
+    backupsOf(input).findLast(succeeds) !== undefined
+  );
 }
 
 /** Of the running backup. */
@@ -161,6 +169,11 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
   const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
   const restorable = restorableRanges(input);
   const members = snapshotMembers(input.state);
+  const ranges = goodBackups(input)
+    .slice(-2)
+    .map((backup) => rangeEndOf(input, backup));
+  const { latest, rangeEndReason } = ranges.findLast((range) => range.latest ?? range.rangeEndReason) ?? {};
+  const clockSkew = clockSkewOf(input);
   const stallLimit = input.desired.backup?.maxWriteStall ?? impliedStallLimit(input);
   return {
     backup: {
@@ -176,6 +189,8 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(stallLimit && { maxWriteStall: stallLimit }),
       restorable,
       ...lostRanges(input, restorable),
+      ...(latest && !rangeEndReason && { latestPosition: latest.position }),
+      ...(clockSkew && { clockSkew: periodText(clockSkew) }),
       pitr: pitrState(input),
       ...(isContinuous(input) && { archive: archiveStatus(input) }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
@@ -262,6 +277,7 @@ function unreachableStorage(input: PlannerInput): Notice | null {
 
 export const backupWarnings = (input: PlannerInput): readonly StatusWarning[] => [
   ...protectionWarnings(input),
+  ...clockWarnings(input),
   ...stallWarnings(input),
   ...historyWarnings(input),
   ...searchWarnings(input),

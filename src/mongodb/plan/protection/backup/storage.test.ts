@@ -95,6 +95,7 @@ test('only the range that a restore ended says so', () => {
   f.configure();
   f.inventory = { ...f.inventory, pitr: { enabled: true, running: true, ranges } };
   f.state = withBackup(f.state, { restores: [f.now - MINUTE] });
+  f.now += MINUTE;
   expect(restorableRanges(f.scene()).map(({ endReason }) => endReason)).toEqual([
     OPLOG_NOT_SAVED,
     'the database was restored',

@@ -5,7 +5,15 @@ import { err, ok, type Result } from '../../../../base/result.ts';
 import { formatMoment, type Millis } from '../../../../base/units.ts';
 import type { StorageSource } from '../../../../model/kinds/storageSource.ts';
 import { parseDirectory } from '../../core/backupDirectory.ts';
-import { type Candidate, latestTimeOf, reachOf, selectBackup, selectSnapshot } from './selection.ts';
+import {
+  type Candidate,
+  latestProblem,
+  latestTargetOf,
+  type RestoreTarget,
+  reachOf,
+  selectBackup,
+  selectSnapshot,
+} from './selection.ts';
 
 const distinct = (values: readonly (string | undefined)[]): readonly string[] =>
   [...new Set(values.flatMap((value) => value ?? []))].sort();
@@ -65,7 +73,7 @@ export function selectInStorage<T extends Candidate>(
     oplogPosition,
   }: StorageSource & { readonly database: string },
   namespace: string,
-): Result<{ readonly backup: T; readonly pointInTime: string | undefined }, string> {
+): Result<{ readonly backup: T } & RestoreTarget, string> {
   const inside = all.filter(({ status }) => directory === undefined || status.prefix === directory);
   const matching = inside.filter(({ name, status }) =>
     backup === undefined ? status.source?.name === database : name === backup,
@@ -78,8 +86,8 @@ export function selectInStorage<T extends Candidate>(
       `BackupStorage ${storage} has no backup ${what}${directory === undefined ? '' : ` in ${directory}`}; ${found.length === 0 ? 'it is empty, so check its bucket and prefix' : `it has backups of ${found.slice(0, 10).join(', ')}`}`,
     );
   }
-  const time = pointOf({ pointInTime, oplogPosition })?.time;
-  const latest = backup === undefined && time === undefined;
+  const point = pointOf({ pointInTime, oplogPosition });
+  const latest = backup === undefined && point === undefined;
   const histories = latestHistories(
     all.filter(({ status }) => status.source?.name === database),
     namespace,
@@ -95,7 +103,12 @@ export function selectInStorage<T extends Candidate>(
       `${directory} no longer has the newest data of ${database}; set directory to ${choices}, or select older data with backup or pointInTime`,
     );
   const select = oplogPosition === undefined ? selectBackup : selectSnapshot;
-  const chosen = select(candidates, { database: first.status.source?.name ?? database, time, latest });
+  const chosen = select(candidates, { database: first.status.source?.name ?? database, ...point, latest });
   if (!chosen.ok) return chosen;
-  return ok({ backup: chosen.value as T, pointInTime: latest ? latestTimeOf(chosen.value) : pointInTime });
+  const problem = latest ? latestProblem(chosen.value) : null;
+  if (problem !== null) return err(problem);
+  return ok({
+    backup: chosen.value as T,
+    ...(latest ? latestTargetOf(chosen.value) : { pointInTime, oplogPosition }),
+  });
 }

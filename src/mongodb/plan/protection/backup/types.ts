@@ -296,6 +296,8 @@ export interface RecoveryPoint {
   readonly backup: string;
   readonly time: Millis;
   readonly replaysOplog: boolean;
+  /** Restores the writes of the last second too, which `time` leaves out. */
+  readonly position?: string;
 }
 
 export interface EarlierData {

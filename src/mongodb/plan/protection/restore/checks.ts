@@ -1,6 +1,7 @@
 /** Whether a backup fits a database. PBM checks little of this, and only after the old data has been dropped. */
 
-import { formatPoint } from '../../../../base/oplogPosition.ts';
+import { formatPoint, formatPosition, timestampOf } from '../../../../base/oplogPosition.ts';
+import { periodAround } from '../../../../base/uncertainTimes.ts';
 import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../../model/index.ts';
 import { shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
@@ -14,6 +15,8 @@ import { groupsOf, isRouter } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
 import { physicalReplayProblem } from '../backup/ranges.ts';
+import { precedes, uncertainTimeProblem } from '../backup/restorePoints.ts';
+import { startOf } from './source.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 
 type Request = Pick<RestoreRequest, 'source' | 'time' | 'increment' | 'namespaces' | 'skipChecks'>;
@@ -32,11 +35,16 @@ export interface RestoreProblem {
 
 export const formatTime = (time: Millis): string => new Date(time).toISOString().replace('.000Z', 'Z');
 
-export const describeSource = (
+export function describeSource(
   source: RestoreSource,
   { time, increment }: Pick<Request, 'time' | 'increment'>,
-): string =>
-  `backup ${source.name} of ${source.database} as of ${time === null ? formatTime(source.restoreTo) : formatPoint({ time, increment })}`;
+): string {
+  const backup = `backup ${source.name} of ${source.database}`;
+  if (time === null) return `${backup} as of ${formatTime(source.restoreTo)}`;
+  return increment !== undefined && periodAround(source.uncertain ?? [], time)
+    ? `${backup} before position ${time / SECOND}:${increment}`
+    : `${backup} as of ${formatPoint({ time, increment })}`;
+}
 
 /** Checked at admission, and again until the restore begins. */
 export function restoreProblems(request: Request, desired: Desired, state: State): readonly RestoreProblem[] {
@@ -49,7 +57,9 @@ export function restoreProblems(request: Request, desired: Desired, state: State
     increment === undefined
       ? ([
           'pointInTime',
-          time === null || request.skipChecks ? null : (replayProblem(source) ?? timeProblem(source, time)),
+          time === null || request.skipChecks
+            ? null
+            : (replayProblem(source) ?? clockProblem(source, time) ?? timeProblem(source, time)),
         ] as const)
       : (['oplogPosition', positionProblem(source, request)] as const),
     ['namespaces', selectionProblem(request, source, desired)],
@@ -119,6 +129,11 @@ function versionProblem(
     : `backup ${source.name} has feature compatibility version ${source.fcv}, and ${name} has ${other}; clone it into a database with version "${source.fcv}"`;
 }
 
+function clockProblem({ uncertain = [], latest }: RestoreSource, time: Millis): string | null {
+  const problem = uncertainTimeProblem(uncertain, time, latest !== undefined);
+  return problem && `${formatTime(time)} cannot be restored: ${problem}`;
+}
+
 function timeProblem(
   { name, restoreTo, restorableUntil, rangeEndReason }: RestoreSource,
   time: Millis,
@@ -133,14 +148,20 @@ function timeProblem(
   return `${formatTime(time)} is outside the range of backup ${name}, ${formatTime(restoreTo + SECOND)} to ${formatTime(restorableUntil)}; choose a time in that range, or another backup`;
 }
 
-/** A range is known only to the second. In the last second of one that is still growing, the agents check the position. */
-function positionProblem(source: RestoreSource, { time, skipChecks }: Request): string | null {
-  const { name, snapshot, restoreTo, restorableUntil, rangeEndReason } = source;
+/** In the last second of a range that is still growing, the agents check the position. */
+function positionProblem(source: RestoreSource, { time, increment, skipChecks }: Request): string | null {
+  const { name, snapshot, latest, restorableUntil, rangeEndReason } = source;
   if (snapshot === undefined)
     return `backup ${name} is not a snapshot, and restores only to whole seconds; choose a snapshot, or use pointInTime (--time)`;
   if (time === null || skipChecks) return null;
-  if (time === restoreTo)
+  const [start, point] = [startOf(source), { time, increment }];
+  if (!precedes(start, point) && time === start.time)
     return `snapshot ${name} was taken in the same second and may have later writes; choose an earlier snapshot`;
+  if (latest !== undefined && precedes(start, point)) {
+    const mayArrive = time === latest.time && rangeEndReason === undefined;
+    if (mayArrive || timestampOf(point) <= timestampOf(latest)) return null;
+    return `the range of snapshot ${name} ends at position ${formatPosition(timestampOf(latest))}${rangeEndReason ? `: ${rangeEndReason}` : ''}; choose that position or an earlier one`;
+  }
   if (time === restorableUntil && rangeEndReason !== undefined)
     return `the range of snapshot ${name} ends in that second: ${rangeEndReason}; restore to the time ${formatTime(time)} instead`;
   return timeProblem(source, time, 'oplogPosition');

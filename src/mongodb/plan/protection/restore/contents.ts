@@ -57,6 +57,9 @@ function userNotes(state: State, { source, time, namespaces, undo }: Request): r
 
 function laterTimeNotes(state: State, { source, time }: Request): readonly string[] {
   const end = source?.restorableUntil ?? 0;
+  const isUncertainAfter = source?.latest !== undefined && source.latest.time > Math.max(end, time ?? 0);
+  if (awaitsClone(state) && isUncertainAfter)
+    return ['the saved oplog continues, and a clone to latest has the later writes'];
   return awaitsClone(state) && source !== null && end > (time ?? source.restoreTo)
     ? [`the saved oplog continues to ${formatTime(end)}, and a clone to that time has the later writes`]
     : [];

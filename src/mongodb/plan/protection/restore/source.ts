@@ -1,6 +1,10 @@
 import { belay } from '../../../../base/commandLine.ts';
-import type { Bytes } from '../../../../base/units.ts';
+import type { RestorePoint } from '../../../../base/oplogPosition.ts';
+import type { Bytes, Millis } from '../../../../base/units.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import type { MemberView } from '../../core/interpret.ts';
 import type { ComponentKey } from '../../core/topology.ts';
+import { endPointOf, startPointOf, uncertainPeriodsOf } from '../backup/restorePoints.ts';
 import type { BackupRequest } from '../backup/types.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 
@@ -16,6 +20,23 @@ export const sourceSetOf = (
 /** The size of its files in a snapshot. */
 export const filesBytesOf = ({ snapshot }: RestoreSource, { part }: SourceSet): Bytes =>
   (part ?? snapshot)?.filesBytes ?? 0;
+
+/** Where the backup's own data ends in the oplog. After a clock was ahead, that is later than `restoreTo`. */
+export const startOf = ({ start, restoreTo }: RestoreSource): RestorePoint => start ?? { time: restoreTo };
+
+/** The fields of a recovery job that say how much oplog it replays. */
+export function replayTargetOf(
+  { latest }: RestoreSource,
+  { time, increment }: Pick<RestoreRequest, 'time' | 'increment'>,
+  members: readonly MemberView[],
+): { readonly time?: Millis; readonly increment?: number } {
+  if (time === null) return {};
+  if (increment === undefined) return { time };
+  // An older agent needs an entry at or after the position. The last one is normally the archiver's own note.
+  const isLatest = increment > 0 && time === latest?.time && increment === latest.increment;
+  const needsEntry = isLatest && members.some(({ facts }) => lacks(facts, 'lastPosition'));
+  return { time, increment: needsEntry ? increment - 1 : increment };
+}
 
 /** A Backup as the source of a restore. */
 export function sourceOf(
@@ -65,6 +86,9 @@ export function sourceOf(
     fcv: status.featureCompatibilityVersion ?? 'unknown',
     sizeBytes: status.sizeBytes ?? 0,
     restoreTo: Date.parse(restoreTo),
+    ...(status.oplogPosition && { start: startPointOf(status) }),
+    ...(status.latest && { latest: endPointOf(status) }),
+    ...(status.uncertainTimes && { uncertain: uncertainPeriodsOf(status) }),
     ...(status.settings && { settings: status.settings }),
     ...(status.rangeEndReason && { rangeEndReason: status.rangeEndReason }),
     restorableUntil: restorableUntil === undefined ? null : Date.parse(restorableUntil),

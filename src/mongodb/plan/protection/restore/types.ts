@@ -1,5 +1,7 @@
 /** What the planner observes and persists about restores. */
 
+import type { RestorePoint } from '../../../../base/oplogPosition.ts';
+import type { Period } from '../../../../base/uncertainTimes.ts';
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { DataSource } from '../../../../model/index.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
@@ -39,6 +41,12 @@ export interface RestoreSource {
   /** The end of the oplog that follows this backup without a gap. */
   readonly restorableUntil: Millis | null;
   readonly rangeEndReason?: string;
+  /** Where its own data ends in the oplog. Read it with `startOf`. */
+  readonly start?: RestorePoint;
+  /** The position after the last archived write. */
+  readonly latest?: RestorePoint;
+  /** The periods in which timestamps were not the time of day. */
+  readonly uncertain?: readonly Period[];
   /** Absent if the backup has no record of them. */
   readonly settings?: DatabaseSettings;
 }

@@ -97,6 +97,7 @@ test('a restore is advised to the end of the saved oplog, in the namespace of th
     ...backup,
     status: { ...backup.status, restorableUntil: timeText(fixture.now + MINUTE) },
   }));
+  fixture.now += MINUTE;
   fixture.add('broken', 'Failed');
   expect(remediesWith('wiped wiped wiped', fixture)).toMatchObject([
     {

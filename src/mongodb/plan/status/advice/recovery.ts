@@ -17,15 +17,11 @@ import type { MemberFailure, MemberState } from '../../core/types.ts';
 import { FORCE_MANUALLY } from '../../external/adoption/checks.ts';
 import { sharedSetOf } from '../../external/adoption/sharedSet.ts';
 import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
-import {
-  allStoredBackups,
-  backupsOf,
-  goodBackups,
-  storedBackups,
-  timeOf,
-} from '../../protection/backup/catalog.ts';
+import { allStoredBackups, backupsOf, goodBackups, storedBackups } from '../../protection/backup/catalog.ts';
+import { remedyTargetOf } from '../../protection/backup/missingData.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
-import { rangeEndOf } from '../../protection/backup/ranges.ts';
+import { rangeEndOf, withRange } from '../../protection/backup/ranges.ts';
+import { byReach, hasOplog, reachOf } from '../../protection/backup/selection.ts';
 import { backupState } from '../../protection/backup/state.ts';
 
 /**
@@ -123,6 +119,7 @@ interface RestorePoint {
   readonly backup: string;
   readonly time: Millis;
   readonly replaysOplog: boolean;
+  readonly position?: string;
   /** Absent for a snapshot or physical backup, which brings its own. */
   readonly fcv: string | undefined;
 }
@@ -136,16 +133,21 @@ const usableBackups = (input: PlannerInput): ReturnType<typeof goodBackups> =>
   ].find(({ length }) => length > 0) ?? [];
 
 /** The latest state that a backup and its oplog can restore. */
-const restorePoint = (input: PlannerInput): RestorePoint | undefined =>
-  usableBackups(input)
-    .map((backup) => {
-      const taken = timeOf(backup.status.restoreTo);
-      const time = Math.max(taken, timeOf(rangeEndOf(input, backup).restorableUntil));
-      const fcv = backup.spec.type === 'logical' ? backup.status.featureCompatibilityVersion : undefined;
-      return { backup: backup.name, time, replaysOplog: time > taken, fcv };
-    })
-    .sort((a, b) => a.time - b.time)
+function restorePoint(input: PlannerInput): RestorePoint | undefined {
+  const best = usableBackups(input)
+    .map((backup) => ({ ...backup, status: withRange(backup.status, rangeEndOf(input, backup)) }))
+    .sort(byReach)
     .at(-1);
+  return (
+    best && {
+      backup: best.name,
+      time: reachOf(best),
+      replaysOplog: hasOplog(best),
+      ...(best.status.latest && { position: best.status.latest.position }),
+      fcv: best.spec.type === 'logical' ? best.status.featureCompatibilityVersion : undefined,
+    }
+  );
+}
 
 /** Until a new base backup finishes, the latest point holds the data that the last restore or undo replaced. */
 function restoreCaveat({ state }: PlannerInput, { time }: RestorePoint): string {
@@ -213,7 +215,7 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
     {
       action: 'RestoreBackup',
       backup: point.backup,
-      ...(point.replaysOplog ? { time } : {}),
+      ...remedyTargetOf(point),
       description: `if the data cannot be recovered, restore it as of ${time} and discard later writes${input.desired.sharded === null ? '' : ' on all shards'}${caveat}`,
     },
   ];

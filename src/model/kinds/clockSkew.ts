@@ -1,0 +1,13 @@
+/** The texts about oplog timestamps that are not the time of day. */
+export const WRONG_CLOCK = 'a clock was wrong, so the timestamps in the oplog are not the time of day';
+
+/** Only the archive of a recovery window can be restored to its last position. */
+export function clockSkewText(
+  { from, to }: { readonly from: string; readonly to: string },
+  hasWindow: boolean,
+): string {
+  const unaffected = hasWindow
+    ? '; latest and oplog positions restore exactly'
+    : '; new backups have all writes';
+  return `the times between ${from} and ${to} cannot be restored: ${WRONG_CLOCK}${unaffected}; check the clocks of the members' hosts and of the control plane`;
+}
