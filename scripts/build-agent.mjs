@@ -5,6 +5,7 @@ await build({
   input: {
     main: 'src/cli/features/daemons/containerAgent.ts',
     communityWorker: 'src/install/communityWorker.ts',
+    fileWorker: 'src/backup/storage/fileWorker.ts',
     unlockGuard: 'src/agent/features/snapshot/unlockGuard.ts',
   },
   platform: 'node',

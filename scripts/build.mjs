@@ -17,6 +17,7 @@ await build({
   input: {
     main: 'src/cli/main.ts',
     communityWorker: 'src/install/communityWorker.ts',
+    fileWorker: 'src/backup/storage/fileWorker.ts',
     unlockGuard: 'src/agent/features/snapshot/unlockGuard.ts',
     yamlBody: 'src/server/http/yamlBody.ts',
     readiness: 'src/agent/readiness.ts',

@@ -361,6 +361,8 @@ const failed = {
   ]),
   /** A `verify`, or the deletion of a snapshot, is still running. Send it again. */
   pending: optionalFlag,
+  /** The storage's mount does not respond on this host. Another host may reach it. */
+  hanging: optionalFlag,
   message: text,
   /** Why a `verify` refuses the backup. Absent for agents before 0.5.0. */
   cause: restoreCauseSchema.exactOptional(),

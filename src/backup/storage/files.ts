@@ -1,9 +1,12 @@
 /** The files of a backup storage, and the implementation for a directory. */
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Readable } from 'node:stream';
+import { Readable } from 'node:stream';
 import { MIB } from '../../base/units.ts';
+import { FILE_CALLS, type FileCalls, nullIfMissing } from './fileCalls.ts';
+
+/** The number of files whose sizes one call reads. */
+const LIST_BATCH = 64;
 
 export interface StoredFile {
   readonly key: string;
@@ -39,60 +42,108 @@ export interface StorageFiles {
   close?(): void;
 }
 
-export function nullIfMissing(error: NodeJS.ErrnoException): null {
-  if (error.code === 'ENOENT') return null;
-  throw error;
-}
-
 /** Parts of a key come from files on the storage. */
 export function insideStorage(key: string): string {
   if (key.split('/').includes('..')) throw new Error(`${key} is outside the storage`);
   return key;
 }
 
-export function directoryFiles(root: string, signal: AbortSignal): StorageFiles {
+/** Null if the file does not exist. */
+async function fileStream(calls: FileCalls, path: string, signal: AbortSignal): Promise<Readable | null> {
+  const file = randomUUID();
+  if ((await calls.open(file, path, 'r').catch(nullIfMissing)) === null) return null;
+  const stream: Readable = new Readable({
+    signal,
+    highWaterMark: MIB,
+    read: () =>
+      void calls.read(file, MIB).then(
+        (data) => stream.push(data.length > 0 ? data : null),
+        (error) => stream.destroy(error),
+      ),
+    destroy: (error, done) => {
+      calls.close(file).catch(() => {});
+      done(error);
+    },
+  });
+  return stream;
+}
+
+async function writeDurably(
+  calls: FileCalls,
+  path: string,
+  chunks: Iterable<string | Buffer> | AsyncIterable<Buffer>,
+  signal: AbortSignal,
+): Promise<void> {
+  const file = randomUUID();
+  await calls.open(file, path, 'w');
+  try {
+    for await (const chunk of chunks) {
+      signal.throwIfAborted();
+      await calls.append(file, chunk);
+    }
+    await calls.sync(file);
+  } catch (error) {
+    await calls.close(file).catch(() => {});
+    throw error;
+  }
+  await calls.close(file);
+}
+
+/** The default `calls` run in this process, so they are only for a local directory. See `mount.ts`. */
+export function directoryFiles(root: string, signal: AbortSignal, calls = FILE_CALLS): StorageFiles {
   const pathOf = (key: string): string => join(root, insideStorage(key));
   return {
     async *list(directory, options) {
-      const entries = await readdir(pathOf(directory), { withFileTypes: true }).catch(nullIfMissing);
-      for (const entry of entries ?? []) {
+      const entries = (await calls.entries(pathOf(directory)).catch(nullIfMissing)) ?? [];
+      const keys = entries.flatMap(({ name, isFile }) => (isFile ? directory + name : []));
+      for (let at = 0; at < keys.length; at += LIST_BATCH) {
         signal.throwIfAborted();
-        const key = directory + entry.name;
-        if (entry.isDirectory() && entry.name !== 'lost+found')
-          yield* options?.shallow ? [{ key: `${key}/`, size: 0, version: '' }] : this.list(`${key}/`);
-        const info = entry.isFile() ? await stat(pathOf(key)).catch(nullIfMissing) : null;
-        if (info !== null) yield { key, size: info.size, version: `${info.size} ${info.ctimeMs}` };
+        const batch = keys.slice(at, at + LIST_BATCH);
+        const infos = await calls.infos(batch.map(pathOf));
+        for (const [index, key] of batch.entries()) {
+          const info = infos[index];
+          if (info) yield { key, size: info.size, version: `${info.size} ${info.ctimeMs}` };
+        }
+      }
+      for (const { name, isDirectory } of entries) {
+        signal.throwIfAborted();
+        const key = `${directory}${name}/`;
+        if (isDirectory && name !== 'lost+found')
+          yield* options?.shallow ? [{ key, size: 0, version: '' }] : this.list(key);
       }
     },
-    read: (key) => readFile(pathOf(key), { signal }).catch(nullIfMissing),
-    stream: async (key) =>
-      (await open(pathOf(key)).catch(nullIfMissing))?.createReadStream({ signal, highWaterMark: MIB }) ??
-      null,
-    size: async (key) => (await stat(pathOf(key))).size,
+    read: async (key) => {
+      signal.throwIfAborted();
+      return calls.readFile(pathOf(key)).catch(nullIfMissing);
+    },
+    stream: async (key) => fileStream(calls, pathOf(key), signal),
+    size: async (key) => (await calls.info(pathOf(key))).size,
     write: async (key, data) => {
       const path = pathOf(key);
       const temporary = `${path}.${randomUUID()}.tmp`;
-      await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      const chunks = typeof data === 'string' || Buffer.isBuffer(data) ? [data] : data;
+      signal.throwIfAborted();
+      await calls.makeDirectory(dirname(path));
       try {
-        await writeFile(temporary, data, { signal, flush: true });
-        await rename(temporary, path);
-      } finally {
-        await rm(temporary, { force: true });
+        await writeDurably(calls, temporary, chunks, signal);
+        await calls.rename(temporary, path);
+      } catch (error) {
+        await calls.remove(temporary).catch(() => {});
+        throw error;
       }
     },
-    rename: (from, to) => rename(pathOf(from), pathOf(to)),
+    rename: (from, to) => calls.rename(pathOf(from), pathOf(to)),
     remove: async (key) => {
       signal.throwIfAborted();
-      await rm(pathOf(key), { force: true });
-      // rmdir fails unless the directory is empty.
+      await calls.remove(pathOf(key));
       for (let parent = dirname(key); parent !== '.'; parent = dirname(parent))
-        await rmdir(join(root, parent)).catch(() => {});
+        await calls.removeDirectory(join(root, parent)).catch(() => {});
     },
     async removeEmpty(directory) {
-      const entries = await readdir(pathOf(directory), { withFileTypes: true }).catch(nullIfMissing);
-      for (const entry of entries ?? [])
-        if (entry.isDirectory()) await this.removeEmpty?.(`${directory}${entry.name}/`);
-      await rmdir(pathOf(directory)).catch(() => {});
+      const entries = await calls.entries(pathOf(directory)).catch(nullIfMissing);
+      for (const { name, isDirectory } of entries ?? [])
+        if (isDirectory) await this.removeEmpty?.(`${directory}${name}/`);
+      await calls.removeDirectory(pathOf(directory)).catch(() => {});
     },
   };
 }

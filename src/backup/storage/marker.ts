@@ -1,9 +1,11 @@
 /** A storage's marker file. Without its mount, a host has an ordinary local directory at the storage's path, which lacks the file. */
 import { stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { MarkerCommand, PbmStorage, StorageMarker, StorageResult } from '../../protocol/pbm.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import type { StorageFiles } from './files.ts';
+import { mountAt, mountOf } from './mount.ts';
 
 const READ_LIMIT: Millis = 5 * SECOND;
 const TEXT = 'Belay uses this file to recognise its backup storage. Do not delete it.\n';
@@ -15,16 +17,17 @@ export class MarkerMissing extends Error {
 }
 
 const exists = (file: string): Promise<boolean> =>
-  stat(file).then(
-    () => true,
-    (error: NodeJS.ErrnoException) =>
-      error.code === 'ENOENT' || error.code === 'ENOTDIR' ? false : Promise.reject(error),
-  );
+  mountAt(dirname(file))
+    .calls.info(file)
+    .then(
+      () => true,
+      (error: NodeJS.ErrnoException) =>
+        error.code === 'ENOENT' || error.code === 'ENOTDIR' ? false : Promise.reject(error),
+    );
 
 /** Throws `MarkerMissing` unless this host sees the marker that the storage names. */
 export async function requireMarker(storage: PbmStorage): Promise<void> {
   if (storage.type !== 'filesystem' || storage.marker === undefined) return;
-  // A call to an unresponsive network mount cannot be aborted.
   if (!(await bounded(systemClock, exists(storage.marker), MINUTE))) throw new MarkerMissing(storage.marker);
 }
 
@@ -36,7 +39,9 @@ export async function runMarkerCommand(
   if (action === 'remove') await files.remove(name);
   const present = (await files.read(name)) !== null;
   const mounted =
-    present && storage.type === 'filesystem' && (await stat(storage.path)).dev !== (await stat('/')).dev;
+    present &&
+    storage.type === 'filesystem' &&
+    (await mountOf(storage).calls.identity(storage.path)).dev !== (await stat('/', { bigint: true })).dev;
   return { ok: true, found: [], marker: { present, mounted } };
 }
 

@@ -20,6 +20,7 @@ import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stor
 import { searchOplog } from '../search/searches.ts';
 import { directoryFiles, inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { MarkerMissing, requireMarker, runMarkerCommand } from '../storage/marker.ts';
+import { mountOf } from '../storage/mount.ts';
 import { deleteBackups, listBackups } from './backups.ts';
 import { listingCacheOf } from './listingCache.ts';
 import { verifyBackup } from './verify.ts';
@@ -37,7 +38,7 @@ export async function openStorage(storage: PbmStorage, signal: AbortSignal): Pro
   if (storage.type !== 'filesystem')
     return (await import('../storage/rclone.ts')).rcloneFiles(storage, signal);
   await requireMarker(storage);
-  return directoryFiles(storage.path, signal);
+  return directoryFiles(storage.path, signal, mountOf(storage).calls);
 }
 
 export async function withStorage<T>(
@@ -117,13 +118,15 @@ async function run(
       // The mount may have gone meanwhile, and then the files only seemed to be absent.
       return dispatch(files, command, tools, { signal, onSpawn }).finally(() => requireMarker(storage));
     };
-    // A call to an unresponsive network mount cannot be aborted.
     if (timeoutMillis !== null) return await bounded(systemClock, work(), timeoutMillis);
     const what = command.kind === 'verify' ? 'reading the backup' : 'pruning';
     return await whileProgressing({ what, limit: STALL_LIMIT, measure }, ({ advance }) => work(advance));
   } catch (error) {
     if (error instanceof MarkerMissing)
       return { ok: false, code: 'StorageNotMounted', message: error.message };
+    const hanging = storage.type === 'filesystem' ? mountOf(storage).problem : null;
+    if (hanging !== null)
+      return { ok: false, code: 'StorageUnavailable', hanging: true, message: hanging.message };
     const { name, message, code, $metadata } = error as NodeJS.ErrnoException & {
       $metadata?: { httpStatusCode?: number };
     };

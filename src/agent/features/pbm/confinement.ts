@@ -5,9 +5,10 @@
  */
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { FILE_CALLS, type FileCalls } from '../../../backup/storage/fileCalls.ts';
+import { mountContaining } from '../../../backup/storage/mount.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { processEnvironment } from '../../../system/environment.ts';
@@ -47,8 +48,8 @@ exec chroot "$here/root" setpriv --bounding-set=-all --inh-caps=-all --no-new-pr
 const run = ([program = '', ...args]: readonly string[]): Promise<{ stdout: string }> =>
   promisify(execFile)(program, args, { env: processEnvironment({}), timeout: MINUTE });
 
-async function identityOf(path: string): Promise<string> {
-  const { dev, ino } = await stat(path, { bigint: true });
+async function identityOf(calls: FileCalls, path: string): Promise<string> {
+  const { dev, ino } = await calls.identity(path);
   return `${dev} ${ino}`;
 }
 
@@ -106,7 +107,9 @@ export class Confinement {
       return stderr?.trim().split('\n')[0] || `cannot run unshare (${code})`;
     }
     this.#atStart.clear();
-    await this.#setStorages(storages, async (path) => this.#atStart.set(path, await identityOf(path)));
+    await this.#setStorages(storages, async (path, calls) =>
+      this.#atStart.set(path, await identityOf(calls, path)),
+    );
     this.#writeTable('storages', [...this.#atStart.keys()]);
     return null;
   }
@@ -117,9 +120,9 @@ export class Confinement {
    */
   async update(pid: number, storages: readonly string[]): Promise<boolean> {
     let complete = true;
-    await this.#setStorages(storages, async (path) => {
-      const identity = await identityOf(path);
-      if ((await identityOf(`/proc/${pid}/root${path}`).catch(() => null)) === identity) return;
+    await this.#setStorages(storages, async (path, calls) => {
+      const identity = await identityOf(calls, path);
+      if ((await identityOf(calls, `/proc/${pid}/root${path}`).catch(() => null)) === identity) return;
       this.#unmount(path);
       this.#addMountPoint(path, true);
       const enter = ['nsenter', `--target=${pid}`, '--user', '--mount', '--preserve-credentials'];
@@ -133,7 +136,10 @@ export class Confinement {
   }
 
   /** A storage that cannot be mounted stays unwritable, which PBM reports. The next update tries again. */
-  async #setStorages(storages: readonly string[], mount: (path: string) => Promise<unknown>): Promise<void> {
+  async #setStorages(
+    storages: readonly string[],
+    mount: (path: string, calls: FileCalls) => Promise<unknown>,
+  ): Promise<void> {
     const paths = [...this.#volume(), ...storages];
     const record = join(this.#directory, 'storages.json');
     for (const path of (readJson(record) ?? []) as readonly string[])
@@ -145,8 +151,10 @@ export class Confinement {
         this.#busy.add(path);
         try {
           this.#addMountPoint(path, true);
-          if (storages.includes(path)) await mkdir(path, { recursive: true, mode: 0o700 });
-          await mount(path);
+          const isStorage = storages.includes(path);
+          const calls = isStorage ? mountContaining(path).calls : FILE_CALLS;
+          if (isStorage) await calls.makeDirectory(path);
+          await mount(path, calls);
         } finally {
           this.#busy.delete(path);
         }

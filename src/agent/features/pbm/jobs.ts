@@ -1,6 +1,6 @@
 /** PBM jobs that are safe to repeat after an interruption. */
-import { mkdir } from 'node:fs/promises';
 import { requireMarker } from '../../../backup/storage/marker.ts';
+import { mountOf } from '../../../backup/storage/mount.ts';
 import { withStorage } from '../../../backup/stored/run.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { profileName, RESERVED_PROFILE } from '../../../model/mongodb/pbmSupport.ts';
@@ -132,7 +132,7 @@ async function writeRecords(
 /** PBM writes world-readable files, so a new directory is made private. */
 async function prepare({ process }: JobContext, storage: PbmStorage): Promise<object> {
   await requireMarker(storage);
-  if (storage.type === 'filesystem') await mkdir(storage.path, { recursive: true, mode: 0o700 });
+  if (storage.type === 'filesystem') await mountOf(storage).calls.makeDirectory(storage.path);
   return storageConfig(storage, (await process.build()).version);
 }
 

@@ -94,6 +94,7 @@ export class StorageChecks implements Reconciler {
     let unreported = unreportedOf(object);
     let identity = identityOf(object);
     let listings: readonly FolderResult[] = [];
+    let hanging: readonly string[] = [];
     let ready = {
       type: 'Ready',
       status: 'True',
@@ -102,7 +103,7 @@ export class StorageChecks implements Reconciler {
     };
     try {
       const survey = await this.#survey(object, users, backups, now);
-      identity = survey.identity;
+      ({ identity, hanging } = survey);
       // The earlier hosts of a database no longer need the storage.
       const current = storageHosts({ users: users.filter(({ kind }) => kind === 'MongoDB') });
       hostsWithoutMarker = survey.lacking.filter(
@@ -134,6 +135,7 @@ export class StorageChecks implements Reconciler {
         ...(hostsWithoutMarker.length === 0 || ready.reason === NOT_MOUNTED
           ? []
           : [notMountedText(hostsWithoutMarker, name, identity?.location ?? '')]),
+        ...hanging.filter((message) => message !== ready.message),
         ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
         ...listingWarnings(listings),
         ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
@@ -157,7 +159,7 @@ export class StorageChecks implements Reconciler {
     });
     const settled =
       ready.status === 'True' &&
-      unchecked.length + hostsWithoutMarker.length === 0 &&
+      unchecked.length + hostsWithoutMarker.length + hanging.length === 0 &&
       !doubtful.some((backup) => isUnfinished(backup.status ?? {}));
     return clock.now() + (settled ? CHECK_INTERVAL : RETRY_INTERVAL);
   }

@@ -7,7 +7,7 @@ import { type MarkerCommand, type PbmStorage, storageLocation } from '../../../.
 import type { StorageIdentity } from '../../../plan/protection/backup/types.ts';
 import type { StorageUser } from './objects.ts';
 import { storageHosts } from './storageHosts.ts';
-import { identityOf, type Storages, succeeded, withoutMarker } from './storages.ts';
+import { identityOf, onHost, type Storages, succeeded, withoutMarker } from './storages.ts';
 
 const MARKER_LIMIT: Millis = 10 * SECOND;
 const LIST_LIMIT: Millis = 120 * SECOND;
@@ -17,11 +17,13 @@ interface View {
   readonly seeing: readonly string[];
   /** The hosts that are known not to see it. A host that gave no answer is in neither list. */
   readonly lacking: readonly string[];
+  /** A message for each host whose mount does not respond. */
+  readonly hanging: readonly string[];
   /** It is on another file system than the root directory. */
   readonly mounted: boolean;
 }
 
-export interface Survey extends Pick<View, 'seeing' | 'lacking'> {
+export interface Survey extends Pick<View, 'seeing' | 'lacking' | 'hanging'> {
   readonly identity: StorageIdentity | undefined;
 }
 
@@ -87,15 +89,17 @@ class Surveyor {
 
   async #view(marker: string): Promise<View> {
     const { hosts } = this.#input;
-    const answers = await Promise.all(
-      hosts.map(async (host) => {
-        const result = await this.#send(host, marker, 'read').catch(() => null);
-        return result?.ok ? result.marker : undefined;
-      }),
+    const results = await Promise.all(
+      hosts.map((host) => this.#send(host, marker, 'read').catch(() => null)),
     );
+    const answers = results.map((result) => (result?.ok ? result.marker : undefined));
     return {
       seeing: hosts.filter((_, i) => answers[i]?.present === true),
       lacking: hosts.filter((_, i) => answers[i]?.present === false),
+      hanging: hosts.flatMap((host, i) => {
+        const result = results[i];
+        return result?.ok === false && result.hanging ? onHost(host, result.message) : [];
+      }),
       mounted: answers.some((answer) => answer?.mounted),
     };
   }

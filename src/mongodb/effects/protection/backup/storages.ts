@@ -112,6 +112,8 @@ export const withoutMarker = (storage: PbmStorage): PbmStorage =>
 const noMarkerText = (hosts: readonly string[], file: string): string =>
   `the marker file ${file} is missing on ${hosts.join(', ')}; check that the storage is mounted there. If it was emptied or replaced, run this on a host that has it mounted: ${commandLine('touch', file)}`;
 
+export const onHost = (host: string, message: string): string => `on host ${host}, ${message}`;
+
 function noHostText({ storage }: StorageCommand, preferred: readonly string[]): string {
   const text = 'no host that can reach the storage is connected';
   if (usesRclone(storage)) return `${text}; its type needs an agent of Belay 0.4.0 or later`;
@@ -230,7 +232,7 @@ export class Storages {
     return usable.filter((name) => !isDedicatedHost(name));
   }
 
-  /** Runs a command on the first host that sees the storage's marker. `host` is absent if the control plane ran it. */
+  /** Runs a command on the first host that sees the storage's marker, and whose mount responds. `host` is absent if the control plane ran it. */
   async run(
     command: StorageCommand,
     preferred: readonly string[],
@@ -240,10 +242,14 @@ export class Storages {
     const hosts = await this.hostsFor(command, preferred);
     if (hosts.length === 0 && this.#local !== undefined && this.#reachable.has(storage))
       return this.#local.run(command, timeoutMillis);
+    let hanging: (StorageResult & { readonly host: string }) | undefined;
     for (const host of hosts) {
       const result = await this.runOn(host, command, timeoutMillis);
-      if (result.ok || result.code !== NOT_MOUNTED) return { ...result, host };
+      if (!result.ok && result.hanging)
+        hanging ??= { ...result, host, message: onHost(host, result.message) };
+      else if (result.ok || result.code !== NOT_MOUNTED) return { ...result, host };
     }
+    if (hanging !== undefined) return hanging;
     if (hosts.length === 0 || storage.type !== 'filesystem')
       throw new BelayError('AgentNotConnected', noHostText(command, preferred), {
         retry: 'later',
