@@ -28,7 +28,14 @@ export const storage = union('type', {
   /** `bucket` is the container. */
   azure: { ...remoteBucket, account: text },
   gcs: remoteBucket,
-  sftp: { ...remote, host: text, port: number, user: text, hostKeys: list(text) },
+  sftp: {
+    ...remote,
+    host: text,
+    port: number,
+    user: text,
+    hostKeys: list(text),
+    maxConnections: number.exactOptional(),
+  },
 });
 export type PbmStorage = z.output<typeof storage>;
 

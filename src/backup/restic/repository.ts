@@ -3,11 +3,20 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { whileProgressing } from '../../system/progress.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import { withReadProgress } from '../storage/files.ts';
+import { withStorage } from '../storage/open.ts';
 import { type Restic, ResticError, type ResticMessage, type ResticRun, runRestic } from './cli.ts';
+import { damagedSnapshotFiles, removeUnreadableLocks, setAsideDamagedKeys } from './damagedFiles.ts';
+import { keepReserve } from './reserve.ts';
 
 /** The lock of a process that was killed on another host is stale after 30 minutes. */
 const LOCK_WAIT: Millis = 35 * MINUTE;
+const SHORT_ID_LENGTH = 8;
 const LOCK_RETRY: Millis = 5 * SECOND;
+/** The time without progress while Belay itself reads the repository. */
+const STALL_LIMIT: Millis = MINUTE;
 
 export const hasFailed = (error: unknown, kind: ResticError['kind']): error is ResticError =>
   error instanceof ResticError && error.kind === kind;
@@ -15,10 +24,29 @@ export const hasFailed = (error: unknown, kind: ResticError['kind']): error is R
 interface UnlockedRun extends ResticRun {
   /** How long to wait for another process's lock. */
   readonly lockWait?: Millis;
-  readonly onWait?: () => void;
+  readonly onWait?: (message: string) => void;
 }
 
-/** Like `runRestic`, but removes stale locks and waits for the others. */
+const PRUNE_WAIT = 'waiting for a prune of the repository; the lock of a killed one expires after 30 minutes';
+/** restic's errors for an index or key file that is damaged, and for data that the index does not list. */
+const REPAIRABLE = /<(index|key)\/|not found in repository/;
+
+class UnreadableLock extends Error {
+  constructor(key: string) {
+    super(`the lock ${key} cannot be read; Belay removes it after six minutes, when no process can hold it`);
+  }
+}
+
+const withFiles = <T>(
+  { storage }: Restic,
+  outer: AbortSignal,
+  work: (files: StorageFiles) => Promise<T>,
+): Promise<T> =>
+  whileProgressing({ what: 'the storage', limit: STALL_LIMIT, signal: outer }, ({ signal, advance }) =>
+    withStorage(storage, signal, (files) => work(withReadProgress(files, advance))),
+  );
+
+/** Like `runRestic`, but removes stale and unreadable locks, and waits for the others. */
 export async function runUnlocked(
   restic: Restic,
   args: readonly string[],
@@ -27,16 +55,23 @@ export async function runUnlocked(
   const { signal } = run;
   const deadline = performance.now() + lockWait;
   for (let attempt = 0; ; attempt++) {
+    // If the storage fails, restic reports that, and retries for longer.
+    const [unreadable] = await withFiles(restic, signal, async (files) => {
+      if (args[0] === 'backup') await keepReserve(files, restic.storage);
+      return removeUnreadableLocks(files, restic.storage);
+    }).catch(() => []);
     try {
+      if (unreadable !== undefined) throw new UnreadableLock(unreadable);
       return await runRestic(restic, args, run);
     } catch (error) {
-      if (!hasFailed(error, 'locked') || (attempt > 0 && performance.now() >= deadline)) throw error;
+      const isLocked = hasFailed(error, 'locked') || error instanceof UnreadableLock;
+      if (!isLocked || (attempt > 0 && performance.now() >= deadline)) throw error;
+      if (attempt > 0) {
+        onWait?.(error instanceof UnreadableLock ? error.message : PRUNE_WAIT);
+        await sleep(LOCK_RETRY, undefined, { signal });
+      }
     }
-    if (attempt > 0) {
-      onWait?.();
-      await sleep(LOCK_RETRY, undefined, { signal });
-    }
-    await runRestic(restic, ['unlock'], { signal });
+    if (unreadable === undefined) await runRestic(restic, ['unlock'], { signal });
   }
 }
 
@@ -65,6 +100,8 @@ export async function repairRepository(
 ): Promise<boolean> {
   const broken = await check(restic, readData, run);
   if (broken === null) return false;
+  if (await withFiles(restic, run.signal, setAsideDamagedKeys))
+    return repairRepository(restic, readData, run);
   await runUnlocked(restic, ['repair', 'index'], run);
   if (broken.length === 0) return true;
   // restic leaves a copy of each pack in its working directory.
@@ -75,10 +112,28 @@ export async function repairRepository(
   return true;
 }
 
+/** Like `runRestic`, for a command that only reads. Repairs the index or the keys if they fail it, and runs it again. */
+export async function runReading(
+  restic: Restic,
+  args: readonly string[],
+  run: ResticRun,
+): Promise<readonly ResticMessage[]> {
+  try {
+    return await runRestic(restic, args, run);
+  } catch (error) {
+    if (!hasFailed(error, 'failed') || !REPAIRABLE.test(error.message)) throw error;
+    const { output: _, onMessage: __, ...quiet } = run;
+    // The storage may be read-only.
+    if (!(await repairRepository(restic, false, { ...quiet, lockWait: 0 }).catch(() => false))) throw error;
+    return runRestic(restic, args, run);
+  }
+}
+
 /** The short ids of the snapshots that cannot be restored in full. Throws if the repository is in use and looks damaged. */
 export async function damagedSnapshots(restic: Restic, run: ResticRun): Promise<readonly string[]> {
   if (!(await repairRepository(restic, false, { ...run, lockWait: 0 }))) return [];
-  const damaged: string[] = [];
+  const unreadable = await withFiles(restic, run.signal, damagedSnapshotFiles);
+  const damaged = unreadable.map(({ id }) => id.slice(0, SHORT_ID_LENGTH));
   let current = '';
   const onText = (line: string): void => {
     current = /^snapshot (\w+) of /.exec(line)?.[1] ?? current;

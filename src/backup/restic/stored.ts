@@ -4,12 +4,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
+import { LINE_BREAK_HINT } from '../../model/kinds/storagePassword.ts';
 import { type PbmBackup, storageLocation } from '../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { REPOSITORY, type Restic, type ResticRun } from './cli.ts';
+import { damagedSnapshotFiles } from './damagedFiles.ts';
 import {
   readSnapshotMetadata,
   resticIdsOf,
@@ -18,14 +20,14 @@ import {
   snapshotFile,
 } from './metadata.ts';
 import { damagedSnapshots, forget, hasFailed, prune } from './repository.ts';
+import { keepReserve, releaseReserve } from './reserve.ts';
 
 /** The time without progress. */
 const CHECK_LIMIT: Millis = HOUR;
 /** A listing waits this long for a check, and then uses the result of the previous one. */
 const CHECK_WAIT: Millis = MINUTE;
 
-export const WRONG_PASSWORD =
-  'the password of the BackupStorage does not open the restic repository; put the previous password back into its Secret';
+export const WRONG_PASSWORD = `the password of the BackupStorage does not open the restic repository; put the previous password back into its Secret (${LINE_BREAK_HINT})`;
 
 export interface ResticTools {
   readonly restic: () => Promise<ResticBuild>;
@@ -35,7 +37,7 @@ export interface ResticTools {
 
 type Sizes = ReadonlyMap<string, number>;
 
-async function withRestic<T>(
+export async function withRestic<T>(
   tools: ResticTools,
   repository: SnapshotRepository,
   work: (restic: Restic) => Promise<T>,
@@ -113,6 +115,22 @@ async function verdictOf(tools: ResticTools, repository: SnapshotRepository): Pr
   }
 }
 
+/** restic prunes nothing while a snapshot's file is damaged. One that a backup needs stays, since a copy may be put back. */
+async function removeUnusedDamagedFiles(files: StorageFiles): Promise<void> {
+  const damaged = await damagedSnapshotFiles(files);
+  if (damaged.length === 0) return;
+  const needed: string[] = [];
+  for await (const { key } of files.list('', { shallow: true })) {
+    const name = SNAPSHOT_FILE.exec(key)?.[2];
+    if (name === undefined) continue;
+    const metadata = await readSnapshotMetadata(files, name);
+    // Unreadable metadata could name any of them.
+    if (metadata === null) return;
+    needed.push(...resticIdsOf(metadata));
+  }
+  for (const { id, key } of damaged) if (!needed.includes(id)) await files.remove(key);
+}
+
 /** The metadata goes first, so a partly deleted snapshot is never listed. */
 export async function deleteSnapshot(
   tools: ResticTools,
@@ -125,6 +143,8 @@ export async function deleteSnapshot(
   if ((await files.read(`${REPOSITORY}/config`)) === null) return;
   if (repository === null)
     throw new Error('its data cannot be freed without the password in spec.encryption of the BackupStorage');
+  await removeUnusedDamagedFiles(files);
+  await releaseReserve(files, repository.storage);
   try {
     await withRestic(tools, repository, async (restic) => {
       await forget(restic, [name], run.signal);
@@ -137,4 +157,5 @@ export async function deleteSnapshot(
       );
     throw hasFailed(error, 'wrongPassword') ? new Error(WRONG_PASSWORD) : error;
   }
+  await keepReserve(files, repository.storage);
 }

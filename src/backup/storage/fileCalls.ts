@@ -15,6 +15,7 @@ import {
 export interface FileInfo {
   readonly size: number;
   readonly ctimeMs: number;
+  readonly mtimeMs: number;
 }
 
 export interface DirectoryEntry {
@@ -40,8 +41,8 @@ function fileOf(id: string): FileHandle {
 }
 
 async function info(path: string): Promise<FileInfo> {
-  const { size, ctimeMs } = await stat(path);
-  return { size, ctimeMs };
+  const { size, ctimeMs, mtimeMs } = await stat(path);
+  return { size, ctimeMs, mtimeMs };
 }
 
 export const FILE_CALLS = {

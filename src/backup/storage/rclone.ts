@@ -12,6 +12,8 @@ import { FOLDER } from './rcloneConfig.ts';
 import { RcloneServer } from './rcloneServer.ts';
 import { resuming } from './resuming.ts';
 
+const BUCKET_REQUESTS = 16;
+
 interface Item {
   readonly Path: string;
   readonly Size: number;
@@ -73,11 +75,9 @@ function bucketFiles(server: RcloneServer): StorageFiles {
     size: async (key) => (await stat(key)).size,
     write: async (key, data) => {
       const remote = remoteOf(key);
-      if (typeof data !== 'string' && !Buffer.isBuffer(data)) return server.upload(remote, data);
+      if (typeof data !== 'string' && !Buffer.isBuffer(data)) return server.uploadStream(remote, data);
       // rclone does not repeat an upload.
-      await server
-        .upload(remote, [data])
-        .catch(() => sleep(SECOND).then(() => server.upload(remote, [data])));
+      await server.upload(remote, data).catch(() => sleep(SECOND).then(() => server.upload(remote, data)));
     },
     remove: async (key) => {
       await server.call('operations/deletefile', { remote: remoteOf(key) }).catch(nullIfMissing);
@@ -132,7 +132,15 @@ function sftpFiles(server: RcloneServer): StorageFiles {
   };
 }
 
-export async function rcloneFiles(storage: RcloneStorage, signal: AbortSignal): Promise<StorageFiles> {
-  const server = await RcloneServer.start(storage, signal);
+export async function rcloneFiles(
+  storage: RcloneStorage,
+  signal: AbortSignal,
+  sftpConnections: number,
+): Promise<StorageFiles> {
+  const parallel =
+    storage.type === 'sftp'
+      ? Math.min(sftpConnections, storage.maxConnections ?? sftpConnections)
+      : BUCKET_REQUESTS;
+  const server = await RcloneServer.start(storage, signal, parallel);
   return storage.type === 'sftp' ? sftpFiles(server) : bucketFiles(server);
 }

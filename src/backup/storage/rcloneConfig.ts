@@ -76,6 +76,7 @@ async function backendOptions(storage: RcloneStorage, directory: string): Promis
         shell_type: 'none',
         disable_hashcheck: true,
         set_modtime: false,
+        ...(storage.maxConnections && { connections: storage.maxConnections }),
       };
   }
 }

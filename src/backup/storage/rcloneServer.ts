@@ -3,13 +3,7 @@ import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
-import {
-  Agent,
-  type IncomingMessage,
-  type OutgoingHttpHeaders,
-  type RequestOptions,
-  request,
-} from 'node:http';
+import { type IncomingMessage, type OutgoingHttpHeaders, type RequestOptions, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -27,8 +21,6 @@ import { FOLDER, rcloneEnvironment } from './rcloneConfig.ts';
 const START_LIMIT: Millis = MINUTE;
 const START_POLL: Millis = 20;
 const MEMORY: Bytes = 64 * MIB;
-/** Each needs a connection, and OpenSSH drops some of more than ten that log in at once. */
-const PARALLEL_CALLS = 4;
 const DENIED =
   /(RESPONSE|Error) 40[13]\b|cannot fetch token: 40[01]|unable to authenticate|permission denied/;
 
@@ -61,15 +53,18 @@ export class RcloneServer {
   readonly #password = randomUUID();
   readonly #ended = new AbortController();
   readonly #signal: AbortSignal;
-  readonly #calls = new Agent({ maxSockets: PARALLEL_CALLS });
+  readonly #queue: (() => void)[] = [];
+  #freeTurns: number;
 
-  /** It runs until `close`, or until the signal is aborted. */
-  static async start(storage: RcloneStorage, signal: AbortSignal): Promise<RcloneServer> {
+  /** It runs until `close`, or until the signal is aborted. `parallel` limits the requests that rclone works on. */
+  static async start(storage: RcloneStorage, signal: AbortSignal, parallel: number): Promise<RcloneServer> {
     const directory = await mkdtemp(join(tmpdir(), 'belay-rclone-'));
-    const server = new RcloneServer(storage, directory, signal);
+    const server = new RcloneServer(storage, directory, signal, parallel);
     try {
       const environment = await rcloneEnvironment(storage, directory);
-      server.#spawn(await abortable(rcloneExecutable(), signal), environment);
+      // Each checker would open a connection of its own.
+      const checkers = storage.type === 'sftp' && { RCLONE_CHECKERS: '1' };
+      server.#spawn(await abortable(rcloneExecutable(), signal), { ...environment, ...checkers });
       await server.#untilListening();
       return server;
     } catch (error) {
@@ -78,7 +73,8 @@ export class RcloneServer {
     }
   }
 
-  private constructor(storage: RcloneStorage, directory: string, signal: AbortSignal) {
+  private constructor(storage: RcloneStorage, directory: string, signal: AbortSignal, parallel: number) {
+    this.#freeTurns = parallel;
     this.#directory = directory;
     this.#redactor = new Redactor().add(storage);
     this.#signal = AbortSignal.any([signal, this.#ended.signal]);
@@ -92,19 +88,23 @@ export class RcloneServer {
   /** Runs a command of rclone's remote control API on the storage's directory. */
   async call<T>(command: string, parameters: object): Promise<T> {
     const headers = { 'content-type': 'application/json' };
-    const options = { method: 'POST', path: `/${command}`, headers, agent: this.#calls };
-    return JSON.parse(await text(await this.#send(options, [JSON.stringify({ fs: FOLDER, ...parameters })])));
+    const options = { method: 'POST', path: `/${command}`, headers };
+    const body = JSON.stringify({ fs: FOLDER, ...parameters });
+    return JSON.parse(await this.#inTurn(() => this.#send(options, [body]).then(text)));
   }
 
+  /** rclone needs a connection to itself only while it opens the file. */
   download(key: string, headers: OutgoingHttpHeaders = {}): Promise<IncomingMessage> {
-    return this.#send(
-      { path: `/[${FOLDER}]/${key.split('/').map(encodeURIComponent).join('/')}`, headers },
-      [],
-    );
+    const path = `/[${FOLDER}]/${key.split('/').map(encodeURIComponent).join('/')}`;
+    return this.#inTurn(() => this.#send({ path, headers }, []));
   }
 
-  /** Throws the error of `data`, if it has one. */
-  async upload(key: string, data: Body): Promise<void> {
+  upload(key: string, data: string | Buffer): Promise<void> {
+    return this.#inTurn(() => this.uploadStream(key, [data]));
+  }
+
+  /** Throws the error of `data`, if it has one. It takes no turn, because `data` may come from downloads. */
+  async uploadStream(key: string, data: Body): Promise<void> {
     const [boundary, slash] = [randomUUID(), key.lastIndexOf('/') + 1];
     const name = Buffer.from(key.slice(slash)).toString('hex').replace(/../g, '%$&');
     let failure: unknown;
@@ -123,6 +123,19 @@ export class RcloneServer {
     await this.#send({ method: 'POST', path, headers }, form()).then(text, (error) =>
       Promise.reject(failure ?? error),
     );
+  }
+
+  /** rclone opens an SFTP connection for each concurrent request, and keeps them all while any of them is used. */
+  async #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#freeTurns > 0) this.#freeTurns--;
+    else await new Promise<void>((resolve) => this.#queue.push(resolve));
+    try {
+      return await work();
+    } finally {
+      const next = this.#queue.shift();
+      if (next === undefined) this.#freeTurns++;
+      else next();
+    }
   }
 
   #spawn(executable: string, environment: Record<string, string>): void {

@@ -38,7 +38,7 @@ const OWNED_BY_PBM = new RegExp(
   String.raw`^(?:${NAME}(?:/|\.pbm\.json$)|pbmPitr/|\.pbm\.restore/|\.pbm\.init$)`,
 );
 const OF_SNAPSHOTS =
-  /^(?:restic\/(?:config$|(?:data|index|keys|locks|snapshots)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
+  /^(?:restic\/(?:config$|reserve\b|(?:data|index|keys|locks|snapshots)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
 const OF_ARCHIVE = /^oplog\/[^/]+\/(?:key-|\d{10}\/)[^/]+\.age\b/;
 const BACKUP_DIRECTORY = new RegExp(String.raw`(?:^|/)(?:${NAME}|\.pbm\.restore)/$`);
 /** One request for each subdirectory would cost more than it saves here, and below the directories of databases. */

@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { MINUTE, SECOND } from '../../../src/base/units.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -68,6 +69,7 @@ describe.runIf(canMount())('a mount that hangs', () => {
     await applyStorages();
     [shop, other] = await Promise.all([create('shop', 'nfs-1'), create('other', 'disk')]);
     [shopSnapshot] = await Promise.all([nextBackup(shop, 0), nextBackup(other, 0)]);
+    await new Backups(shop).untilSummary(({ pitr }) => pitr === 'Running');
   });
   afterAll(() => {
     bindfs?.kill('SIGKILL');
@@ -85,10 +87,10 @@ describe.runIf(canMount())('a mount that hangs', () => {
 
     await new Backups(other).take('unaffected', SNAPSHOT);
     await timeBetweenMarks(other, 'unaffected');
-    await stack.until(
-      async () => (await stack.run('incidents', '-o', 'json')).includes(named),
-      'an incident',
-    );
+    const incidents = async (): Promise<string> =>
+      JSON.stringify(await stack.server.api.get('/api/v1/incidents'));
+    await expect.poll(incidents, { timeout: 3 * MINUTE, interval: SECOND }).toContain(named);
+    expect(await incidents()).not.toContain('"other"');
   });
 
   test('is used again when it responds', async () => {

@@ -432,10 +432,8 @@ class Snapshot {
     this.#report(this.#activity);
   };
 
-  get #waitingRun(): ResticRun & { readonly onWait: () => void } {
-    const message =
-      'waiting for a prune of the repository; the lock of a killed one expires after 30 minutes';
-    return { signal: this.#signal, onRetry: this.#onRetry, onWait: () => this.#report(message) };
+  get #waitingRun(): ResticRun & { readonly onWait: (message: string) => void } {
+    return { signal: this.#signal, onRetry: this.#onRetry, onWait: (message) => this.#report(message) };
   }
 
   /** An error counts as not yet, and so does a position. `limit` counts from the last change of that position. */

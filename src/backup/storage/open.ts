@@ -1,0 +1,27 @@
+/** Opens a storage of any type. The clients of buckets and servers are imported on demand. */
+import type { PbmStorage } from '../../protocol/pbm.ts';
+import { directoryFiles, type StorageFiles } from './files.ts';
+import { requireMarker } from './marker.ts';
+import { mountOf } from './mount.ts';
+
+/** An SFTP server limits the connections of an account, so only short work should ask for more than one. */
+export async function openStorage(
+  storage: PbmStorage,
+  signal: AbortSignal,
+  sftpConnections = 1,
+): Promise<StorageFiles> {
+  if (storage.type === 's3') return (await import('./s3.ts')).s3Files(storage, signal);
+  if (storage.type !== 'filesystem')
+    return (await import('./rclone.ts')).rcloneFiles(storage, signal, sftpConnections);
+  await requireMarker(storage);
+  return directoryFiles(storage.path, signal, mountOf(storage).calls);
+}
+
+export async function withStorage<T>(
+  storage: PbmStorage,
+  signal: AbortSignal,
+  work: (files: StorageFiles) => Promise<T>,
+): Promise<T> {
+  const files = await openStorage(storage, signal);
+  return work(files).finally(() => files.close?.());
+}

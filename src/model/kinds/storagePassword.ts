@@ -1,0 +1,15 @@
+/** restic trims a password file, and the prompts of restic and age take only printable characters. */
+
+/** Why those programs would not get this password as it is; null if they would. */
+export function passwordFlaw(password: string): string | null {
+  if (password === '') return 'is empty';
+  if (/[\r\n]$/.test(password)) return 'ends with a line break';
+  if (password.trim() !== password) return 'begins or ends with white space';
+  if (/\p{Cc}/u.test(password)) return 'contains a control character';
+  return password.includes('\uFFFD') ? 'is not valid UTF-8' : null;
+}
+
+export const flawedPasswordText = (storage: string, flaw: string): string =>
+  `the password of BackupStorage ${storage} ${flaw}, so restic and age would read it differently in a recovery without Belay`;
+
+export const LINE_BREAK_HINT = 'a line break at its end is part of a password';

@@ -1,0 +1,164 @@
+/** Damage to the files of a repository that hold no user data, and a full disk, on real restic. */
+import { execFileSync, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { type Restic, runRestic } from '../../../src/backup/restic/cli.ts';
+import { writeSnapshotMetadata } from '../../../src/backup/restic/metadata.ts';
+import {
+  damagedSnapshots,
+  repairRepository,
+  runReading,
+  runUnlocked,
+} from '../../../src/backup/restic/repository.ts';
+import { directoryFiles } from '../../../src/backup/storage/files.ts';
+import { runStorageCommand } from '../../../src/backup/stored/run.ts';
+import { secret } from '../../../src/base/secret.ts';
+import { HOUR, MIB, MINUTE } from '../../../src/base/units.ts';
+import type { StorageResult } from '../../../src/protocol/pbm.ts';
+import { canMount } from '../../support/mounts.ts';
+import { resticBuild } from '../../support/restic.ts';
+
+const root = fs.mkdtempSync(join(tmpdir(), 'belay-repair-'));
+const [data, folder] = [join(root, 'data'), join(root, 'folder')];
+const run = { signal: new AbortController().signal };
+const ids: Record<string, string> = {};
+let restic: Restic;
+
+const filesIn = (directory: string, top = folder): string[] =>
+  fs.globSync(`${top}/restic/${directory}/*`).sort();
+const damage = (path: string): void => fs.writeFileSync(path, randomBytes(150));
+
+async function backUp(name: string, target = restic, size = MIB): Promise<string> {
+  fs.writeFileSync(join(data, 'collection.wt'), randomBytes(size));
+  const messages = await runUnlocked(target, ['backup', '--force', `--tag=${name}`, data], run);
+  return String(messages.at(-1)?.['snapshot_id']);
+}
+
+const remove = (backup: string, { storage, password, build } = restic): Promise<StorageResult> =>
+  runStorageCommand({ kind: 'deleteBackup', storage, snapshots: { password }, backup }, HOUR, undefined, {
+    restic: async () => build,
+    scratch: root,
+  });
+
+beforeAll(async () => {
+  fs.mkdirSync(data);
+  const storage = { type: 'filesystem', path: folder } as const;
+  restic = {
+    build: await resticBuild(),
+    storage,
+    password: secret('password'),
+    workDirectory: join(root, 'work'),
+  };
+  await runRestic(restic, ['init'], run);
+  for (const name of ['snapshot-a', 'snapshot-b']) {
+    ids[name] = await backUp(name);
+    await writeSnapshotMetadata(directoryFiles(folder, run.signal), {
+      ...{ name, id: ids[name], path: data, lastWrite: { seconds: 1, increment: 1, term: 1 } },
+      ...{ mongodbVersion: '8.0.23', fcv: '8.0', replicaSet: 'shop', member: 'shop-0' },
+      source: { uid: 'uid', name: 'shop', type: 'ReplicaSet', fileLayout: {} },
+      ...{ restoredBytes: MIB, addedBytes: MIB, lockedMillis: 1, startedAt: 1, finishedAt: 2 },
+    });
+  }
+  fs.cpSync(folder, join(root, 'intact'), { recursive: true });
+});
+beforeEach(() => {
+  for (const path of [folder, restic.workDirectory]) fs.rmSync(path, { recursive: true, force: true });
+  fs.cpSync(join(root, 'intact'), folder, { recursive: true });
+});
+afterAll(() => fs.rmSync(root, { recursive: true, force: true }));
+
+test('an unreadable lock is removed once no process can hold it, and a live lock stays', async () => {
+  const input = Promise.withResolvers<void>();
+  async function* waiting(): AsyncGenerator<Buffer> {
+    yield Buffer.from('data');
+    await input.promise;
+  }
+  const running = runRestic(restic, ['backup', '--stdin'], { ...run, input: waiting() });
+  await expect.poll(() => filesIn('locks').filter((path) => !path.includes('-tmp-'))).toHaveLength(1);
+  // restic looks for other locks again shortly after it has written its own.
+  await runRestic(restic, ['cat', 'config', '--no-lock'], run);
+  const live = filesIn('locks');
+  const [old = '', recent = ''] = ['a', 'b'].map((digit) => `${folder}/restic/locks/${digit.repeat(64)}`);
+  for (const path of [old, recent]) damage(path);
+  fs.utimesSync(old, new Date(), new Date(Date.now() - 2 * HOUR));
+  const messages: string[] = [];
+  const onWait = (message: string): void => {
+    messages.push(message);
+    expect(filesIn('locks')).toEqual([...live, recent].sort());
+    const now = performance.now.bind(performance);
+    const later = vi.spyOn(performance, 'now').mockImplementation(() => now() + 7 * MINUTE);
+    onTestFinished(() => later.mockRestore());
+  };
+  await runUnlocked(restic, ['backup', data], { ...run, onWait });
+  expect(messages).toEqual([expect.stringContaining(`restic/locks/${'b'.repeat(64)} cannot be read`)]);
+  expect(filesIn('locks')).toEqual(live);
+  input.resolve();
+  await running;
+});
+
+test.each([
+  ['damaged', damage],
+  ['missing', fs.rmSync],
+])('a restore rebuilds a %s index', async (_, spoil) => {
+  for (const path of filesIn('index')) spoil(path);
+  const target = fs.mkdtempSync(join(root, 'restored-'));
+  await runReading(
+    restic,
+    ['restore', `${ids['snapshot-a']}:${data}`, `--target=${target}`, '--no-lock'],
+    run,
+  );
+  expect(fs.statSync(join(target, 'collection.wt')).size).toBe(MIB);
+});
+
+test('a damaged key is set aside if there is another, and named if not', async () => {
+  const [key = ''] = filesIn('keys');
+  const strays = Array.from({ length: 40 }, () => `${folder}/restic/keys/${randomBytes(32).toString('hex')}`);
+  strays.forEach(damage);
+  // restic tries the keys in the order of the directory.
+  await repairRepository(restic, false, run);
+  await runRestic(restic, ['cat', 'config', '--no-lock'], run);
+  for (const path of strays) fs.rmSync(path, { force: true });
+  damage(key);
+  await expect(repairRepository(restic, false, run)).rejects.toThrow(
+    `${key.slice(folder.length + 1)} is damaged`,
+  );
+});
+
+test("a snapshot's damaged file marks only that one, and its data stays until it is deleted", async () => {
+  damage(`${folder}/restic/snapshots/${ids['snapshot-a']}`);
+  expect(await damagedSnapshots(restic, run)).toEqual([ids['snapshot-a']?.slice(0, 8)]);
+  const packs = filesIn('data/*');
+  expect(await remove('snapshot-b')).toMatchObject({ ok: true });
+  expect([filesIn('data/*'), filesIn('snapshots').length]).toEqual([packs, 1]);
+  expect(await remove('snapshot-a')).toMatchObject({ ok: true });
+  expect([filesIn('data/*'), filesIn('snapshots')]).toEqual([[], []]);
+});
+
+test.runIf(canMount())(
+  'a snapshot that filled the disk can be deleted, or the error says what to do',
+  async () => {
+    const point = fs.mkdtempSync(join(root, 'disk-'));
+    const script = 'mount -n -t tmpfs -o size=24m none "$0" && echo && exec cat';
+    const holder = spawn('unshare', ['--mount', '--propagation=private', 'sh', '-c', script, point]);
+    onTestFinished(() => void holder.kill());
+    await new Promise((resolve) => holder.stdout.once('data', resolve));
+    const disk = `/proc/${holder.pid}/root${point}`;
+    const fill = (): unknown => execFileSync('sh', ['-c', 'cat /dev/zero >> "$0/other" 2>&- || true', disk]);
+    const small = { ...restic, storage: { type: 'filesystem', path: disk } as const };
+    await runRestic(small, ['init'], run);
+    await backUp('snapshot-failed', small, 16 * MIB);
+    // What a snapshot leaves that fails before its end.
+    for (const path of [...filesIn('snapshots', disk), ...filesIn('index', disk)]) fs.rmSync(path);
+    fill();
+    expect(await remove('snapshot-failed', small)).toMatchObject({ ok: true });
+    expect(filesIn('data/*', disk)).toEqual([]);
+    fs.rmSync(`${disk}/restic/reserve`);
+    fill();
+    expect(await remove('snapshot-other', small)).toMatchObject({
+      message: expect.stringContaining('free a few MiB on the storage'),
+    });
+  },
+);
