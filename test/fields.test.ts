@@ -354,6 +354,7 @@ const SUBJECTS: readonly Subject[] = [
           type: 'SFTP',
           host: 'backups.test',
           port: 22,
+          maxConnections: 3,
           user: 'belay',
           path: '/backups',
           hostKeys: [`ssh-ed25519 ${'A'.repeat(68)}`],

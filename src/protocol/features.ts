@@ -70,6 +70,8 @@ export const FEATURES = [
   'shardRemoval',
   /** Reaches storages of the types Azure, GCS and SFTP. */
   'rcloneStorages',
+  /** Keeps to the `maxConnections` of an SFTP storage. */
+  'sftpConnections',
   /** Writes, lists, reads and prunes the oplog archive, and takes snapshots without PBM. */
   'oplogArchive',
   /** Archives the oplog to two storages at once. */

@@ -279,8 +279,8 @@ const withoutSnapshots = { snapshots: unchecked<never>() };
 
 /** Direct access to a storage from a host. Needs neither a database nor PBM. All are idempotent. */
 export const storageCommand = union('kind', {
-  /** Writes, reads, lists and deletes a small file. */
-  check: { storage, ...withoutSnapshots },
+  /** Writes, reads, lists and deletes a small file. `withRestic` also tries restic, if that has its own client for the storage. */
+  check: { storage, withRestic: optionalFlag, ...withoutSnapshots },
   /** Reads the marker file at the top of a storage, after writing or removing it. */
   marker: {
     storage,
@@ -335,6 +335,9 @@ const storedBackups = object({
 });
 export type StoredBackups = z.output<typeof storedBackups>;
 
+const resticTrial = union('state', { works: {}, fails: { message: text }, untested: { message: text } });
+export type ResticTrial = z.output<typeof resticTrial>;
+
 const succeeded = {
   ok: z.literal(true),
   /** For `list`, and for `verify` with the one backup. */
@@ -346,6 +349,8 @@ const succeeded = {
   /** For `measureOplog`. */
   replayBytes: number.exactOptional(),
   search: searchResult.exactOptional(),
+  /** For `check`. */
+  restic: resticTrial.exactOptional(),
   /** For `marker`. `mounted`: it is on another file system than the root directory. */
   marker: object({ present: flag, mounted: flag }).exactOptional(),
 };

@@ -83,8 +83,9 @@ function limitsOf(
 ): { readonly option: string; readonly env: Record<string, string> } {
   // rclone inherits the limits.
   const [backend, memory] = usesRclone(storage) ? ['rclone', budget / 2] : ['s3', budget];
+  const most = (storage.type === 'sftp' && storage.maxConnections) || MAX_CONNECTIONS;
   return {
-    option: `--option=${backend}.connections=${Math.max(2, workersWithin(memory, CONNECTION_MEMORY, MAX_CONNECTIONS))}`,
+    option: `--option=${backend}.connections=${Math.max(2, workersWithin(memory, CONNECTION_MEMORY, most))}`,
     env: {
       ...goLimits(memory, workersWithin(memory, THREAD_MEMORY)),
       ...(isSmall(memory) && { GOGC: '20' }),

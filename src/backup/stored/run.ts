@@ -1,6 +1,5 @@
 /** Runs a storage command on this host. */
 
-import { randomUUID } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import { obtainRestic, resticInstaller } from '../../install/restic.ts';
@@ -14,41 +13,27 @@ import { isSnapshotName } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
 import { pruneOplog, savedSpace } from '../archive/saved.ts';
-import { Redactor } from '../redact.ts';
 import type { ResticRun } from '../restic/cli.ts';
 import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
 import { searchOplog } from '../search/searches.ts';
-import { directoryFiles, inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
-import { MarkerMissing, requireMarker, runMarkerCommand } from '../storage/marker.ts';
-import { mountOf } from '../storage/mount.ts';
+import { storageFailure } from '../storage/failure.ts';
+import { inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
+import { requireMarker, runMarkerCommand } from '../storage/marker.ts';
+import { openStorage, withStorage } from '../storage/open.ts';
 import { deleteBackups, listBackups } from './backups.ts';
+import { checkFiles, tryRestic } from './check.ts';
 import { listingCacheOf } from './listingCache.ts';
 import { verifyBackup } from './verify.ts';
 
-const DENIED: readonly unknown[] = [401, 403, 'EACCES', 'EPERM', 'EROFS'];
+export { openStorage, withStorage };
 
+/** OpenSSH drops some of more than ten connections that log in at once. */
+const SFTP_CONNECTIONS = 4;
 /** The time without progress of a command in the background. */
 const STALL_LIMIT: Millis = HOUR;
 /** How long a finished check waits to be collected. */
 const RESULT_KEPT: Millis = 10 * MINUTE;
 const background = new Map<string, Promise<StorageResult>>();
-
-export async function openStorage(storage: PbmStorage, signal: AbortSignal): Promise<StorageFiles> {
-  if (storage.type === 's3') return (await import('../storage/s3.ts')).s3Files(storage, signal);
-  if (storage.type !== 'filesystem')
-    return (await import('../storage/rclone.ts')).rcloneFiles(storage, signal);
-  await requireMarker(storage);
-  return directoryFiles(storage.path, signal, mountOf(storage).calls);
-}
-
-export async function withStorage<T>(
-  storage: PbmStorage,
-  signal: AbortSignal,
-  work: (files: StorageFiles) => Promise<T>,
-): Promise<T> {
-  const files = await openStorage(storage, signal);
-  return work(files).finally(() => files.close?.());
-}
 
 /** Fails once the work has neither read anything nor called `advance` for ten minutes. */
 export const withStorageProgress = <T>(
@@ -113,7 +98,7 @@ async function run(
         const search = await searchOplog(command, (stop, read) => withStorage(storage, stop, read));
         return { ok: true, found: [], search };
       }
-      files = await openStorage(storage, signal);
+      files = await openStorage(storage, signal, command.kind === 'deleteBackup' ? 1 : SFTP_CONNECTIONS);
       if (advance) files = withReadProgress(files, advance);
       // The mount may have gone meanwhile, and then the files only seemed to be absent.
       return dispatch(files, command, tools, { signal, onSpawn }).finally(() => requireMarker(storage));
@@ -122,21 +107,7 @@ async function run(
     const what = command.kind === 'verify' ? 'reading the backup' : 'pruning';
     return await whileProgressing({ what, limit: STALL_LIMIT, measure }, ({ advance }) => work(advance));
   } catch (error) {
-    if (error instanceof MarkerMissing)
-      return { ok: false, code: 'StorageNotMounted', message: error.message };
-    const hanging = storage.type === 'filesystem' ? mountOf(storage).problem : null;
-    if (hanging !== null)
-      return { ok: false, code: 'StorageUnavailable', hanging: true, message: hanging.message };
-    const { name, message, code, $metadata } = error as NodeJS.ErrnoException & {
-      $metadata?: { httpStatusCode?: number };
-    };
-    const status = $metadata?.httpStatusCode;
-    const reason = status === undefined ? message || code : `${name} (HTTP ${status}): ${message}`;
-    return {
-      ok: false,
-      code: DENIED.includes(status ?? code) ? 'StorageAccessDenied' : 'StorageUnavailable',
-      message: new Redactor().add(storage).message(`${storageLocation(storage)}: ${reason}`),
-    };
+    return storageFailure(storage, error);
   } finally {
     ended.abort();
     files?.close?.();
@@ -169,22 +140,14 @@ async function dispatch(
         command.startingWith,
       ),
     };
-  if (command.kind === 'check') await check(files);
-  else if (command.kind === 'pruneOplog') await pruneOplog(files, command.before, command.chunksBefore);
+  if (command.kind === 'check') {
+    const { storage, withRestic } = command;
+    await checkFiles(files, storage);
+    if (withRestic && storage.type === 's3')
+      return { ok: true, found: [], restic: await tryRestic(tools, storage) };
+  } else if (command.kind === 'pruneOplog') await pruneOplog(files, command.before, command.chunksBefore);
   else if (command.kind === 'deleteBackup' && isSnapshotName(command.backup))
     await deleteSnapshot(tools, files, repository ?? null, command.backup, resticRun);
   else await deleteBackups(files, command.kind === 'purge' ? undefined : command.backup);
   return { ok: true, found: [] };
-}
-
-async function check(files: StorageFiles): Promise<void> {
-  const key = `.belay-check-${randomUUID()}`;
-  // Listing comes first, because some services create a missing bucket on the first write.
-  await files.list(`${key}/`)[Symbol.asyncIterator]().next();
-  try {
-    await files.write(key, key);
-    if (String(await files.read(key)) !== key) throw new Error('a test file could not be read back');
-  } finally {
-    await files.remove(key);
-  }
 }

@@ -95,7 +95,10 @@ const requireEncryptedClones = z
 const s3Schema = z.strictObject({
   type: z.literal('S3').describe(STORAGE_TYPE),
   bucket: bucket.describe('Name of the bucket.'),
-  region: z.string().default('us-east-1').describe('Region of the bucket.'),
+  region: z
+    .string()
+    .default('us-east-1')
+    .describe('Region of the bucket. Amazon S3 refuses requests for another region.'),
   endpointUrl: url
     .optional()
     .describe(
@@ -208,6 +211,14 @@ const sftpSchema = z.strictObject({
   user: matching('belay', /^\P{Cc}+$/u, 'a user name').describe('User on the SFTP server.'),
   hostKeys: z.array(hostKey).min(1).describe('Public SSH host keys. The SFTP server must have one of them.'),
   path: absolutePath.describe('Directory on the SFTP server.'),
+  maxConnections: z
+    .int()
+    .min(2)
+    .max(8)
+    .optional()
+    .describe(
+      'Most connections that one snapshot, restore or listing opens to the SFTP server. By default, memory decides, up to 8.',
+    ),
   credentialsSecretRef: secretKeyReference('ssh-privatekey').describe(
     "Secret that contains the user's private SSH key, without a passphrase.",
   ),
@@ -230,6 +241,12 @@ const storageStatus = z.strictObject({
     })
     .optional()
     .describe('Identifies the storage. A host that does not see the marker file does not use the storage.'),
+  keepsUnsuitablePassword: z
+    .boolean()
+    .optional()
+    .describe(
+      'Whether a password that restic and age would read differently is accepted, because backups may already use it.',
+    ),
   hostsWithoutMarker: z
     .array(z.string())
     .optional()

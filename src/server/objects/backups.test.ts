@@ -38,6 +38,21 @@ test('A11.2 physical backups are refused on MongoDB Community', async () => {
   );
 });
 
+test('a password with a line break is applied with a warning, in either order and repeatedly', async () => {
+  const warned = { status: 200, text: expect.stringContaining('main ends with a line break') };
+  const secret = (password: string): Promise<Answer> =>
+    api.call('POST', '/api/v1/apply', {
+      body: { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'key' }, stringData: { password } },
+    });
+  const encryption = { passwordSecretKeyRef: { name: 'key' } };
+  await secret('correct horse\n');
+  expect(
+    await apply('BackupStorage', 'main', { type: 'Filesystem', path: '/mnt', encryption }),
+  ).toMatchObject(warned);
+  expect(await secret('correct horse\n')).toMatchObject(warned);
+  expect((await secret('correct horse')).text).not.toContain('line break');
+});
+
 test('an Azure storage refuses all that needs PBM, and cannot move with its backups', async () => {
   const secrets = {
     credentialsSecretRef: { name: 'key' },

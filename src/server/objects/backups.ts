@@ -7,12 +7,14 @@ import { malformed, type Problem, refused } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
-import type { Backup, BelayObject, Warning } from '../../model/index.ts';
+import type { Backup, BelayObject, SecretDocument, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { keepsBackupsByDefault, refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
 import { windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { noPasswordText, notEncryptedText } from '../../model/kinds/snapshotRules.ts';
+import { flawedPasswordText } from '../../model/kinds/storagePassword.ts';
 import { booleanAt, isMap, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import { namedSecret } from '../../mongodb/effects/core/names.ts';
 import {
   databaseKeyOf,
   dependentOf,
@@ -21,6 +23,7 @@ import {
   isBackupOf,
   storageNamesOf,
 } from '../../mongodb/effects/protection/backup/objects.ts';
+import { flawOf } from '../../mongodb/effects/protection/backup/storageSnapshots.ts';
 import { passwordSecretOf } from '../../mongodb/effects/protection/backup/storages.ts';
 import { isUnfinished, timeOf } from '../../mongodb/plan/protection/backup/catalog.ts';
 import {
@@ -107,6 +110,18 @@ export async function snapshotUsing(
   return null;
 }
 
+/** Warns about a password that the recovery tools would read differently. The storage's check decides whether it is used. */
+export async function passwordWarnings(
+  store: Store,
+  { namespace, name, values }: SecretDocument,
+): Promise<readonly Problem[]> {
+  return (await listAll(store, 'BackupStorage', { namespace })).flatMap(({ metadata, spec }) => {
+    const reference = spec.encryption?.passwordSecretKeyRef;
+    const flaw = reference?.name === name ? flawOf(values[reference.key]) : null;
+    return flaw === null ? [] : { path: 'data', message: flawedPasswordText(metadata.name, flaw) };
+  });
+}
+
 function caProblems(bundle = ''): readonly Problem[] {
   try {
     for (const pem of bundle.split(/(?=-----BEGIN CERTIFICATE-----)/))
@@ -140,11 +155,18 @@ async function moveProblems(
 
 /** A missing reference is not an error, because objects can be applied in any order. */
 export async function backupWarnings(
-  { store }: Deps,
+  { store, secrets }: Pick<ApiDeps, 'store' | 'secrets'>,
   key: ObjectKey,
   { kind, spec }: BelayObject,
 ): Promise<readonly Warning[]> {
   const { namespace } = key;
+  if (kind === 'BackupStorage' && spec.encryption !== undefined) {
+    const reference = spec.encryption.passwordSecretKeyRef;
+    const flaw = flawOf(
+      (await secrets.get(namedSecret(namespace, reference.name, reference.key))) ?? undefined,
+    );
+    return flaw === null ? [] : [{ path: 'spec.encryption', message: flawedPasswordText(key.name, flaw) }];
+  }
   const policy = kind === 'MongoDB' ? spec.backup : undefined;
   const references: (readonly [path: string, kind: string, name: string | undefined])[] = [];
   if (policy?.enabled === true)

@@ -6,7 +6,7 @@ import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { allows, type Identity } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
-import { snapshotUsing } from './backups.ts';
+import { passwordWarnings, snapshotUsing } from './backups.ts';
 import { refuseManagedSecret } from './managed.ts';
 
 type SecretDeps = Pick<ApiDeps, 'secrets' | 'store'>;
@@ -66,7 +66,10 @@ export async function applySecret(
   const snapshot =
     lost.length === 0 ? null : await snapshotUsing(deps.store, namespace, (one) => lost.includes(one));
   const message = `replaces the password of ${snapshot}; keep the previous one, unless you have added this one with restic key add and encrypted the key of any oplog archive with it`;
-  const warnings = snapshot === null ? [] : [{ path: 'data', message }];
+  const warnings = [
+    ...(snapshot === null ? [] : [{ path: 'data', message }]),
+    ...(await passwordWarnings(deps.store, secret)),
+  ];
   if (dryRun || outcome === 'unchanged') return { outcome, warnings };
   // Deletion is by prefix and may remove a longer key, so recheck the remaining keys.
   for (const key of dropped) await deps.secrets.delete(namedSecret(namespace, name, key));

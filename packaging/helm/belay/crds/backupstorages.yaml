@@ -28,7 +28,7 @@ spec:
               properties:
                 type: {description: "S3 (or an S3-compatible service), Filesystem (a directory mounted on every host of the cluster) or, for databases with a recovery window, Azure, GCS or SFTP.", type: string}
                 bucket: {description: Name of the bucket., type: string}
-                region: {description: Region of the bucket., type: string}
+                region: {description: Region of the bucket. Amazon S3 refuses requests for another region., type: string}
                 endpointUrl: {description: "URL of an S3-compatible service, or another endpoint of Azure or GCS. Defaults to the public cloud.", type: string}
                 prefix: {description: Key prefix in the bucket. Each cluster uses its own path under it., type: string}
                 client: {description: "PBM's S3 client: aws (the default), or minio for a service that rejects the AWS client's uploads. PBM before 2.12 always uses aws.", type: string, enum: [aws, minio]}
@@ -93,6 +93,7 @@ spec:
                   minItems: 1
                   type: array
                   items: {type: string}
+                maxConnections: {description: "Most connections that one snapshot, restore or listing opens to the SFTP server. By default, memory decides, up to 8.", type: integer, minimum: 2, maximum: 8}
             status:
               description: The state that the operator last observed.
               type: object

@@ -194,9 +194,9 @@ const storageOf = (
 
 export const storagePassword: Check = (database, installation) =>
   [...new Set([database.spec.backup?.storage, ...windowStorages(database.spec)])]
-    .filter((name) => installation.placeholderStorages.has(storageOf(database, installation, name)))
+    .filter((name) => installation.passwordFlaws.has(storageOf(database, installation, name)))
     .map((name) => ({
-      message: `the password of BackupStorage ${name} is a placeholder`,
+      message: `the password of BackupStorage ${name} ${installation.passwordFlaws.get(storageOf(database, installation, name))}`,
       fix: 'its snapshots need that password, so continue on a new storage',
       command: withNewStorage(installation, database, (storage) => {
         const { storage: main, schedules = [] } = database.spec.backup ?? {};
@@ -213,7 +213,7 @@ export const deletion: Check = (database) =>
 function enableWindow(database: Database, installation: Installation): Failure {
   const { metadata, spec } = database;
   const own = storageOf(database, installation, spec.backup?.storage);
-  const isUsable = own?.spec.encryption !== undefined && !installation.placeholderStorages.has(own);
+  const isUsable = own?.spec.encryption !== undefined && !installation.passwordFlaws.has(own);
   const existing = (isUsable ? own : installation.encryptedStorages.get(metadata.namespace))?.metadata.name;
   const recoveryWindow = spec.backup?.recoveryWindow ?? '14d';
   const use = (storage: string): string =>

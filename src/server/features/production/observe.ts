@@ -6,6 +6,7 @@ import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { SELFTEST_LABEL } from '../../../model/kinds/selftest.ts';
+import { passwordFlaw } from '../../../model/kinds/storagePassword.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
@@ -55,7 +56,8 @@ export interface Installation {
   readonly storages: readonly Storage[];
   /** By `namespace/name`. */
   readonly storagesByName: ReadonlyMap<string, Storage>;
-  readonly placeholderStorages: ReadonlySet<Storage | undefined>;
+  /** What is wrong with the password of a storage, such as "is a placeholder". */
+  readonly passwordFlaws: ReadonlyMap<Storage | undefined, string>;
   /** For each namespace, a storage that is encrypted with a proper password. */
   readonly encryptedStorages: ReadonlyMap<string, Storage>;
   readonly placeholderUsers: readonly StoredObject<'MongoDBUser'>[];
@@ -112,17 +114,22 @@ async function observeHost(
 export const totalMemory = (members: readonly Placed[]): Bytes =>
   members.reduce((sum, { memory }) => sum + memory, 0);
 
-async function withPlaceholder<T>(
+const placeholderFlaw = (password: string): string | null =>
+  PLACEHOLDER.test(password.trim()) ? 'is a placeholder' : null;
+
+async function flawedPasswords<T>(
   { secrets }: ApiDeps,
   objects: readonly T[],
   secretOf: (object: T) => string | null,
-): Promise<T[]> {
-  const found: T[] = [];
+  flawOf = placeholderFlaw,
+): Promise<Map<T, string>> {
+  const found = new Map<T, string>();
   for await (const batch of batches(objects))
     for (const object of batch) {
       const name = secretOf(object);
       const password = name === null ? null : await secrets.get(name);
-      if (password !== null && PLACEHOLDER.test(password.reveal().trim())) found.push(object);
+      const flaw = password && flawOf(password.reveal());
+      if (flaw) found.set(object, flaw);
     }
   return found;
 }
@@ -144,24 +151,28 @@ export async function observeInstallation(deps: ApiDeps): Promise<Installation> 
       .map((host) => observeHost(deps, host, members.get(host.metadata.name))),
   );
   const storages = informer.all('BackupStorage');
-  const placeholderStorages = new Set(await withPlaceholder(deps, storages, passwordSecretOf));
-  const encrypted = storages.filter(
-    (one) => one.spec.encryption !== undefined && !placeholderStorages.has(one),
+  const passwordFlaws = await flawedPasswords(
+    deps,
+    storages,
+    passwordSecretOf,
+    (password) => placeholderFlaw(password) ?? passwordFlaw(password),
   );
+  const userFlaws = await flawedPasswords(
+    deps,
+    informer.all('MongoDBUser'),
+    ({ metadata, spec: { passwordSecretKeyRef: given } }) =>
+      given ? namedSecret(metadata.namespace, given.name, given.key) : null,
+  );
+  const encrypted = storages.filter((one) => one.spec.encryption !== undefined && !passwordFlaws.has(one));
   return {
     hosts,
     hostsByName: new Map(hosts.map((host) => [host.metadata.name, host])),
     databases,
     storages,
     storagesByName: new Map(storages.map((one) => [fullName(one), one])),
-    placeholderStorages,
+    passwordFlaws,
     encryptedStorages: new Map(encrypted.map((one) => [one.metadata.namespace, one])),
-    placeholderUsers: await withPlaceholder(
-      deps,
-      informer.all('MongoDBUser'),
-      ({ metadata, spec: { passwordSecretKeyRef: given } }) =>
-        given ? namedSecret(metadata.namespace, given.name, given.key) : null,
-    ),
+    placeholderUsers: [...userFlaws.keys()],
     destinations: await listAll(store, DESTINATION_KIND),
     stateSchedule: await store.get(SCHEDULE_KEY),
     now: clock.now(),

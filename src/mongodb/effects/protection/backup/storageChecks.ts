@@ -7,7 +7,7 @@ import type { Reconciler } from '../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../engine/status.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import { lacks, supports } from '../../../../protocol/features.ts';
-import type { PbmStorage, StorageResult, StoredBackups } from '../../../../protocol/pbm.ts';
+import type { PbmStorage, ResticTrial, StorageResult, StoredBackups } from '../../../../protocol/pbm.ts';
 import { isUnfinished, timeOf, timeText, wasCompleted } from '../../../plan/protection/backup/catalog.ts';
 import { NOT_MOUNTED, notMountedText } from '../../../plan/protection/backup/mounts.ts';
 import { listedRangeOf } from '../../../plan/protection/backup/ranges.ts';
@@ -18,6 +18,7 @@ import type { ReconcilerDeps } from './observe.ts';
 import { storageHosts } from './storageHosts.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
 import { CHECK_INTERVAL, FolderListings, type Listing } from './storageListings.ts';
+import { flawOf, snapshotVerdict, wasPasswordInUse } from './storageSnapshots.ts';
 import {
   identityOf,
   markerFileOf,
@@ -95,6 +96,9 @@ export class StorageChecks implements Reconciler {
     let identity = identityOf(object);
     let listings: readonly FolderResult[] = [];
     let hanging: readonly string[] = [];
+    let restic: ResticTrial | undefined;
+    const flaw = flawOf((await storages.snapshotAccess(namespace, name)).password);
+    let passwordInUse = flaw !== null && wasPasswordInUse(object);
     let ready = {
       type: 'Ready',
       status: 'True',
@@ -114,7 +118,10 @@ export class StorageChecks implements Reconciler {
         const storage = await storages.resolve(namespace, name, folder);
         return storage.type === 'filesystem' && marker ? { ...storage, marker } : storage;
       };
-      succeeded(await storages.run({ kind: 'check', storage: await resolve('') }, storageHosts({ users })));
+      const [storage, hosts] = [await resolve(''), storageHosts({ users })];
+      const withRestic = passwordSecretOf(object) !== null;
+      ({ restic } = succeeded(await storages.run({ kind: 'check', storage, withRestic }, hosts)));
+      if (flaw !== null) passwordInUse ||= await this.#holdsSnapshots(storage, hosts);
       listings = await this.#list(object, backups, doubtful, resolve, now);
       missing = listings.flatMap((listing) => listing.missing);
       findings = listings.flatMap((listing) => listing.findings);
@@ -124,6 +131,8 @@ export class StorageChecks implements Reconciler {
       ready = { ...ready, status: 'False', reason: code, message };
       this.#forget(uid);
     }
+    const verdict = snapshotVerdict({ name, users, flaw, passwordInUse, restic });
+    if (ready.status === 'True' && verdict.failure) ready = { ...ready, status: 'False', ...verdict.failure };
     const unchecked = listings.flatMap((listing) => listing.unchecked);
     const waiting = ['AgentNotConnected', 'SecretMissing'].includes(ready.reason);
     const status = {
@@ -138,6 +147,8 @@ export class StorageChecks implements Reconciler {
         ...hanging.filter((message) => message !== ready.message),
         ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
         ...listingWarnings(listings),
+        ...verdict.warnings,
+        ...this.#limitWarnings(object, users),
         ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
           ? [
               'the Secret in spec.encryption does not exist or lacks the key, so no snapshot can be taken or restored',
@@ -147,6 +158,7 @@ export class StorageChecks implements Reconciler {
       lastChecked: timeText(now),
       backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
       ...(identity && { identity }),
+      keepsUnsuitablePassword: passwordInUse,
       ...(hostsWithoutMarker.length > 0 && { hostsWithoutMarker }),
       missing,
       findings,
@@ -159,9 +171,23 @@ export class StorageChecks implements Reconciler {
     });
     const settled =
       ready.status === 'True' &&
+      restic?.state !== 'untested' &&
       unchecked.length + hostsWithoutMarker.length + hanging.length === 0 &&
       !doubtful.some((backup) => isUnfinished(backup.status ?? {}));
     return clock.now() + (settled ? CHECK_INTERVAL : RETRY_INTERVAL);
+  }
+
+  /** Includes those that have not been imported, as after the loss of a control plane. */
+  async #holdsSnapshots(storage: PbmStorage, hosts: readonly string[]): Promise<boolean> {
+    const result = await this.#deps.storages.run({ kind: 'list', storage, snapshots: {} }, hosts, LIST_LIMIT);
+    return succeeded(result).found.some(({ backups }) => backups.some(({ type }) => type === 'snapshot'));
+  }
+
+  #limitWarnings({ spec }: StoredObject<'BackupStorage'>, users: readonly StorageUser[]): readonly string[] {
+    if (spec.type !== 'SFTP' || spec.maxConnections === undefined) return [];
+    return [...new Set(storageHosts({ users }))]
+      .filter((host) => lacks(this.#deps.agents.host(host)?.facts, 'sftpConnections'))
+      .map((host) => `the agent on ${host} ignores spec.maxConnections; upgrade it`);
   }
 
   /** Asks every host, unless they all saw the marker a moment ago. */

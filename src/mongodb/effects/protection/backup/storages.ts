@@ -38,8 +38,8 @@ export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorag
   if (spec.type === 'Filesystem') return { type: 'filesystem', path: path.posix.resolve(spec.path, folder) };
   const prefix = path.posix.resolve('/', spec.type === 'SFTP' ? spec.path : spec.prefix, folder).slice(1);
   if (spec.type === 'SFTP') {
-    const { host, port, user, hostKeys } = spec;
-    return { type: 'sftp', host, port, user, hostKeys, prefix };
+    const { host, port, user, hostKeys, maxConnections } = spec;
+    return { type: 'sftp', host, port, user, hostKeys, prefix, ...(maxConnections && { maxConnections }) };
   }
   const place = { prefix, ...(spec.endpointUrl && { endpointUrl: spec.endpointUrl }) };
   if (spec.type === 'Azure')

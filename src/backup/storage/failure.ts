@@ -1,0 +1,108 @@
+/** Turns an error of a storage into a result that names the field, region or permission to correct. */
+import { type PbmStorage, type StorageResult, storageLocation } from '../../protocol/pbm.ts';
+import { Redactor } from '../redact.ts';
+import { MarkerMissing } from './marker.ts';
+import { mountOf } from './mount.ts';
+
+/** The fields of Node's errors, and those of the S3 client's. */
+interface StorageError extends NodeJS.ErrnoException {
+  readonly $metadata?: { readonly httpStatusCode?: number };
+  readonly $response?: { readonly headers?: Readonly<Record<string, string>> };
+}
+
+const S3_ACTIONS = {
+  list: 's3:ListBucket',
+  write: 's3:PutObject',
+  read: 's3:GetObject',
+  delete: 's3:DeleteObject',
+} as const;
+
+export type Operation = keyof typeof S3_ACTIONS;
+
+/** Adds the operation to an error of a storage. */
+export class OperationFailed extends Error {
+  readonly operation: Operation;
+
+  constructor(operation: Operation, cause: unknown) {
+    super(`cannot ${operation} files`, { cause });
+    this.operation = operation;
+  }
+}
+
+const DENIED: readonly unknown[] = [401, 403, 'EACCES', 'EPERM', 'EROFS'];
+const REDIRECTED: readonly unknown[] = [301, 307, 400];
+const UNREACHABLE: readonly unknown[] = ['ENOTFOUND', 'ECONNREFUSED', 'EHOSTUNREACH', 'EPROTO'];
+const UNTRUSTED = /CERT|UNABLE_TO_VERIFY/;
+
+function s3Advice(
+  { region, endpointUrl, forcePathStyle, credentials }: Extract<PbmStorage, { type: 's3' }>,
+  { name, code = '', $metadata, $response }: StorageError,
+  operation: Operation | undefined,
+): string | undefined {
+  const actual = $response?.headers?.['x-amz-bucket-region'];
+  if (actual && actual !== region && REDIRECTED.includes($metadata?.httpStatusCode))
+    return `the bucket is in the region ${actual}, so set spec.region (--region of belay init) to ${actual}`;
+  if (
+    ['PermanentRedirect', 'AuthorizationHeaderMalformed', 'IllegalLocationConstraintException'].includes(name)
+  )
+    return `check spec.region, which is ${region}`;
+  if (name === 'NoSuchBucket') return 'create the bucket, or correct spec.bucket';
+  if (name === 'InvalidAccessKeyId' || code === 'ERR_INVALID_CHAR')
+    return 'check the access key ID in the Secret of spec.credentialsSecretRef';
+  if (name === 'SignatureDoesNotMatch')
+    return 'check the secret access key in the Secret of spec.credentialsSecretRef';
+  if (name === 'CredentialsProviderError')
+    return 'the host has no identity, so set spec.credentialsSecretRef';
+  if (name === 'RequestTimeTooSkewed') return "correct the host's clock";
+  if (name === 'AccessDenied' && operation !== undefined)
+    return `allow ${S3_ACTIONS[operation]} for ${credentials ? 'the keys in spec.credentialsSecretRef' : "the host's identity"}`;
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID' || UNREACHABLE.includes(code))
+    return `check ${endpointUrl ? 'spec.endpointUrl' : 'spec.region'}${forcePathStyle ? '' : ' and spec.forcePathStyle'}`;
+  return UNTRUSTED.test(code)
+    ? "check the service's certificate, and put its CA into spec.caBundle"
+    : undefined;
+}
+
+/** rclone reports its errors only as text. */
+function sftpAdvice(user: string, { code, message }: StorageError): string | undefined {
+  if (/key mismatch|no common algorithm for host key/.test(message)) return 'check spec.hostKeys';
+  if (/unable to authenticate|private key/.test(message))
+    return 'check spec.user and the key in the Secret of spec.credentialsSecretRef';
+  if (/connection refused|no such host|i\/o timeout/.test(message)) return 'check spec.host and spec.port';
+  if (/handshake failed|too many/i.test(message))
+    return 'if the server limits connections, set or lower spec.maxConnections';
+  return code === 'EACCES' ? `check the permissions of user ${user} in spec.path` : undefined;
+}
+
+function adviceFor(storage: PbmStorage, error: StorageError, operation?: Operation): string | undefined {
+  if (storage.type === 's3') return s3Advice(storage, error, operation);
+  if (storage.type === 'sftp') return sftpAdvice(storage.user, error);
+  if (storage.type !== 'filesystem')
+    return error.code === 'EACCES'
+      ? 'check the key in the Secret of spec.credentialsSecretRef, and its permissions'
+      : undefined;
+  if (error.code === 'EROFS') return 'spec.path is read-only for the agent';
+  if (error.code === 'ENOSPC' || error.code === 'EDQUOT') return 'free some space, or delete a backup';
+  return DENIED.includes(error.code)
+    ? `check the permissions of the agent's user (uid ${process.getuid?.()}) in spec.path`
+    : undefined;
+}
+
+export function storageFailure(storage: PbmStorage, thrown: unknown): StorageResult {
+  const failed = thrown instanceof OperationFailed ? thrown : undefined;
+  const error = (failed?.cause ?? thrown) as StorageError;
+  if (error instanceof MarkerMissing) return { ok: false, code: 'StorageNotMounted', message: error.message };
+  const hanging = storage.type === 'filesystem' ? mountOf(storage).problem : null;
+  if (hanging !== null)
+    return { ok: false, code: 'StorageUnavailable', hanging: true, message: hanging.message };
+  const { name, message, code, $metadata } = error;
+  const status = $metadata?.httpStatusCode;
+  const reason = status === undefined ? message || code : `${name} (HTTP ${status}): ${message}`;
+  const text = [storageLocation(storage), failed?.message, reason].filter(Boolean).join(': ');
+  const advice = adviceFor(storage, error, failed?.operation);
+  return {
+    ok: false,
+    code: DENIED.includes(status ?? code) ? 'StorageAccessDenied' : 'StorageUnavailable',
+    message: [new Redactor().add(storage).message(text), advice].filter(Boolean).join('; '),
+  };
+}

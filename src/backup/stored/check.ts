@@ -1,0 +1,135 @@
+/** Checks that a storage works, with Belay's own client and with restic. */
+import { createHash, randomUUID } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { posix } from 'node:path';
+import { asBelayError } from '../../base/error.ts';
+import { secret } from '../../base/secret.ts';
+import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type PbmStorage, type ResticTrial, storageLocation } from '../../protocol/pbm.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
+import { Redactor } from '../redact.ts';
+import { type Restic, runRestic } from '../restic/cli.ts';
+import { type ResticTools, withRestic } from '../restic/stored.ts';
+import { type Operation, OperationFailed } from '../storage/failure.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import { listFiles } from '../storage/layout.ts';
+import { withStorage } from '../storage/open.ts';
+
+type S3Storage = Extract<PbmStorage, { type: 's3' }>;
+
+/** A check waits this long for restic. A later check collects the result. */
+const TRIAL_WAIT: Millis = 10 * SECOND;
+/** restic itself retries a request for 15 minutes. */
+const TRIAL_LIMIT: Millis = 2 * MINUTE;
+const TRIAL_RETRIES = 3;
+/** How long a result is used. */
+const TRIAL_KEPT: Readonly<Record<ResticTrial['state'], Millis>> = {
+  works: DAY,
+  fails: MINUTE,
+  untested: MINUTE,
+};
+
+/** By location: the test file that could not be deleted. The next check uses its name again, so that they do not pile up. */
+const undeleted = new Map<string, string>();
+/** By a hash of the storage and its keys. */
+const trials = new Map<string, Promise<ResticTrial>>();
+
+const attempt = <T>(operation: Operation, work: Promise<T>): Promise<T> =>
+  work.catch((error: unknown) => Promise.reject(new OperationFailed(operation, error)));
+
+export async function checkFiles(files: StorageFiles, storage: PbmStorage): Promise<void> {
+  const location = storageLocation(storage);
+  const key = undeleted.get(location) ?? `.belay-check-${randomUUID()}`;
+  // Listing comes first, because some services create a missing bucket on the first write.
+  await attempt('list', files.list(`${key}.d/`)[Symbol.asyncIterator]().next());
+  undeleted.delete(location);
+  try {
+    await attempt('write', files.write(key, key));
+    if (String(await attempt('read', files.read(key))) !== key)
+      throw new Error('a test file could not be read back');
+    await attempt('delete', files.remove(key));
+  } catch (error) {
+    await files.remove(key).catch(() => undeleted.set(location, key));
+    throw error;
+  }
+}
+
+/** restic has a table of Amazon's endpoints, and sends the requests for any other region to us-east-1. */
+export async function knowsRegion(executable: string, region: string): Promise<boolean> {
+  const endpoint = `s3.${region}.amazonaws.com`;
+  let overlap = '';
+  for await (const chunk of createReadStream(executable, 'latin1')) {
+    const text = overlap + chunk;
+    if (text.includes(endpoint)) return true;
+    overlap = text.slice(-endpoint.length);
+  }
+  return false;
+}
+
+/** Explains why restic fails on a bucket that the S3 client can use. */
+async function resticAdvice(
+  { build }: Restic,
+  { region, endpointUrl, serverSideEncryption }: S3Storage,
+): Promise<string | undefined> {
+  const endpoint = endpointUrl === undefined ? undefined : new URL(endpointUrl);
+  const isAmazon = endpoint?.hostname.endsWith('.amazonaws.com') ?? true;
+  if (isAmazon && !(await knowsRegion(build.executable, region)))
+    return `restic ${build.version} does not know ${region} in spec.region, so use a bucket in another region`;
+  if (endpoint !== undefined && endpoint.pathname !== '/')
+    return 'restic ignores the path in spec.endpointUrl';
+  return (
+    serverSideEncryption &&
+    'restic does not send spec.serverSideEncryption, so make it the default of the bucket instead of requiring it'
+  );
+}
+
+/** Creates a repository in a directory of its own, and deletes it. */
+async function createRepository(tools: ResticTools, storage: S3Storage): Promise<ResticTrial> {
+  const scratch = { ...storage, prefix: posix.join(storage.prefix, `.belay-check-${randomUUID()}`) };
+  const repository = { storage: scratch, password: secret(randomUUID()) };
+  return withRestic(tools, repository, async (restic) => {
+    const refused = new AbortController();
+    const signal = AbortSignal.any([refused.signal, AbortSignal.timeout(TRIAL_LIMIT)]);
+    let retries = 0;
+    const onRetry = (error: string | null): void => {
+      if (error !== null && ++retries >= TRIAL_RETRIES) refused.abort(new Error(error));
+    };
+    const failure = await runRestic(restic, ['init'], { signal, onRetry }).then(() => null, asBelayError);
+    const stored = await withStorage(scratch, AbortSignal.timeout(MINUTE), async (files) => {
+      const listed = await listFiles(files, '');
+      for (const { key } of listed) await files.remove(key);
+      return listed;
+    });
+    if (failure === null && stored.length > 0) return { state: 'works' };
+    const cause = failure?.message ?? 'its files did not arrive in the bucket';
+    const parts = [`restic cannot store snapshots: ${cause}`, await resticAdvice(restic, storage)];
+    return { state: 'fails', message: parts.filter(Boolean).join('; ') };
+  });
+}
+
+/**
+ * restic has its own S3 client, which can fail where Belay's works. For the other types of storage, it makes the same system
+ * calls as `checkFiles`, or uses rclone too.
+ */
+export function tryRestic(tools: ResticTools, storage: S3Storage): Promise<ResticTrial> {
+  const keys = [storage.credentials?.accessKeyId.reveal(), storage.credentials?.secretAccessKey.reveal()];
+  const id = createHash('sha256')
+    .update(JSON.stringify([storage, keys]))
+    .digest('hex');
+  const untested = (cause: string): ResticTrial => ({
+    state: 'untested',
+    message: new Redactor().add(storage).message(`restic has not been tried on the storage: ${cause}`),
+  });
+  const start = async (): Promise<ResticTrial> => {
+    const result = await createRepository(tools, storage).catch((error: unknown) =>
+      untested(asBelayError(error).message),
+    );
+    setTimeout(() => trials.delete(id), TRIAL_KEPT[result.state]).unref();
+    return result;
+  };
+  const trial = trials.get(id) ?? start();
+  trials.set(id, trial);
+  return bounded(systemClock, trial, TRIAL_WAIT).catch(() =>
+    untested('it is being installed, or is still running'),
+  );
+}
