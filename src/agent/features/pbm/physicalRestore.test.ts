@@ -14,6 +14,7 @@ test('a physical restore names the failure of the temporary mongod, while PBM wa
   const check = (description: object) => {
     const context = {
       entry: () => ({ request: { name: 'restore' } }),
+      signal: new AbortController().signal,
       collections: { progress: async () => undefined },
       process: {
         alive: true,
