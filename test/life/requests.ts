@@ -143,7 +143,10 @@ export async function restoreInPlace(
 /** Gives the cluster the number of shards of the current step. The range ends when MongoDB lists or forgets the shard. */
 export async function changeShardCount(scenario: Scenario): Promise<void> {
   const shardCount = scenario.shape.shards;
-  await applyFields(scenario, { shardCount });
+  await applyFields(scenario, {
+    shardCount,
+    maintenance: { interruption: 'Allowed', shardRemoval: 'Allowed' },
+  });
   let unchangedAt = Date.now();
   await scenario.until(`${shardCount} shards`, async () => {
     const sentAt = Date.now();
