@@ -1,6 +1,6 @@
 /** From the server's replies to facts. Pure. */
 import { BSON, type Document } from 'mongodb';
-import type { Millis } from '../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../base/units.ts';
 import type { MemberStateName, PeerFacts, ReplSetConfig } from '../protocol/facts.ts';
 
 const STATES: readonly (MemberStateName | undefined)[] = [
@@ -25,6 +25,7 @@ export interface HelloReading {
   readonly writablePrimary: boolean;
   readonly primary: string | null;
   readonly setVersion: number | null;
+  readonly futureClusterTime?: Millis;
 }
 
 /** A standalone answers without any replica-set part: `initiated` null. A removed member names its set but lists no hosts. */
@@ -37,7 +38,14 @@ export function readHello(reply: Document): HelloReading {
     writablePrimary: reply['isWritablePrimary'] === true,
     primary: textOf(reply['primary']),
     setVersion: typeof reply['setVersion'] === 'number' ? reply['setVersion'] : null,
+    ...futureClusterTime(reply),
   };
+}
+
+/** The cluster time never goes back, so it stays in the future after a clock was ahead. */
+function futureClusterTime(reply: Document): Pick<HelloReading, 'futureClusterTime'> {
+  const clusterTime = Number(reply['$clusterTime']?.clusterTime?.t) * SECOND;
+  return clusterTime - Number(reply['localTime']) > MINUTE ? { futureClusterTime: clusterTime } : {};
 }
 
 function stateFromHello(reply: Document, setName: string | null): MemberStateName | null {

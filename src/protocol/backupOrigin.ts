@@ -6,4 +6,6 @@ export const backupOrigin = object({
   name: text,
   /** The users that MongoDBUsers managed, as `DB.USERNAME`. */
   managedUsers: list(text),
+  /** As in the Backup's spec. */
+  expireAfter: text.exactOptional(),
 });

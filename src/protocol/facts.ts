@@ -203,6 +203,8 @@ export const databaseFacts = union('kind', {
     lastAppliedAt: unchecked<number>(),
     /** The oplog has no entry before this time. Read on a primary, and rounded down so that it seldom changes. */
     oplogStart: number.exactOptional(),
+    /** The cluster time, while it is more than a minute ahead of the host's clock. */
+    futureClusterTime: number.exactOptional(),
     /** No sync source has the oplog entries that this member needs. */
     tooStale: unchecked<true>(),
     /** Present only for a mongos. */

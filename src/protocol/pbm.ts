@@ -332,6 +332,8 @@ const storedBackups = object({
   ...checkedRanges,
   /** By `topologyOf`: the ranges of the backups that have other shards than the newest. */
   earlierTopologies: record(object(checkedRanges)).exactOptional(),
+  /** The highest election term in the saved oplog. */
+  highestTerm: number.exactOptional(),
 });
 export type StoredBackups = z.output<typeof storedBackups>;
 

@@ -109,9 +109,11 @@ export async function listBackups(
       sizes.get(directory + key),
     );
     const oplog = sharded ? await withLastChunks(files, recorded, chunks, sizes) : recorded;
+    const highestTerm = highestTermOf(matching(ARCHIVE_FILE), recorded);
     found.push({
       prefix,
       backups,
+      ...(highestTerm > 0 && { highestTerm }),
       ...rangesOfChunks(backups, chunks, await withArchivedChunks(files, oplog, matching(CHUNK))),
       ...(backups.some(({ snapshot }) => snapshot?.source.continuous) && {
         archiveRanges: await rangesOfArchive(files, matching(ARCHIVE_FILE)),
@@ -119,6 +121,12 @@ export async function listBackups(
     });
   }
   return found;
+}
+
+/** The names of the archive's segments have their terms, and the check of PBM's chunks has the last one. */
+function highestTermOf(archive: readonly StoredFile[], { checked }: OplogCheck): number {
+  const terms = [...segmentsAmong(archive).map(({ end }) => end), ...Object.values(checked)];
+  return terms.reduce((highest, { term }) => Math.max(highest, Number(term)), 0);
 }
 
 async function rangesOfArchive(

@@ -3,7 +3,7 @@
  * platform reads have timeouts, so that an unresponsive source does not affect the others.
  */
 
-import { DAY, type Millis } from '../../base/units.ts';
+import { DAY, HOUR, type Millis } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Informer } from '../../engine/informer.ts';
 import type { Subject } from '../../engine/provider.ts';
@@ -157,6 +157,8 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
     JSON.stringify([stepDownsOf(deps, cluster), maintenanceOf(deps, cluster)]),
     // An override expires without an event, and the status must show that.
     activeOverride(cluster.desired, state, deps.clock.now()) !== null,
+    // So does the warning RestartApplications.
+    state.clients && Math.floor(deps.clock.now() / HOUR),
   );
   for (const user of deps.userIndex.of(object.metadata)) {
     const fingerprint = deps.userSecrets.known(user);

@@ -48,6 +48,7 @@ import { planCollectionRestores } from './protection/collectionRestore/steps.ts'
 import { planRehearsals } from './protection/rehearsal/steps.ts';
 import { planDataDirectories, planExpiry } from './protection/restore/dataSteps.ts';
 import { planActiveRestore, planClone, planQueuedRestore } from './protection/restore/planner.ts';
+import { planTerms } from './protection/restore/terms.ts';
 import { planTtlExpiry } from './protection/restore/ttlExpiry.ts';
 import { autoReplaceNote } from './repair/autoReplace.ts';
 import { planUrgentRenewals } from './repair/certificates.ts';
@@ -91,6 +92,7 @@ const RESTORE_AND_SUSPEND: readonly Planner[] = [
  */
 const CHECK_AND_REPAIR: readonly Planner[] = [
   planCredentials,
+  planTerms,
   planRepairs,
   planIdentity,
   planForcedReconfig,

@@ -87,7 +87,7 @@ export async function exportRecord(
   const generations = [database, ...related].map(({ metadata }) => [metadata.uid, metadata.generation]);
   const content = [spec, generations, marks, members, retired, replicaSets, configVersion, restore, applied];
   const adoption = state.adoption === undefined ? [] : [state.adoption.stage, state.adoption.known];
-  const earlier = state.earlierData === undefined ? [] : [state.earlierData];
+  const earlier = [state.earlierData, state.clients].filter((part) => part !== undefined);
   const version = hash('sha256', JSON.stringify([...content, ...adoption, ...earlier])).slice(0, 32);
   if (version === known) return null;
 

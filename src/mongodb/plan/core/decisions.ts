@@ -14,12 +14,13 @@ import type { MembershipStep } from '../lifecycle/membership/types.ts';
 import type { ProvisioningStep } from '../lifecycle/provisioning/types.ts';
 import type { RemovalStep } from '../lifecycle/removal/types.ts';
 import type { ShardingStep } from '../lifecycle/sharding/types.ts';
-import type { BackupStep, RecoveryPoint } from '../protection/backup/types.ts';
+import type { BackupStep, RecoveryPoint, StorageSearch } from '../protection/backup/types.ts';
 import type { CollectionRestoreStep } from '../protection/collectionRestore/types.ts';
 import type { RehearsalStep } from '../protection/rehearsal/types.ts';
 import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore/types.ts';
 import type { RepairStep } from '../repair/types.ts';
 import type { SeedingStep } from '../seeding/types.ts';
+import type { Predecessor } from './activity/clients.ts';
 import type { AssignedConfig } from './types.ts';
 
 /** One small effect, idempotent or deduplicated by its id. `via` names the member that receives the command. */
@@ -89,6 +90,7 @@ export type Reason =
   | 'ExposureChanged'
   | 'VersionChanged'
   | 'Restoring'
+  | 'RaisingTerm'
   | 'Resuming'
   | 'Suspending'
   | 'Deleting';
@@ -271,10 +273,13 @@ export interface StepResult {
   >;
   /** findEarlierData */
   readonly recoveryPoints?: readonly RecoveryPoint[];
+  readonly storageSearch?: StorageSearch;
+  /** ensureCredentials */
+  readonly predecessor?: Predecessor;
   /** stopBalancer: the previous settings. */
   readonly balancerWas?: boolean;
   readonly autoMergeWas?: boolean;
-  /** reconfig: the term that the server assigned. */
+  /** reconfig: the term that the server assigned. Searches of a storage: the highest that it has recorded. */
   readonly term?: number;
   /** markOplog: the timestamp of the write. */
   readonly mark?: string;

@@ -25,6 +25,7 @@ import type { RehearsalRequest, RehearsalState } from '../protection/rehearsal/t
 import type { RestoreRequest, RestoreState } from '../protection/restore/types.ts';
 import type { MemberDamage } from '../repair/types.ts';
 import type { MemberSeeding } from '../seeding/types.ts';
+import type { ClientState } from './activity/clients.ts';
 import type { CertificateOffer, CertificateSource, ObservedCertificates } from './certificates/types.ts';
 import type { ClusterAuthState } from './clusterAuth.ts';
 import type { KeyfileState } from './keyIds.ts';
@@ -399,6 +400,7 @@ export interface State extends ExposureState {
   /** Finished operations whose documents have not been updated yet. */
   readonly ended: readonly EndedOperation[];
   readonly restore?: RestoreState;
+  readonly clients?: ClientState;
   readonly collectionRestore?: CollectionRestoreState;
   readonly rehearsal?: RehearsalState;
   /** Present if the replica set existed before the database. */

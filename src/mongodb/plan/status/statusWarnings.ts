@@ -14,6 +14,8 @@ import { adoptionWarnings } from '../external/adoption/status.ts';
 import { comparisonWarnings } from '../external/discovery/comparison.ts';
 import { foreignVolume, removeByHand } from '../lifecycle/provisioning/ownership.ts';
 import { pbmVersionWarnings } from '../protection/backup/pbmVersions.ts';
+import { storageSearchWarnings } from '../protection/backup/uncatalogued.ts';
+import { restartWarnings } from '../protection/restore/applicationRestarts.ts';
 import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
 import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
 import { buildWarnings } from './buildWarnings.ts';
@@ -42,6 +44,8 @@ export function statusWarnings(input: PlannerInput): readonly StatusWarning[] {
     ...cleanupWarnings(input),
     ...shardRemovalWarnings(input),
     ...keptDataWarnings(input),
+    ...storageSearchWarnings(input),
+    ...restartWarnings(input),
     ...expiryWarnings(input),
     ...pbmVersionWarnings(input),
     ...dataAccessWarnings(state),

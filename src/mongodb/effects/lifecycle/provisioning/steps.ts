@@ -3,12 +3,14 @@ import { deploy, growVolume, importMember, resize } from '../../core/infrastruct
 import { publish } from '../../core/memberConfigs.ts';
 import { done, type EffectTable } from '../../core/work.ts';
 import { prepareAdoption } from '../../external/adoption/steps.ts';
+import { findPredecessor } from '../removal/deletedDatabases.ts';
 
 export const PROVISIONING_EFFECTS: EffectTable<ProvisioningStep> = {
   ensureCredentials: async (work) => {
     await work.credentials.ensure(work.state.uid);
     if (work.state.adoption !== undefined) await prepareAdoption(work);
-    return done({});
+    const predecessor = await findPredecessor(work);
+    return done(predecessor ? { predecessor } : {});
   },
   import: (work, step) => importMember(work, step.member, step.placement),
   // The owner marker was verified during observation.

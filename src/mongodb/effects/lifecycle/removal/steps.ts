@@ -7,6 +7,7 @@ import { deleteRuntime, deleteVolume } from '../../core/infrastructure.ts';
 import { CLUSTER_FINALIZER, clusterSecrets, databaseCaSecrets, KEPT_ANNOTATION } from '../../core/names.ts';
 import { isAbout } from '../../core/operationObjects.ts';
 import { done, type EffectTable, type Work } from '../../core/work.ts';
+import { recordDeletion } from './deletedDatabases.ts';
 
 export const REMOVAL_EFFECTS: EffectTable<RemovalStep> = {
   setSuspend: (work, step) => setSuspend(work, step.suspend),
@@ -40,6 +41,7 @@ async function forget(work: Work): Promise<Effect> {
   const { object } = work;
   await forgetOperations(work);
   await recordSource(work);
+  await recordDeletion(work);
   const release = { key: keyOf(object), uid: object.metadata.uid, finalizer: CLUSTER_FINALIZER };
   return {
     ...done({}),

@@ -7,7 +7,7 @@ import { type PbmGoal, type PbmJob, storageLocation } from '../../../../protocol
 import type { SnapshotRepository } from '../../../../protocol/snapshot.ts';
 import { leavesMongodToPbm, recoveryLogin } from '../../../plan/core/activity/restore.ts';
 import type { StepOf } from '../../../plan/index.ts';
-import { discoveredBackups } from '../../../plan/protection/backup/discovery.ts';
+import { discoveredBackups, ownBackup } from '../../../plan/protection/backup/discovery.ts';
 import { isDeletedWithDatabase } from '../../../plan/protection/backup/histories.ts';
 import { backupState } from '../../../plan/protection/backup/state.ts';
 import type { ArchiveTarget, BackupStep, PbmTask } from '../../../plan/protection/backup/types.ts';
@@ -16,6 +16,7 @@ import type { Effect } from '../../core/effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../core/names.ts';
 import { done, type EffectTable, type Work } from '../../core/work.ts';
 import { findEarlierData } from './earlierData.ts';
+import { createOwnBackup, searchStorage } from './laterBackups.ts';
 import { backupsAmong, hasSnapshots, isBackupOf } from './objects.ts';
 import { recordExpiry, recordPruning } from './retentionEvents.ts';
 import { storageHosts } from './storageHosts.ts';
@@ -36,6 +37,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
   lockSnapshot: (work, { member, requestId }) => command(work, member, { kind: 'pbmLock', requestId }),
   cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'pbmCancel', requestId }),
   findEarlierData,
+  searchStorage,
   createBackup,
   adoptBackup,
   expireBackup: async (work, step) => {
@@ -121,7 +123,10 @@ async function jobOf(work: Work, task: PbmTask): Promise<PbmJob> {
       };
     case 'backup': {
       const managedUsers = task.provenance.source?.managedUsers;
-      const origin = managedUsers && { origin: { name: task.name, managedUsers } };
+      const { expireAfter } = work.informer.byUid(task.uid, 'Backup')?.spec ?? {};
+      const origin = managedUsers && {
+        origin: { name: task.name, managedUsers, ...(expireAfter && { expireAfter }) },
+      };
       if (task.snapshot !== undefined) {
         const { member: _, ...snapshot } = task.snapshot;
         const source = { ...snapshot.source, ...origin };
@@ -169,26 +174,12 @@ const backupsInFolder = (
   );
 
 async function adoptBackup(work: Work, { storage, backup }: StepOf<'adoptBackup'>): Promise<Effect> {
-  const { store, informer, desired, state, storages } = work;
-  const { namespace, uid, name, type } = desired;
+  const { desired, state, storages } = work;
   const prefix = state.backupPrefix;
-  const location = storageLocation(await storages.resolve(namespace, storage, prefix));
+  const location = storageLocation(await storages.resolve(desired.namespace, storage, prefix));
   const [found] = discoveredBackups(storage, location, { prefix, backups: [backup], ranges: [] });
-  if (
-    found === undefined ||
-    backupsInFolder(work, storage).some((known) => known.status?.pbmName === backup.name)
-  )
-    return done({});
-  const key = { kind: 'Backup', namespace, name: found.name };
-  const hosts = storageHosts({ state });
-  const object = {
-    ...key,
-    spec: { ...found.spec, mongodbResourceRef: { name } },
-    status: { ...found.status, source: { ...found.status.source, uid, name, type, hosts } },
-    labels: { [OPERATION_TARGET_LABEL]: name },
-    finalizers: [BACKUP_FINALIZER],
-  };
-  informer.upsert((await store.get(key)) ?? (await store.create(object)));
+  const isKnown = backupsInFolder(work, storage).some(({ status }) => status?.pbmName === backup.name);
+  if (found && !isKnown) await createOwnBackup(work, ownBackup(found, desired, storageHosts({ state })));
   return done({});
 }
 

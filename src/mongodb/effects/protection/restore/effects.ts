@@ -52,6 +52,7 @@ import {
   restoreConfig,
   restoreSettings,
 } from './settingsEffects.ts';
+import { findEarlierTerm, raiseTerm } from './termEffects.ts';
 
 type StageEffect = (work: Work, via: string, restore: ActiveRestore) => Promise<Effect>;
 
@@ -126,6 +127,8 @@ const suspendUsers = stage(async (work, via, restore) => {
 
 export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   ...DATA_EFFECTS,
+  findEarlierTerm,
+  raiseTerm,
   queueClone,
   beginRestore,
   verifyBackup: stage((work, via, restore) => verifyBackup(work, via, restore).catch(reportDamage)),

@@ -1,6 +1,8 @@
 /** Keeps one member for each listed process. Pods have fixed names, and come and go without Belay's consent. */
+
 import type { Millis } from '../../../../base/units.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
+import { asPredecessor, withClientsOf } from '../../core/activity/clients.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { nextDirectory } from '../../core/backupDirectory.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, primaryOf, views } from '../../core/interpret.ts';
@@ -59,7 +61,7 @@ export function updatePods(state: State, desired: Desired, observed: Observed, n
   if (desired.kubernetes === undefined) return state;
   const next = releaseAbsentPods(trackRetention(state, desired, observed), desired, observed);
   if (!startsEmpty(next, desired, observed)) return next;
-  const fresh = initialState(desired);
+  const fresh = withClientsOf(initialState(desired), asPredecessor(next), now);
   // The new oplog must not continue the backups of the old data.
   const backupPrefix = nextDirectory(next.backupPrefix, now);
   return { ...fresh, backupPrefix, configVersion: next.configVersion + 1, ended: next.ended };

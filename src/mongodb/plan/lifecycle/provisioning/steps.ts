@@ -1,5 +1,6 @@
 import { hostPort } from '../../../../base/address.ts';
 import type { ServiceFacts } from '../../../../protocol/facts.ts';
+import { withPredecessor } from '../../core/activity/clients.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import {
   predictConfigResult,
@@ -48,7 +49,10 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
-    onSuccess: (state) => ({ ...state, credentialsReady: true }),
+    onSuccess: (state, _, { predecessor }, { now }) => ({
+      ...(predecessor ? withPredecessor(state, predecessor, now) : state),
+      credentialsReady: true,
+    }),
     predict: unchanged,
     describe: noImpact,
   },

@@ -6,8 +6,10 @@ import type { Backup } from '../../../../model/kinds/backup.ts';
 import { BACKUP_TYPES } from '../../../../model/kinds/mongodbParts.ts';
 import { isDnsName } from '../../../../model/schema/network.ts';
 import type { PbmBackup, StoredBackups } from '../../../../protocol/pbm.ts';
+import type { Desired } from '../../core/types.ts';
 import { succeededStatus, timeText, withChecks } from './catalog.ts';
 import { listedRangeOf } from './ranges.ts';
+import { scheduleOfName } from './schedules.ts';
 import { completeStatus } from './status.ts';
 import type { BackupStatus } from './types.ts';
 
@@ -47,6 +49,34 @@ export function discoveredBackups(
       status: completeStatus(withChecks({ uid: '', status }, { findings: [{ uid: '', problem }] }), false),
     };
   });
+}
+
+/** Makes a discovered backup the database's own, so that it expires like the others and is deleted with them. */
+export function ownBackup(
+  { name, spec, status }: DiscoveredBackup,
+  desired: Desired,
+  hosts: readonly string[],
+  expireAfter?: string,
+): DiscoveredBackup {
+  const schedule = scheduleOfName(desired, status.originalName ?? '');
+  const source = {
+    replicaSets: [],
+    ...status.source,
+    uid: desired.uid,
+    name: desired.name,
+    type: desired.type,
+    hosts,
+  };
+  return {
+    name,
+    spec: {
+      ...spec,
+      mongodbResourceRef: { name: desired.name },
+      ...(schedule && { schedule }),
+      ...(expireAfter && { expireAfter }),
+    },
+    status: { ...status, source },
+  };
 }
 
 /** Renames each backup to its original name, unless that name is invalid, taken or ambiguous. */

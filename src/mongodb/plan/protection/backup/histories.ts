@@ -12,8 +12,13 @@ import { backupState, withBackup } from './state.ts';
 const HISTORIES_WITHOUT_WARNING = 5;
 
 /** No PBM job may be running. */
-export function withNewHistory({ earlierData: _, ...state }: State, kind: HistoryKind, now: Millis): State {
-  const next = { ...state, backupPrefix: nextDirectory(state.backupPrefix, now, kind) };
+export const withNewHistory = (state: State, kind: HistoryKind, now: Millis): State =>
+  withDirectory(state, nextDirectory(state.backupPrefix, now, kind));
+
+/** A user has chosen the data of a `continued` history, so no earlier data is missing from it. */
+export function withDirectory({ earlierData, ...state }: State, backupPrefix: string): State {
+  const mayLackData = earlierData && parseDirectory(backupPrefix).kind !== 'continued';
+  const next = { ...state, backupPrefix, ...(mayLackData && { earlierData }) };
   return state.backup ? withBackup(next, { applied: null, profiles: {}, oplogPrunedTo: 0 }) : next;
 }
 

@@ -3,6 +3,7 @@
 import { timingOf } from '../../../../model/kinds/timing.ts';
 import { storageOfProfile } from '../../../../model/mongodb/pbmSupport.ts';
 import { sentJobs } from '../../core/activity/backup.ts';
+import { awaitsTerm } from '../../core/activity/clients.ts';
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
@@ -33,7 +34,7 @@ import { requestedLock } from './snapshotLock.ts';
 import { failingUpload, isSnapshot, needsPbm, snapshotTask } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
-import { unknownBackups } from './uncatalogued.ts';
+import { storageSearchSteps, unknownBackups } from './uncatalogued.ts';
 
 export function planBackups(input: QueueInput, others: Plan): Plan {
   const { observed, desired, state, now } = input;
@@ -87,7 +88,10 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
     .filter(
       (step, i, all) => step.kind !== 'cancelBackup' || i === all.findIndex(({ kind }) => kind === step.kind),
     );
-  if (restoreOwnsPbm(input.state) || input.desired.suspend) return due(following);
+  // A restored state may be wrong about the directory, and about which backups have yet to be taken.
+  const catchUp = due(storageSearchSteps(input)).slice(0, 1);
+  if (catchUp.length > 0) return catchUp;
+  if (restoreOwnsPbm(input.state) || input.desired.suspend || awaitsTerm(input.state)) return due(following);
   // Its result can change the directory.
   const search = job === null ? due(searchSteps(input)) : [];
   if (search.length > 0) return search;

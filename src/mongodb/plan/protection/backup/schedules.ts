@@ -6,7 +6,7 @@ import { isTakingSnapshot } from '../../core/activity/backup.ts';
 import { stable } from '../../core/configInputs.ts';
 import { hasEnded } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import type { State } from '../../core/types.ts';
+import type { Desired, State } from '../../core/types.ts';
 import { nextCronRun } from '../../core/windows.ts';
 import {
   BASE_SCHEDULE,
@@ -35,11 +35,20 @@ const DOWN_MEMBER_WAIT: Millis = 20 * SECOND;
 /** PBM keeps showing an old slicing error, so one counts only when slicing has had this long to start. */
 export const SLICING_START: Millis = 3 * MINUTE;
 
+const scheduleSuffix = (uid: string, schedule: string): string =>
+  `-${hash(`${uid}/${schedule}`).toString(36).slice(-4)}`;
+
+/** The schedule that gave a Backup of the database this name; undefined for a backup on demand. */
+export const scheduleOfName = ({ uid, backup }: Desired, name: string): string | undefined =>
+  [BASE_SCHEDULE, ...(backup?.schedules ?? []).map((schedule) => schedule.name)].find(
+    (schedule) => /-\d{8}-\d{6}-\w+$/.test(name) && name.endsWith(scheduleSuffix(uid, schedule)),
+  );
+
 /** A DNS label, the same for every attempt to create one run's Backup. */
 function backupName({ desired }: PlannerInput, schedule: string, time: Millis): string {
   const stem = `${desired.name}-${schedule}`.replace(/[^a-z0-9]+/g, '-').slice(0, 42);
   const stamp = formatMoment(time).replace(/[-:Z]/g, '').replace('T', '-');
-  return `${stem}-${stamp}-${hash(`${desired.uid}/${schedule}`).toString(36).slice(-4)}`;
+  return `${stem}-${stamp}${scheduleSuffix(desired.uid, schedule)}`;
 }
 
 /** A run is skipped while the schedule's previous backup is unfinished. Runs missed during an outage become one. */

@@ -47,6 +47,7 @@ export const FAILED_JOB = 'pbmTask';
 
 const ACTIONS: ReadonlySet<string> = new Set<BackupStep['kind'] | typeof FAILED_JOB>([
   'findEarlierData',
+  'searchStorage',
   'claimPbm',
   'pbmGoal',
   'pbmJob',

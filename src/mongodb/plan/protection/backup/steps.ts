@@ -3,6 +3,7 @@ import { MINUTE } from '../../../../base/units.ts';
 import type { PbmFacts } from '../../../../protocol/pbm.ts';
 import { SNAPSHOT_LOCK_LIMIT } from '../../../../protocol/snapshot.ts';
 import { sentJobs } from '../../core/activity/backup.ts';
+import { withRecordedTerm } from '../../core/activity/clients.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
 import { views } from '../../core/interpret.ts';
@@ -33,6 +34,7 @@ import { withBackupCreated } from './schedules.ts';
 import { requestedLock } from './snapshotLock.ts';
 import { backupState, taskTarget, withBackup, withSentJob, withUsedStorage } from './state.ts';
 import type { BackupStep } from './types.ts';
+import { withStorageSearched } from './uncatalogued.ts';
 
 const COMMON = {
   ...NO_STATE_UPDATES,
@@ -71,6 +73,14 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
     target: clusterTarget,
     onSuccess: (state, { database }, { recoveryPoints = [] }, { now }) =>
       withSearchResult(state, database, recoveryPoints, now),
+  },
+  searchStorage: {
+    ...COMMON,
+    target: ({ storage }) => storage,
+    onSuccess: (state, { storage }, { storageSearch, term = 0 }, { now }) => {
+      const found = storageSearch ?? { directory: state.backupPrefix, finished: [] };
+      return withStorageSearched(withRecordedTerm(state, term), storage, found, now);
+    },
   },
   claimPbm: {
     ...COMMON,

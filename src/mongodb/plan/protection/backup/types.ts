@@ -288,6 +288,16 @@ export interface BackupState {
   readonly renewal?: { readonly at: Millis; readonly delay: Millis };
   /** Every backup that PBM started up to this time has had a Backup object. */
   readonly cataloguedUntil?: Millis;
+  /** The storages that were searched after the state restore with this `State.restoredAtVersion`. */
+  readonly searched?: { readonly restoredAtVersion: number; readonly storages: readonly string[] };
+}
+
+/** What a storage shows of the time after a state backup. */
+export interface StorageSearch {
+  /** The database's newest directory. */
+  readonly directory: string;
+  /** The results of the Backups that the state shows as unfinished. */
+  readonly finished: readonly { readonly uid: string; readonly status: Partial<BackupStatus> }[];
 }
 
 /** The latest restorable state of one history. */
@@ -310,6 +320,8 @@ export interface EarlierData {
 export type BackupStep =
   /** Searches the storages for earlier backups under the database's name, and imports the latest. */
   | { readonly kind: 'findEarlierData'; readonly database: string; readonly storages: readonly string[] }
+  /** Registers the backups that are newer than the restored state, and removes those that have expired since. */
+  | { readonly kind: 'searchStorage'; readonly storage: string }
   /** Sets aside the PBM configuration of an adopted replica set. */
   | { readonly kind: 'claimPbm'; readonly via: string; readonly replace: boolean }
   | {

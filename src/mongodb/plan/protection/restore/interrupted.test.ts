@@ -66,7 +66,7 @@ test('a clone whose members are on their first directory runs again, and is held
   const restore = f.report(FIRST);
   expect(restore).toMatchObject({ initialRestore: 'pending', dataSource: DATA_SOURCE });
   expect(restore.hold).toBeUndefined();
-  expect(f.steps()).toEqual([{ kind: 'queueClone' }]);
+  expect(f.steps()).toContainEqual({ kind: 'queueClone' });
 });
 
 test('a clone that runs on the prepared directory is finished, and is opened again', () => {
@@ -83,7 +83,7 @@ test.each([
 ])('a clone that %s is held, and does not run again', (_, data, jobs) => {
   const f = new Fixture({ initialRestore: 'queued', ...active({ source: LOGICAL, switches: false }) });
   expect(f.report(data, { jobs })).toMatchObject({ hold: { reason: 'RestoreOutcomeUnknown' } });
-  expect(f.steps()).toEqual([]);
+  expect(f.steps()).toMatchObject([{ kind: 'searchStorage' }]);
   expect(JSON.stringify(f.plan().blocks)).toContain('AcceptDataLoss');
 });
 

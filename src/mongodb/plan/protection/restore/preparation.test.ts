@@ -19,7 +19,7 @@ const SOURCE: RestoreSource = {
   physical: false,
   snapshot: { id: 'abc', filesBytes: 10 * GIB },
   storage: 'main',
-  prefix: 'p',
+  prefix: 'default/orders-11111111',
   database: 'orders',
   replicaSets: [{ name: 'orders', shardIndex: null, fileLayout: {} }],
   version: '8.0.1',

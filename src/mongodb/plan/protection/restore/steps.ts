@@ -21,6 +21,7 @@ import { preparationOf } from './preparation.ts';
 import { restoreObstacle } from './queue.ts';
 import { openTasks } from './stages.ts';
 import { newRestore, withActive, withRestore } from './state.ts';
+import { TERM_STEPS } from './terms.ts';
 import type { RestoreStep, StageStep } from './types.ts';
 
 /** The locks are released when the restore ends, and must not expire before. */
@@ -87,6 +88,7 @@ const previewRestored = (state: State): State =>
 
 export const RESTORE_STEPS: StepTable<RestoreStep> = {
   ...DATA_STEPS,
+  ...TERM_STEPS,
   queueClone: {
     target: clusterTarget,
     guard: alwaysAllowed,

@@ -404,7 +404,13 @@ export type DataStep =
       readonly directories: readonly number[];
     };
 
+export type TermStep =
+  /** Reads the highest term in the directories of earlier databases with this name, which are in `parent`. */
+  | { readonly kind: 'findEarlierTerm'; readonly storage: string; readonly parent: string }
+  | { readonly kind: 'raiseTerm'; readonly replicaSet: string; readonly via: string; readonly term: number };
+
 export type RestoreStep =
+  | TermStep
   | { readonly kind: 'queueClone' }
   | { readonly kind: 'beginRestore'; readonly request: AcceptedRestore }
   | DataStep

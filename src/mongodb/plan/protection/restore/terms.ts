@@ -1,0 +1,171 @@
+/** Raises election terms outside a restore. `core/activity/clients.ts` says why. */
+
+import type { Millis } from '../../../../base/units.ts';
+import { EPOCH_STEP } from '../../../../protocol/dataDirectory.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import {
+  assignedTerm,
+  awaitsTerm,
+  epochAt,
+  withClients,
+  withRaise,
+  withTermAbove,
+} from '../../core/activity/clients.ts';
+import { awaitsClone, isSwitchingData } from '../../core/activity/restore.ts';
+import { parseDirectory } from '../../core/backupDirectory.ts';
+import { viewsOfSet } from '../../core/cluster.ts';
+import { guardPrimary } from '../../core/guard.ts';
+import { primaryOf, views } from '../../core/interpret.ts';
+import { runningWork } from '../../core/operations/running.ts';
+import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
+import type { Model } from '../../core/prediction/model.ts';
+import { retryOf, withoutRetry } from '../../core/state.ts';
+import {
+  alwaysAllowed,
+  clusterTarget,
+  NO_CONFLICTS,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  replicaSetTarget,
+  type StepTable,
+  unchanged,
+} from '../../core/stepDefinition.ts';
+import type { Desired, Observed, State } from '../../core/types.ts';
+import type { TermStep } from './types.ts';
+
+/** More elections than a lost majority can have held, and too few to be taken for a restore in the oplog. */
+const UNSEEN_ELECTIONS = 1000;
+/** A failed restore and its rollback may have raised the term after the last upload to the storage. */
+const UNRECORDED_EPOCHS = 2 * EPOCH_STEP;
+/** Few, because backups wait for these steps. */
+const ATTEMPTS = 4;
+
+function keepsFailing(state: State, step: TermStep['kind'], target: string): boolean {
+  const retry = retryOf(state, step, target);
+  return retry !== null && (retry.failures >= ATTEMPTS || retry.refused !== undefined);
+}
+
+function withoutRaise(state: State, replicaSet: string): State {
+  const { [replicaSet]: _, ...others } = state.clients?.raises ?? {};
+  const raises = Object.keys(others).length > 0 ? others : undefined;
+  return withClients(withoutRetry(state, 'raiseTerm', replicaSet), { raises });
+}
+
+/** `recorded` is 0 if the storage has no terms. The clock then stands in for them. */
+function withSearchResult(before: State, recorded: number, now: Millis): State {
+  const state = withClients(withoutRetry(before, 'findEarlierTerm', 'cluster'), { search: 'done' });
+  const isCovered = recorded > 0 ? recorded + EPOCH_STEP / 2 <= assignedTerm(state) : before.clients?.term;
+  return isCovered ? state : withTermAbove(state, (recorded || epochAt(now)) + UNRECORDED_EPOCHS, now);
+}
+
+/** The control plane may have no record of an earlier database with this name, whose data is restored or is missing. */
+function beginSearch({ state, desired, observed, now }: PlannerInput): State {
+  if (state.clients?.search !== undefined) return state;
+  const isForeign = (directory: string): boolean =>
+    parseDirectory(directory).first !== parseDirectory(state.backupPrefix).first;
+  const restored = (observed.restores ?? []).flatMap(({ source, namespaces }) =>
+    source && 'prefix' in source && namespaces.length === 0 ? source : [],
+  );
+  const missing = state.earlierData?.missing ?? [];
+  const [earlier] = [
+    ...restored.filter(
+      ({ database, namespace }) => database === desired.name && namespace === desired.namespace,
+    ),
+    ...missing.map(({ directory }) => ({ prefix: directory, storage: desired.backup?.storage })),
+  ].filter(({ prefix }) => isForeign(prefix));
+  if (earlier?.storage === undefined) return state;
+  const isNew = awaitsClone(state) || missing.length > 0;
+  return withClients(state, {
+    search: { storage: earlier.storage, parent: earlier.prefix.slice(0, earlier.prefix.lastIndexOf('/')) },
+    replaced: state.clients?.replaced ?? (isNew ? { at: now, addresses: [] } : undefined),
+  });
+}
+
+const abandonSearch = ({ state, now }: PlannerInput): State =>
+  keepsFailing(state, 'findEarlierTerm', 'cluster') ? withSearchResult(state, 0, now) : state;
+
+/** The lost members may have held elections that clients saw, and the surviving ones did not. */
+function followForcedReconfig(input: PlannerInput): State {
+  const { state } = input;
+  const { uid, work } = runningWork(state, 'ForceReconfig') ?? {};
+  if (uid === undefined || work?.kind !== 'ForceReconfig' || state.clients?.forcedBy === uid) return state;
+  const terms = viewsOfSet(input, work.replicaSet).flatMap(({ database }) => database?.term ?? []);
+  if (work.sentAt === null || terms.length === 0) return state;
+  return withRaise(
+    withClients(state, { forcedBy: uid }),
+    work.replicaSet,
+    Math.max(...terms) + UNSEEN_ELECTIONS,
+  );
+}
+
+/** Ends the raises whose term has been reached, and those that cannot succeed. */
+function endRaises(input: PlannerInput): State {
+  return Object.entries(input.state.clients?.raises ?? {}).reduce((state, [replicaSet, term]) => {
+    const isGone = !state.replicaSets.some(({ name }) => name === replicaSet);
+    const { facts, database } = primaryOf(viewsOfSet(input, replicaSet)) ?? {};
+    if (isGone || (database?.term ?? 0) >= term) return withoutRaise(state, replicaSet);
+    // The simulator lacks the second feature, and its terms cannot be raised either.
+    const isUnable = lacks(facts, 'dataDirectories') || lacks(facts, 'backups');
+    return isUnable || keepsFailing(state, 'raiseTerm', replicaSet)
+      ? withClients(withoutRaise(state, replicaSet), { unraisedAt: input.now })
+      : state;
+  }, input.state);
+}
+
+export function trackTerms(before: State, desired: Desired, observed: Observed, now: Millis): State {
+  const isIdle = before.clients === undefined && before.earlierData === undefined;
+  if (isIdle && observed.restores === undefined && runningWork(before, 'ForceReconfig') === undefined)
+    return before;
+  const all = views(before, observed);
+  return [beginSearch, abandonSearch, followForcedReconfig, endRaises].reduce(
+    (state, update) => update({ state, desired, observed, now, all }),
+    before,
+  );
+}
+
+function termSteps(input: PlannerInput): readonly TermStep[] {
+  const { search, raises = {} } = input.state.clients ?? {};
+  if (typeof search === 'object')
+    return input.all.some(({ facts }) => facts !== null) ? [{ kind: 'findEarlierTerm', ...search }] : [];
+  return input.state.replicaSets.flatMap(({ name, stage }) => {
+    const [term, primary] = [raises[name], primaryOf(viewsOfSet(input, name))];
+    return term === undefined || stage !== 'ready' || primary === null
+      ? []
+      : { kind: 'raiseTerm', replicaSet: name, via: primary.member.name, term };
+  });
+}
+
+export const planTerms: Planner = (input) => {
+  if (!awaitsTerm(input.state) || isSwitchingData(input.state)) return null;
+  const detail = 'raise the election term, so that running applications accept the primary';
+  const decisions = termSteps(input).map(
+    (step) =>
+      backingOff(input, step.kind, step.kind === 'raiseTerm' ? step.replicaSet : 'cluster') ??
+      act('RaisingTerm', [step], detail),
+  );
+  return verdict(decisions, false);
+};
+
+const COMMON = {
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+  predict: unchanged<Model>,
+  describe: noImpact,
+};
+
+export const TERM_STEPS: StepTable<TermStep> = {
+  findEarlierTerm: {
+    ...COMMON,
+    target: clusterTarget,
+    guard: alwaysAllowed,
+    onSuccess: (state, _, { term = 0 }, { now }) => withSearchResult(state, term, now),
+  },
+  raiseTerm: {
+    ...COMMON,
+    target: replicaSetTarget,
+    guard: guardPrimary,
+    onSuccess: (state, { replicaSet }) => withoutRaise(state, replicaSet),
+  },
+};
