@@ -20,7 +20,7 @@ import type { RehearsalStep } from '../protection/rehearsal/types.ts';
 import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore/types.ts';
 import type { RepairStep } from '../repair/types.ts';
 import type { SeedingStep } from '../seeding/types.ts';
-import type { Predecessor } from './activity/clients.ts';
+import type { Predecessor } from './clientState.ts';
 import type { AssignedConfig } from './types.ts';
 
 /** One small effect, idempotent or deduplicated by its id. `via` names the member that receives the command. */

@@ -25,8 +25,8 @@ import type { RehearsalRequest, RehearsalState } from '../protection/rehearsal/t
 import type { RestoreRequest, RestoreState } from '../protection/restore/types.ts';
 import type { MemberDamage } from '../repair/types.ts';
 import type { MemberSeeding } from '../seeding/types.ts';
-import type { ClientState } from './activity/clients.ts';
 import type { CertificateOffer, CertificateSource, ObservedCertificates } from './certificates/types.ts';
+import type { ClientState } from './clientState.ts';
 import type { ClusterAuthState } from './clusterAuth.ts';
 import type { KeyfileState } from './keyIds.ts';
 import type { EndedOperation, OperationRequest, RunningOperation } from './operations/types.ts';

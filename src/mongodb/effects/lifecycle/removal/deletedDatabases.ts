@@ -3,7 +3,8 @@ import { DAY, type Millis } from '../../../../base/units.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import { listAll } from '../../../../engine/listAll.ts';
 import type { ObjectKey } from '../../../../engine/store.ts';
-import { asPredecessor, type Predecessor } from '../../../plan/core/activity/clients.ts';
+import { asPredecessor } from '../../../plan/core/activity/clients.ts';
+import type { Predecessor } from '../../../plan/core/clientState.ts';
 import { SCRATCH_ANNOTATION } from '../../../plan/protection/drill/summary.ts';
 import type { Work } from '../../core/work.ts';
 

@@ -8,7 +8,7 @@ import { isRouter } from '../../../plan/core/topology.ts';
 import type { MemberCommand, MemberState, State } from '../../../plan/index.ts';
 import type { DataStep } from '../../../plan/protection/restore/types.ts';
 import { systemUsers } from '../../changes/users/systemUsers.ts';
-import { command } from '../../core/commands.ts';
+import { command, commandAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { type MemberSettings, publish } from '../../core/memberConfigs.ts';
 import { managedRoles } from '../../core/systemUsers.ts';
@@ -36,11 +36,17 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
       settings: currentSettings(work.state, member(work, name)),
       run: 'stopped',
     }),
-  reopenSet: async (work, { via, primary }) => {
+  reopenSet: async (work, { via, primary, replicaSet }) => {
+    const isBlocked = work.state.restore?.reopening?.some(
+      ({ name, blocked }) => name === replicaSet && blocked,
+    );
+    const unblock = (): Promise<Effect> =>
+      commandAs(work, via, 'backup', (as) => ({ kind: 'setWriteBlock', as, blocked: false }));
     const steps = [
       () => reopen(work, via),
       () => command(work, via, { kind: 'clearPbmConfig' }),
       () => resetSystemUsers(work, via),
+      ...(isBlocked ? [unblock] : []),
     ];
     for (const step of primary ? steps : steps.slice(0, 1)) {
       const { outcome } = await step();

@@ -5,6 +5,7 @@
 
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { EPOCH_STEP } from '../../../../protocol/dataDirectory.ts';
+import type { ClientState, Predecessor } from '../clientState.ts';
 import { memberHost } from '../topology.ts';
 import type { State } from '../types.ts';
 
@@ -15,31 +16,6 @@ const HIGHEST_RAISE = 1_500_000_000;
 
 /** It exceeds the terms that only elections have raised, because the clock advances faster than they happen. */
 export const epochAt = (now: Millis): number => Math.floor((now - EPOCH_ORIGIN) / SECOND);
-
-/** A deleted database with the same name. */
-export interface Predecessor {
-  readonly term: number;
-  /** The `host:port` that its clients used. */
-  readonly addresses: readonly string[];
-  readonly futureClusterTime?: Millis | undefined;
-}
-
-export interface ClientState {
-  /** The highest term that the database was given outside a restore, or that a storage has recorded. */
-  readonly term?: number;
-  /** By replica set, the term that it has yet to reach. */
-  readonly raises?: Readonly<Record<string, number>> | undefined;
-  /** Where to look for the terms of earlier databases with this name. It is `done` after the first search. */
-  readonly search?: { readonly storage: string; readonly parent: string } | 'done';
-  /** The uid of the last ForceReconfig that has caused a raise. */
-  readonly forcedBy?: string;
-  /** The database took the place of another one, whose clients do not know its CA and may not know its addresses. */
-  readonly replaced?: { readonly at: Millis; readonly addresses: readonly string[] } | undefined;
-  /** The latest cluster time that members have reported ahead of their clock. Drivers send it back with every command. */
-  readonly futureClusterTime?: Millis | undefined;
-  /** When Belay gave up raising the term. */
-  readonly unraisedAt?: Millis | undefined;
-}
 
 export const withClients = (state: State, change: ClientState): State => ({
   ...state,

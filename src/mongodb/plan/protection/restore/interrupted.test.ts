@@ -113,11 +113,15 @@ test('a clone that had failed stays failed', () => {
 test.each([
   ['a snapshot', PREPARED, {}, false],
   ['a logical backup', EMPTY, { jobs: [load('succeeded')] }, false],
-  ['a logical backup, without its last stages', EMPTY, { jobs: [load('succeeded')], term: 1 }, true],
   ['a logical backup, with a failure', EMPTY, { jobs: [load('failed')] }, true],
   ['a logical backup, before the load', EMPTY, { term: 1 }, true],
 ])('a restore from %s that began after the state backup is judged by the members', (_, data, seen, held) => {
   expect(new Fixture({}).report(data, seen).hold !== undefined).toBe(held);
+});
+
+test('data that PBM has loaded without a control plane is opened, and its write block ends', () => {
+  const { hold, reopening } = new Fixture({}).report(EMPTY, { jobs: [load('succeeded')], term: 1 });
+  expect([hold, reopening]).toEqual([undefined, [{ name: 'orders', gone: [], blocked: true }]]);
 });
 
 test('an undo that was interrupted before it raised the term is opened again', () => {

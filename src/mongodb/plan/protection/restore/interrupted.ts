@@ -12,12 +12,19 @@ import type { OperationRule } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
+import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { ACCEPT_DATA_LOSS } from '../backup/missingData.ts';
 import { endExclusion, finish, withHoldUpdated } from './outcome.ts';
 import { endPreparation } from './preparation.ts';
 import { followsOutcome, stagesOf } from './procedures.ts';
 import { keptBy, newRestore, withKept, withRestore } from './state.ts';
-import type { ActiveRestore, InterruptedRestore, RestoreHold, RestoreOutcome } from './types.ts';
+import type {
+  ActiveRestore,
+  InterruptedRestore,
+  RestoreHold,
+  RestoreOutcome,
+  RestoreState,
+} from './types.ts';
 
 const generationOf = ({ restore }: State): number => restore?.generation ?? 0;
 
@@ -109,24 +116,25 @@ function hasRaisedTerm(input: PlannerInput, replicaSet: string): boolean {
   return members.some(({ database }) => (database?.term ?? 0) >= epoch);
 }
 
+/** No backup is taken while a restore is unfinished or has failed. */
+const wasBackedUp = (input: PlannerInput): boolean =>
+  reportedJobs(input).some(({ backup }) => backup !== undefined);
+
+/** PBM's last restore job on the current data. */
+const lastLoad = (input: PlannerInput): PbmRequest | undefined =>
+  reportedJobs(input).findLast(({ id }) => id.startsWith('restoreData-'));
+
 function isFinished(input: PlannerInput, { restore, isClone, generation }: InterruptedRestore): boolean {
-  const { state, desired } = input;
-  const jobs = reportedJobs(input);
-  const load = jobs.findLast(({ id }) => id.startsWith('restoreData-'));
-  const isLoaded = load?.state === 'succeeded';
-  // No backup is taken while a restore is unfinished or has failed.
-  const wasBackedUp = jobs.some(({ backup }) => backup !== undefined);
-  if (generationOf(state) === generation) {
-    const isOwnLoad = restore !== undefined && load?.id.includes(restore.uid) === true;
-    return (isLoaded && isOwnLoad && !restore.switches) || (isClone && wasBackedUp);
-  }
-  if (isClone && generationOf(state) === 0) return false;
-  // Without the restore's record, nothing can run the stages that follow PBM's job.
-  const isUsable =
-    restore !== undefined ||
-    desired.sharded !== null ||
-    state.replicaSets.every(({ name }) => hasRaisedTerm(input, name));
-  return runsOnExistingData(input) || wasBackedUp || (isLoaded && isUsable);
+  const { state, desired, all } = input;
+  const hasSwitched = generationOf(state) !== generation;
+  if (hasSwitched && isClone && generationOf(state) === 0) return false;
+  if (hasSwitched && runsOnExistingData(input)) return true;
+  if ((hasSwitched || isClone) && wasBackedUp(input)) return true;
+  const load = lastLoad(input);
+  if (load?.state !== 'succeeded') return false;
+  if (restore !== undefined) return hasSwitched || (!restore.switches && load.id.includes(restore.uid));
+  // The routers stay down until the restore has continued after PBM's job.
+  return (hasSwitched || isClone) && (desired.sharded === null || workingRouter(all) !== null);
 }
 
 /** Needs every member's report, because a single one may have missed the switch. */
@@ -166,18 +174,25 @@ function cleanUp(input: PlannerInput, restore: ActiveRestore, outcome: RestoreOu
     : withRestore(state, { active: { ...ended, stage: next.stage } });
 }
 
+/** The replica sets that may still have the passwords, the term or the write block that the restore left them with. */
+function unopenedSets(input: PlannerInput, interrupted: InterruptedRestore): RestoreState['reopening'] {
+  const { restore, isClone, generation } = interrupted;
+  const hasExistingData = generationOf(input.state) !== generation && runsOnExistingData(input);
+  // The cleanup of a known restore opens the data that PBM has loaded.
+  const isLoaded = restore === undefined && !hasExistingData && input.desired.sharded === null;
+  if (wasBackedUp(input) || !(hasExistingData || isLoaded)) return undefined;
+  const sets = input.state.replicaSets
+    .filter(({ name }) => restore !== undefined || isClone || !hasRaisedTerm(input, name))
+    .map(({ name }) => ({ name, gone: [], ...(isLoaded && { blocked: true }) }));
+  return sets.length > 0 ? sets : undefined;
+}
+
 function asFinished(input: PlannerInput, interrupted: InterruptedRestore): State {
   const { restore, isClone, generation, hold } = interrupted;
-  let state = withRestore(input.state, { interrupted: undefined, dataSource: undefined, hold });
-  const hasSwitched = generationOf(state) !== generation;
-  if (hasSwitched && runsOnExistingData(input)) {
-    const unopened = state.replicaSets
-      .filter(({ name }) => restore !== undefined || isClone || !hasRaisedTerm(input, name))
-      .map(({ name }) => ({ name, gone: [] }));
-    if (unopened.length > 0) state = withRestore(state, { reopening: state.restore?.reopening ?? unopened });
-  }
+  const reopening = input.state.restore?.reopening ?? unopenedSets(input, interrupted);
+  let state = withRestore(input.state, { interrupted: undefined, dataSource: undefined, hold, reopening });
   if (restore === undefined) return state;
-  if (!hasSwitched) state = withHoldUpdated(state, restore);
+  if (generationOf(state) === generation) state = withHoldUpdated(state, restore);
   if (isClone && state.restore?.hold === undefined) state = withRestore(state, { initialRestore: 'queued' });
   const outcome = { state: 'Succeeded', message: 'the members have the data', at: input.now } as const;
   return cleanUp({ ...input, state }, restore, outcome);
@@ -204,10 +219,7 @@ export function resolveInterrupted(input: PlannerInput): State {
 /** AcceptDataLoss, while the outcome of a restore is unknown. */
 export const ACCEPT_INTERRUPTED: OperationRule = {
   refuse: () => null,
-  waitFor: (input) =>
-    reportedJobs(input).some(({ id, state }) => id.startsWith('restoreData-') && state === 'running')
-      ? 'PBM is still restoring the data'
-      : null,
+  waitFor: (input) => (lastLoad(input)?.state === 'running' ? 'PBM is still restoring the data' : null),
   begin: ({ state }) => {
     const { interrupted } = state.restore ?? {};
     return {

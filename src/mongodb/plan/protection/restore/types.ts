@@ -312,6 +312,13 @@ export interface RestoreHold {
   readonly physical?: boolean;
 }
 
+interface ReopeningSet {
+  readonly name: string;
+  readonly gone: readonly string[];
+  /** An interrupted restore may have left its writes blocked. */
+  readonly blocked?: boolean;
+}
+
 /** A restore or clone whose outcome the control plane lost with its store. */
 export interface InterruptedRestore {
   /** Absent if it had not begun when the store was copied. */
@@ -336,7 +343,7 @@ export interface RestoreState {
   /** Oldest first. */
   readonly kept?: readonly KeptData[];
   /** Replica sets on kept or prepared directories, which have old passwords and PBM settings, and list the `gone` hosts. */
-  readonly reopening?: readonly { readonly name: string; readonly gone: readonly string[] }[] | undefined;
+  readonly reopening?: readonly ReopeningSet[] | undefined;
   /** `by`: the uid of the Restore that paused it. */
   readonly expiry?: ExpiryGoal & { readonly by?: string };
   /** After the store went back in time, no kept data is deleted until then. */
