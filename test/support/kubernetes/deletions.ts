@@ -151,6 +151,13 @@ class Database {
     await this.#expect(this.#saved.at(-1));
   }
 
+  /** Expects every write that the last writer had acknowledged, also while its pods were being deleted. */
+  async expectAcknowledgedWrites(): Promise<void> {
+    await this.expectSavedData();
+    const restored = new Set(await this.ids());
+    expect(this.#writer?.acknowledged.filter((id) => !restored.has(id))).toEqual([]);
+  }
+
   async #expect(saved: Saved | undefined): Promise<void> {
     await this.#team.phase(`mdb/${this.#name}`, 'Running');
     await this.#team.phase(`mdbu/${this.#name}-app`, 'Updated');

@@ -94,8 +94,8 @@ export class Archiver {
       goal,
       keys: new ArchiveKeys(member.replicaSet, goal.password),
       listed: () => this.#report(),
-      mergeFailed: (error) =>
-        member.log.warn('cannot merge the oplog archive', { error: this.#describe(error) }),
+      log: member.log,
+      describe: this.#describe,
     });
     this.#writer = this.#housekeeping.writer;
     this.#notes = new ProgressNotes(this.#writer, this.facts.location);
@@ -157,18 +157,18 @@ export class Archiver {
         await sleep(SECOND);
       }
     }
+    if (this.facts.state !== 'stopped') return this.#report();
     this.facts = { ...this.facts, ...this.#ranges };
     this.#member.changed();
   }
 
   async #uploadRest(files: StorageFiles, member: MongoClient, until: Position): Promise<void> {
     const writer = this.#writer;
-    if (this.#uploaderRole === null || this.#stopping) {
-      await this.#notes.read(member, until);
-      // A full listing would put the key back into an archive that has been deleted.
-      if (!this.#stopping) await this.#findTip(files);
-      else if (!(await writer.followTip(files))) return;
-    }
+    await this.#notes.read(member, until);
+    if (this.#stopping) {
+      // The archive may have been deleted since, and a full listing would put its key back.
+      if (!(await writer.followTip(files))) return;
+    } else if (writer.tip === undefined || writer.tip.key !== this.#notes.ownKey) await this.#findTip(files);
     const { sharded } = this.#member;
     await continueTimeline({
       writer,
@@ -191,7 +191,7 @@ export class Archiver {
       const [began, role] = [performance.now(), this.#member.role()];
       if (role === null) this.#standBy(null, began);
       else await this.#round(role, began).catch((error: unknown) => this.#fail(error));
-      this.#keepHouse();
+      this.#startHousekeeping();
       const retries = this.#failures > 0 || (this.#uploaderRole !== null && this.#isFirstUpload);
       const due = began + Math.min(this.#goal.intervalMillis, retries ? RETRY : Number.POSITIVE_INFINITY);
       while (!this.#stopping && performance.now() < due && this.#member.role()?.isPrimary === role?.isPrimary)
@@ -225,7 +225,7 @@ export class Archiver {
           this.#uploaderRole = state.role;
           this.#isFirstUpload = true;
           this.#dueSince = null;
-          this.#keepHouse();
+          this.#startHousekeeping();
           break;
         case 'appendNote':
           progress.note = (await appendNote(this.#primary(role))) ? 'committed' : 'failed';
@@ -266,7 +266,7 @@ export class Archiver {
   }
 
   #standBy(dueSince: Millis | null, now: Millis): void {
-    const advanced = this.#noteTip(now);
+    const advanced = this.#recordTip(now);
     this.#uploaderRole = null;
     this.#dueSince = dueSince;
     this.#housekeeping.stop();
@@ -303,7 +303,7 @@ export class Archiver {
       this.#failures = 0;
       this.#problem = performance.now() - this.#caughtUpAt > BEHIND_AFTER ? await this.#measureBacklog() : {};
       this.#report();
-      this.#keepHouse();
+      this.#startHousekeeping();
       if (role.isPrimary) return true;
       await this.#notes.read(client(), await commitPoint(client()));
       return this.#writer.tip?.key === segment.key;
@@ -325,7 +325,7 @@ export class Archiver {
   }
 
   /** Returns whether the tip has changed. */
-  #noteTip(now: Millis): boolean {
+  #recordTip(now: Millis): boolean {
     const key = this.#writer.tip?.key;
     if (key === this.#seen.key) return false;
     this.#seen = { key, at: now };
@@ -333,14 +333,14 @@ export class Archiver {
   }
 
   #caughtUp(now: Millis): void {
-    this.#noteTip(now);
+    this.#recordTip(now);
     this.#caughtUpAt = now;
     this.#failures = 0;
     this.#problem = {};
     this.#report();
   }
 
-  #keepHouse(): void {
+  #startHousekeeping(): void {
     if (this.#uploaderRole !== null && !this.#stopping) this.#housekeeping.startIfDue();
   }
 
@@ -400,15 +400,12 @@ export class Archiver {
   }
 
   #report(): void {
-    const [, listingError] = this.#housekeeping.listingErrors;
+    const { error } = this.#housekeeping;
     const facts: ArchiveFacts = {
       location: this.facts.location,
       state: this.#state,
       ...this.#ranges,
-      // A restore needs the same listing.
-      ...(listingError !== undefined && {
-        error: `cannot list the archive: ${this.#describe(listingError)}`,
-      }),
+      ...(error !== undefined && { error }),
       ...this.#problem,
     };
     if (this.#closed.signal.aborted || equalValues(facts, this.facts)) return;

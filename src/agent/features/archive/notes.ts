@@ -34,11 +34,12 @@ export const appendNote = (primary: MongoClient): Promise<boolean> => append(pri
  * uploader knows where the archive ends. Notes are only hints: a member checks the storage before it takes over.
  */
 export class ProgressNotes {
+  /** The last segment that this member has uploaded. */
+  ownKey: string | undefined;
   readonly #writer: ArchiveWriter;
   /** Tells the archives of two storages apart. */
   readonly #archive: string;
   #searchedUntil: bigint | undefined;
-  #ownKey: string | undefined;
 
   constructor(writer: ArchiveWriter, location: string) {
     this.#writer = writer;
@@ -47,7 +48,7 @@ export class ProgressNotes {
 
   /** Never rejects. */
   async announce(primary: MongoClient, { key, keyId, size, end }: Segment): Promise<void> {
-    this.#ownKey = key;
+    this.ownKey = key;
     if (end.ts > (this.#searchedUntil ?? 0n)) this.#searchedUntil = end.ts;
     await append(primary, { archive: this.#archive, key, keyId, size }, 1);
   }
@@ -55,7 +56,7 @@ export class ProgressNotes {
   /** Passes the newest segment that has been announced since the last call to the writer. Never rejects. */
   async read(member: MongoClient, committed: Position): Promise<void> {
     const note = await this.#findNewest(member, committed.ts).catch(() => undefined);
-    if (note === undefined || note['key'] === this.#ownKey) return;
+    if (note === undefined || note['key'] === this.ownKey) return;
     const segment = this.#writer.parse({
       key: String(note['key']),
       keyId: String(note['keyId']),
