@@ -18,7 +18,7 @@ export const name = 'archive-history';
 export const withoutMongodb = true;
 
 const [FEW, MANY] = [1_400, 70_000];
-const ROUNDS = 15;
+const ROUNDS = 40;
 const UPLOADS_PER_ROUND = 20;
 const INTERVAL: Millis = 10 * SECOND;
 
@@ -79,7 +79,8 @@ async function archiveOf(fileCount: number) {
 
 export async function run(): Promise<readonly BenchResult[]> {
   const [few, many] = [await archiveOf(FEW), await archiveOf(MANY)];
-  for (let round = 0; round < ROUNDS; round++) for (const archive of [few, many]) await archive.round();
+  for (let round = 0; round < ROUNDS; round++)
+    for (const archive of round % 2 === 0 ? [few, many] : [many, few]) await archive.round();
   return [
     compared('archive-history: CPU of an upload', median(many.uploadMillis), 'ms', median(few.uploadMillis), {
       ratioAtMost: 1.2,
