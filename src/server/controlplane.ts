@@ -33,6 +33,7 @@ import { systemClock } from './core/clock.ts';
 import { claimFolder } from './core/instance.ts';
 import { trackReachability } from './core/reachability.ts';
 import { readinessOf } from './core/readiness.ts';
+import { steadyClock } from './core/steadyClock.ts';
 import { LOCAL_ACCESS } from './features/backups/storageAccess.ts';
 import { drillReconciler } from './features/drills/reconciler.ts';
 import { scheduleDrills } from './features/drills/schedule.ts';
@@ -122,7 +123,7 @@ async function compose(
   undo: (() => Promise<void> | void)[],
 ): Promise<ControlPlane> {
   const { log, organization = 'Belay' } = options;
-  const clock = new StoreClock(options.clock ?? systemClock);
+  const clock = new StoreClock(options.clock ?? steadyClock(systemClock, log));
   const store = await openStore(options.storeUrl, { clock });
   undo.push(() => store.close());
   if (Math.abs(clock.skew) > LEASE_TTL)

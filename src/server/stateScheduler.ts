@@ -4,6 +4,7 @@ import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { StateSchedule } from '../api/state.ts';
 import { asBelayError } from '../base/error.ts';
+import { CLOCK_TOLERANCE } from '../base/uncertainTimes.ts';
 import type { Millis } from '../base/units.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { Reconciler } from '../engine/provider.ts';
@@ -35,7 +36,9 @@ async function reconcile(deps: Deps, uid: string): Promise<Millis | null> {
   if (fence === null || schedule?.metadata.uid !== uid) return null;
   const attempt = { request: schedule.spec.request, keyId: keyId(deps.masterKey) };
   const due = dueAt(schedule, attempt.keyId);
-  if (due > clock.now()) return due;
+  // An attempt that was made while the clock was ahead does not put off the next.
+  const attemptedAt = Date.parse(schedule.status?.failure?.at ?? schedule.status?.last?.at ?? '');
+  if (due > clock.now() && attemptedAt <= clock.now() + CLOCK_TOLERANCE) return due;
   let value: StoredSchedule['status'];
   try {
     value = { ...attempt, last: await backUp(deps, schedule) };

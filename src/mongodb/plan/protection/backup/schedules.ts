@@ -1,6 +1,7 @@
 /** Creates Backup objects: for schedules, and as the base for the oplog or after a restore. */
 
 import { hash } from '../../../../base/rng.ts';
+import { CLOCK_TOLERANCE } from '../../../../base/uncertainTimes.ts';
 import { formatMoment, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { isTakingSnapshot } from '../../core/activity/backup.ts';
 import { stable } from '../../core/configInputs.ts';
@@ -51,18 +52,26 @@ function backupName({ desired }: PlannerInput, schedule: string, time: Millis): 
   return `${stem}-${stamp}${scheduleSuffix(desired.uid, schedule)}`;
 }
 
+const nextRun = (cron: string, now: Millis): Pick<ScheduleState, 'next' | 'plannedAt'> => ({
+  next: nextCronRun(cron, now),
+  plannedAt: now,
+});
+
 /** A run is skipped while the schedule's previous backup is unfinished. Runs missed during an outage become one. */
 export function updateSchedules(input: PlannerInput): State {
   const { state, desired, now } = input;
   const schedules = (desired.backup?.schedules ?? []).map(({ name, cron }): ScheduleState => {
     const known = backupState(state).schedules.find((s) => s.name === name && s.cron === cron);
-    if (known === undefined) return { name, cron, next: nextCronRun(cron, now), skipped: 0, since: now };
+    if (known === undefined) return { name, cron, ...nextRun(cron, now), skipped: 0, since: now };
+    // A run that was planned while the clock was ahead must not put off those before it.
+    if ((known.plannedAt ?? 0) > now + CLOCK_TOLERANCE)
+      return { ...known, ...nextRun(cron, now), since: Math.min(known.since ?? now, now) };
     if (known.next > now) return known.since === undefined ? { ...known, since: now } : known;
     const due = backupName(input, name, known.next);
     const overlaps = unfinishedBackups(input).some(
       (backup) => backup.spec.schedule === name && backup.name !== due,
     );
-    return overlaps ? { ...known, next: nextCronRun(cron, now), skipped: known.skipped + 1 } : known;
+    return overlaps ? { ...known, ...nextRun(cron, now), skipped: known.skipped + 1 } : known;
   });
   return withBackup(state, { schedules });
 }
@@ -72,7 +81,7 @@ export function withBackupCreated(state: State, schedule: string, now: Millis): 
   if (schedule === BASE_SCHEDULE)
     return withBackup(state, { base: base && { ...base, attempts: base.attempts + 1 } });
   return withBackup(state, {
-    schedules: schedules.map((s) => (s.name === schedule ? { ...s, next: nextCronRun(s.cron, now) } : s)),
+    schedules: schedules.map((s) => (s.name === schedule ? { ...s, ...nextRun(s.cron, now) } : s)),
   });
 }
 

@@ -187,6 +187,8 @@ export interface ScheduleState {
   readonly name: string;
   readonly cron: string;
   readonly next: Millis;
+  /** When `next` was set. */
+  readonly plannedAt?: Millis;
   readonly skipped: number;
   /** When the schedule got this `cron`. */
   readonly since?: Millis;

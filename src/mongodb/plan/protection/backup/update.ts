@@ -1,5 +1,6 @@
 /** Updates `state.backup` from an observation. */
 
+import { CLOCK_TOLERANCE } from '../../../../base/uncertainTimes.ts';
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
 import { physicalBackupProblem } from '../../../../model/kinds/backupRules.ts';
 import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
@@ -28,6 +29,7 @@ const RESTORES_KEPT = 100;
 
 const UPDATES = [
   forgetOld,
+  forgetFutureTimes,
   updateCatalogued,
   followJob,
   leaveMixedDirectory,
@@ -59,6 +61,17 @@ function forgetOld({ state, observed, now }: PlannerInput): State {
     goals: Object.fromEntries(
       Object.entries(goals).filter(([member]) => state.members.some(({ name }) => name === member)),
     ),
+  });
+}
+
+/** Times from a clock that was ahead would put off the next base backup, or keep it from counting. */
+function forgetFutureTimes({ state, now }: PlannerInput): State {
+  const { idleSince, base, renewal } = backupState(state);
+  if (Math.max(idleSince, base?.since ?? 0, renewal?.at ?? 0) <= now + CLOCK_TOLERANCE) return state;
+  return withBackup(state, {
+    idleSince: Math.min(idleSince, now),
+    base: base && { ...base, since: Math.min(base.since, now) },
+    ...(renewal && { renewal: { ...renewal, at: Math.min(renewal.at, now) } }),
   });
 }
 

@@ -34,10 +34,13 @@ export function advanceSchedule(
   now: Millis,
 ): { readonly summary: DrillSummary; readonly due?: string } {
   if (cron === undefined) return { summary: { ...summary, cron, next: undefined } };
-  const due = summary.cron === cron ? summary.next : undefined;
-  if (due !== undefined && Date.parse(due) > now) return { summary };
+  const planned = summary.cron === cron ? summary.next : undefined;
+  const next = nextCronRun(cron, now);
+  // A later run than the next was planned while the clock was ahead.
+  if (planned !== undefined && Date.parse(planned) > now && Date.parse(planned) <= next) return { summary };
+  const due = planned !== undefined && Date.parse(planned) <= now ? planned : undefined;
   return {
-    summary: { ...summary, cron, next: timeText(nextCronRun(cron, now)) },
+    summary: { ...summary, cron, next: timeText(next) },
     ...(due === undefined ? {} : { due }),
   };
 }
