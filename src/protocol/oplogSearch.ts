@@ -33,7 +33,8 @@ export const searchResult = object({
   done: flag,
   /** The time that it has read up to. */
   reached: number,
-  writes: list(object(WRITE_FIELDS)),
+  /** `writtenAt` is the reading of the primary's clock, if the timestamp was ahead of it. */
+  writes: list(object({ ...WRITE_FIELDS, writtenAt: number.exactOptional() })),
   /** The matching writes that `all` and `limit` leave out. */
   omitted: number,
   warnings: list(text),

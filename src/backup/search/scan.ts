@@ -1,10 +1,12 @@
 /** One pass over a database's saved oplog. It can stop anywhere, and continue later. */
+
 import { setImmediate as yieldToOthers } from 'node:timers/promises';
 import { formatPosition } from '../../base/oplogPosition.ts';
 import type { Secret } from '../../base/secret.ts';
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { mostNotable, type SearchQuery, type SearchResult } from '../../protocol/oplogSearch.ts';
 import type { Progress } from '../../system/progress.ts';
+import { skewedWallOf } from '../archive/clockSkew.ts';
 import { type SavedFile, savedFiles } from '../archive/saved.ts';
 import { timestampAt } from '../oplog/space.ts';
 import type { RawDocument } from '../rawDocument.ts';
@@ -35,6 +37,8 @@ export class Scan {
   readonly #cursors: readonly { readonly replicaSet: string; ts: bigint }[];
   /** By replica set, the first part that could not be read. */
   readonly #gaps = new Map<string, string>();
+  /** While the timestamps stood still: the first entry of each second of the primary's clock. */
+  readonly #walls: { readonly ts: bigint; readonly wall: Millis }[] = [];
   #finished: Millis = 0;
 
   constructor(query: SearchQuery, password: Secret<string> | undefined) {
@@ -73,10 +77,29 @@ export class Scan {
     return {
       done: this.hasRead(query.until),
       reached: this.#reached,
-      writes: shown.map(({ ts, ...write }) => ({ ...write, position: formatPosition(ts) })),
+      writes: shown.map(({ ts, ...write }) => ({
+        ...write,
+        position: formatPosition(ts),
+        ...this.#writtenAt(ts),
+      })),
       omitted: found.length - shown.length,
       warnings: [...this.#gaps.values()],
     };
+  }
+
+  /** Makes the next search read on in the last second, if the timestamps stand still in it. */
+  reopen(): void {
+    if (timeOf(this.#walls.at(-1)?.ts ?? 0n) === this.#finished) this.#finished -= SECOND;
+  }
+
+  #writtenAt(ts: bigint): { readonly writtenAt?: Millis } {
+    const reading = this.#walls.findLast((each) => each.ts <= ts);
+    return reading && timeOf(reading.ts) === timeOf(ts) ? { writtenAt: reading.wall } : {};
+  }
+
+  #noteWall({ entry, ts }: Entry): void {
+    const wall = skewedWallOf(entry);
+    if (wall !== undefined && wall !== this.#walls.at(-1)?.wall) this.#walls.push({ ts, wall });
   }
 
   /** Merges the replica sets by cluster time, so that a command that reaches several shards is found once, at its start. */
@@ -93,6 +116,7 @@ export class Scan {
         signal.throwIfAborted();
         const index = heads.indexOf(first);
         this.#detector.add(first.entry, first.ts);
+        this.#noteWall(first);
         this.#cursors[index]!.ts = first.ts;
         heads[index] = (await readers[index]!.next()).value;
         bytes += first.entry.bytes.length;

@@ -88,5 +88,7 @@ export async function searchOplog(command: Command, withFiles: WithFiles): Promi
     if (search.running) await bounded(systemClock, search.running.ended, ANSWER_WITHIN).catch(() => {});
   }
   if (search.errors.length > 0) throw search.errors.pop();
-  return search.scan.result(command);
+  const result = search.scan.result(command);
+  if (result.done) search.scan.reopen();
+  return result;
 }

@@ -1,8 +1,10 @@
 /** Has agents search each restorable range of a database, and names the snapshot for each result. */
+
 import type { DestructiveWrites } from '../../../api/oplogSearch.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { malformed, notFound, refused } from '../../../base/error.ts';
 import { parsePosition } from '../../../base/oplogPosition.ts';
+import { periodAround } from '../../../base/uncertainTimes.ts';
 import { formatMoment, HOUR, type Millis, SECOND } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
@@ -14,8 +16,10 @@ import {
   gapWarnings,
   type SearchRange,
   searchRanges,
+  uncertainPeriodsIn,
+  uncertainPeriodWarning,
 } from '../../../mongodb/plan/protection/backup/searchRanges.ts';
-import { type Candidate, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
+import { type Candidate, reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
 import { supports } from '../../../protocol/features.ts';
 import { mostNotable, type SearchQuery, type SearchResult } from '../../../protocol/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -62,7 +66,9 @@ async function searchRange(
 function periodIn(ranges: readonly Range[], wanted: Wanted): Period {
   if ((wanted.until ?? Number.POSITIVE_INFINITY) < (wanted.since ?? 0))
     throw malformed('until must not be before since');
-  const [start, end] = [ranges[0]!.from, Math.max(...ranges.map(({ to }) => to))];
+  const snapshots = ranges.flatMap((range) => range.snapshots);
+  const start = Math.min(...snapshots.map(({ status }) => Date.parse(status.restoreTo ?? '')));
+  const end = Math.max(...snapshots.map(reachOf));
   const second = (time: Millis): Millis => time - (time % SECOND);
   const until = second(Math.min(wanted.until ?? end, end));
   const since = second(Math.max(wanted.since ?? until - DEFAULT_PERIOD, start));
@@ -93,8 +99,12 @@ export async function findDestructiveWrites(
       `${name} has no snapshot with a saved oplog`,
       `spec.backup.recoveryWindow saves both; list the backups with: ${belay(namespace, 'backup', 'list', '-o', 'wide')}`,
     );
-  const { since, until } = periodIn(ranges, wanted);
-  const warnings = [...gapWarnings(ranges, since, until)];
+  const period = periodIn(ranges, wanted);
+  const uncertain = uncertainPeriodsIn(ranges, period.since, period.until);
+  // The timestamps of an uncertain period can be anywhere in it.
+  const since = Math.min(period.since, uncertain[0]?.from ?? period.since);
+  const until = Math.max(period.until, (uncertain.at(-1)?.to ?? 0) - SECOND);
+  const warnings = [...gapWarnings(ranges, since, until), ...uncertain.map(uncertainPeriodWarning)];
   // Ranges overlap while a database changes from PBM to the archive.
   const found = new Map<string, DestructiveWrites['items'][number]>();
   let omitted = 0;
@@ -104,14 +114,14 @@ export async function findDestructiveWrites(
     if (deps.clock.now() > deadline) stoppedAt ??= part.since;
     if (stoppedAt !== undefined) break;
     const result = await searchRange(deps, database, range, { ...filter, ...part });
-    for (const write of result.writes) {
+    for (const { writtenAt, ...write } of result.writes) {
       const { time = 0, increment } = parsePosition(write.position) ?? {};
       const base = selectBackup(range.snapshots, { database: name, time, increment });
       const id = `${write.position} ${write.kind} ${write.namespace}`;
       found.set(id, {
         ...found.get(id),
         ...write,
-        time: formatMoment(time),
+        time: formatMoment(writtenAt ?? periodAround(uncertain, time)?.from ?? time),
         ...(base.ok && { backup: base.value.name }),
       });
     }
@@ -121,8 +131,8 @@ export async function findDestructiveWrites(
   }
   const items = mostNotable([...found.values()], filter.limit);
   return {
-    since: formatMoment(since),
-    until: formatMoment(until),
+    since: formatMoment(period.since),
+    until: formatMoment(period.until),
     done: stoppedAt === undefined,
     percent:
       stoppedAt === undefined

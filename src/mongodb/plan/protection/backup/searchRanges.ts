@@ -1,11 +1,13 @@
 /** The parts of the saved oplog that a search reads: those that a snapshot can be restored into. */
 
+import { joinPeriods, type Period } from '../../../../base/uncertainTimes.ts';
 import { formatMoment, type Millis } from '../../../../base/units.ts';
+import { WRONG_CLOCK } from '../../../../model/kinds/clockSkew.ts';
 import { timeOf } from './catalog.ts';
-import { endPointOf, startPointOf } from './restorePoints.ts';
+import { endPointOf, startPointOf, uncertainPeriodsOf } from './restorePoints.ts';
 import { type Candidate, hasOplog } from './selection.ts';
 
-/** One history in one directory and format. */
+/** One history in one directory and format, by the seconds of its timestamps. */
 export interface SearchRange<T> {
   readonly from: Millis;
   readonly to: Millis;
@@ -58,3 +60,16 @@ export function gapWarnings(
       : [];
   });
 }
+
+/** The periods of a wrong clock that overlap the searched one. */
+export const uncertainPeriodsIn = (
+  ranges: readonly SearchRange<Candidate>[],
+  since: Millis,
+  until: Millis,
+): readonly Period[] =>
+  joinPeriods(
+    ranges.flatMap(({ snapshots }) => snapshots.flatMap(({ status }) => uncertainPeriodsOf(status))),
+  ).filter(({ from, to }) => from < until && since < to);
+
+export const uncertainPeriodWarning = ({ from, to }: Period): string =>
+  `between ${formatMoment(from)} and ${formatMoment(to)}, ${WRONG_CLOCK}; all of that period is searched, its times are approximate, and its deletes or updates of one collection may count as one`;
