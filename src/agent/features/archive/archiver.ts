@@ -7,6 +7,7 @@ import type { MongoClient } from 'mongodb';
 import { ArchiveKeys } from '../../../backup/archive/keys.ts';
 import type { Position, Segment } from '../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../backup/archive/writer.ts';
+import { endLastSecond } from '../../../backup/oplog/clusterTime.ts';
 import { Redactor } from '../../../backup/redact.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { requireMarker } from '../../../backup/storage/marker.ts';
@@ -112,6 +113,7 @@ export class Archiver {
       await Promise.all([this.#loop, sleep(SECOND - (Date.now() % SECOND))]);
       const role = this.#member.role();
       if (role === null || !(role.isPrimary || this.#uploaderRole !== null)) return;
+      if (this.#member.sharded && role.isPrimary) await endLastSecond(this.#member.client());
       await this.#round(role, performance.now());
       if (this.#uploaderRole === null || this.#writer.isComplete) return;
       await Promise.race([this.#writer.listAll(await this.#open()).catch(() => {}), sleep(RETRY)]);

@@ -2,9 +2,11 @@
  * Ends a member's writes before it shuts down, so that its last upload misses none. A stepdown and a freeze do that while the oplog
  * stays readable, and unlike a write block they leave nothing behind in the data.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Document, MongoClient } from 'mongodb';
 import type { Position } from '../../../backup/archive/layout.ts';
+import { endLastSecond } from '../../../backup/oplog/clusterTime.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { codeOf } from '../../../driver/command.ts';
 import { appendNote } from './notes.ts';
@@ -54,6 +56,7 @@ export async function stopWrites(client: MongoClient, delays: Delays): Promise<S
     const status = await run(client, { replSetGetStatus: 1 });
     if (status['myState'] === PRIMARY) {
       if (!wasPrimary) await sleep(delays.asPrimary);
+      if (delays.asPrimary > 0) await endLastSecond(client);
       wasPrimary = true;
       majorityHasAll = await stepDown(client, status);
     } else if (status['myState'] !== SECONDARY) return null;

@@ -4,7 +4,8 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Binary, Long, type MongoClient, Timestamp } from 'mongodb';
+import { type MongoClient, Timestamp } from 'mongodb';
+import { endSecond } from '../../../backup/oplog/clusterTime.ts';
 import { readEntries } from '../../../backup/oplog/live.ts';
 import { clusterBreakOf } from '../../../backup/oplog/operation.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
@@ -14,7 +15,6 @@ import { forget } from '../../../backup/restic/repository.ts';
 import { compressed } from '../../../backup/storage/compress.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { withStorage } from '../../../backup/stored/run.ts';
-import { CLOCK_TOLERANCE } from '../../../base/uncertainTimes.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { compareSeries } from '../../../model/mongodb/series.ts';
 import {
@@ -97,8 +97,6 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
   // A change that this check misses is in the oplog, which ends later.
   await retried(context, () => checkCluster(context));
   const seconds = Math.max(...context.job.parts.map(({ lastWrite }) => lastWrite.seconds)) + 1;
-  for (const { replicaSet } of context.job.parts)
-    await retried(context, () => context.withPrimary(replicaSet, (client) => advanceTo(client, seconds)));
   const capturedAt = Date.now();
   const parts = [];
   for (const part of context.job.parts) {
@@ -158,19 +156,6 @@ async function checkCluster({ job: { parts }, ...cluster }: Completion): Promise
     );
 }
 
-/**
- * After a clock was ahead, the cluster time stands still until the time of day reaches it. This moves it on by the one second
- * that the snapshot needs. An internal client may send a cluster time without a signature, and `settle` checks the result.
- */
-async function advanceTo(client: MongoClient, seconds: number): Promise<void> {
-  if (seconds * SECOND - Date.now() <= CLOCK_TOLERANCE) return;
-  const signature = { hash: new Binary(Buffer.alloc(20)), keyId: Long.ZERO };
-  await client.withSession((session) => {
-    session.advanceClusterTime({ clusterTime: new Timestamp({ t: seconds, i: 0 }), signature });
-    return client.db('admin').command({ ping: 1 }, { session, timeoutMS: MINUTE });
-  });
-}
-
 /** A majority-committed entry after which no write before `limit` can follow, nor the outcome of a transaction prepared by then. */
 async function settle(
   { signal }: Completion,
@@ -188,6 +173,7 @@ async function settle(
     performance.now() < deadline
       ? sleep(POLL, undefined, { signal })
       : Promise.reject(new Inconsistent(`${reason} after ${formatDuration(SETTLE_LIMIT)}`));
+  await endSecond(client, (limit.t - 1) * SECOND);
   while ((await note()).lessThan(limit)) await pause(`the clock of ${rs} is still behind the snapshot`);
   const transactions = client.db('config').collection('transactions');
   const open = { state: 'prepared', 'lastWriteOpTime.ts': { $lt: limit } };
