@@ -1,6 +1,7 @@
 /** The stages that a restore would go through if it began now and succeeded. */
 
-import { type Bytes, formatDuration } from '../../../base/units.ts';
+import { periodAround } from '../../../base/uncertainTimes.ts';
+import { type Bytes, formatDuration, SECOND } from '../../../base/units.ts';
 import type { StepOf } from '../core/decisions.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { effectOf, NO_IMPACT } from '../core/stepDefinition.ts';
@@ -86,11 +87,13 @@ function describeKept(input: PlannerInput, request: AcceptedRestore): string {
 /** The object of "destroys" in a plan and in a confirmation. */
 export function describeLoss(input: PlannerInput, request: AcceptedRestore): string {
   const { state, desired, now, all } = input;
-  const { source, time, namespaces } = request;
+  const { source, time, increment, namespaces } = request;
   const undone = keptFor(state, request.undo);
-  const since = undone?.unidentified
-    ? 'that restore'
+  const isUncertain = time !== null && increment !== undefined && periodAround(source?.uncertain ?? [], time);
+  const point = isUncertain
+    ? `position ${time / SECOND}:${increment}`
     : formatTime(time ?? source?.restoreTo ?? undone?.at ?? now);
+  const since = undone?.unidentified ? 'that restore' : point;
   // The members of a suspended database are back before the restore begins.
   const shouldRun = !awaitsResume(input);
   const shards = shouldRun && desired.sharded !== null && !hasPrimaries(input) ? `; ${ALL_SHARDS}` : '';

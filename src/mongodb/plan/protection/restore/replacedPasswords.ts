@@ -1,4 +1,5 @@
 /** The users whose passwords in the restored data may have been replaced since. Agents disable these until Belay has set the current ones. */
+
 import type { Millis } from '../../../../base/units.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { dataAccessUsers } from '../../changes/users/dataAccess.ts';
@@ -6,6 +7,7 @@ import { systemPrefix } from '../../core/activity/adoption.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { returnTarget } from './members.ts';
 import { hasDataFiles } from './procedures.ts';
+import { restoredUntil } from './source.ts';
 import { keptFor } from './state.ts';
 import type { ActiveRestore } from './types.ts';
 
@@ -14,7 +16,7 @@ function timeOfUsers({ state, desired }: PlannerInput, restore: ActiveRestore): 
   const { source, time, undo } = restore;
   if (source === null) return keptFor(state, undo)?.at ?? 0;
   if (source.database !== desired.name || source.namespace !== desired.namespace) return 0;
-  return hasDataFiles(restore) ? (time ?? source.restoreTo) : Date.parse(source.pbmName) || 0;
+  return hasDataFiles(restore) ? restoredUntil(source, time) : Date.parse(source.pbmName) || 0;
 }
 
 function systemUsers({ state }: PlannerInput, restore: ActiveRestore, time: Millis): readonly string[] {

@@ -1,5 +1,6 @@
 import { belay } from '../../../../base/commandLine.ts';
 import type { RestorePoint } from '../../../../base/oplogPosition.ts';
+import { periodAround } from '../../../../base/uncertainTimes.ts';
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import type { MemberView } from '../../core/interpret.ts';
@@ -23,6 +24,13 @@ export const filesBytesOf = ({ snapshot }: RestoreSource, { part }: SourceSet): 
 
 /** Where the backup's own data ends in the oplog. After a clock was ahead, that is later than `restoreTo`. */
 export const startOf = ({ start, restoreTo }: RestoreSource): RestorePoint => start ?? { time: restoreTo };
+
+/** A time of day before which the restored data has every write. A position's second can be much later. */
+export function restoredUntil({ restoreTo, uncertain = [] }: RestoreSource, time: Millis | null): Millis {
+  if (time === null) return restoreTo;
+  const period = periodAround(uncertain, time);
+  return period === undefined ? time : Math.max(period.from, restoreTo);
+}
 
 /** The fields of a recovery job that say how much oplog it replays. */
 export function replayTargetOf(
