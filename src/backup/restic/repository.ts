@@ -3,10 +3,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { whileProgressing } from '../../system/progress.ts';
 import type { StorageFiles } from '../storage/files.ts';
-import { withReadProgress } from '../storage/files.ts';
-import { withStorage } from '../storage/open.ts';
+import { withStorageProgress } from '../storage/open.ts';
 import { type Restic, ResticError, type ResticMessage, type ResticRun, runRestic } from './cli.ts';
 import { damagedSnapshotFiles, removeUnreadableLocks, setAsideDamagedKeys } from './damagedFiles.ts';
 import { keepReserve } from './reserve.ts';
@@ -38,13 +36,10 @@ class UnreadableLock extends Error {
 }
 
 const withFiles = <T>(
-  { storage }: Restic,
-  outer: AbortSignal,
+  restic: Restic,
+  signal: AbortSignal,
   work: (files: StorageFiles) => Promise<T>,
-): Promise<T> =>
-  whileProgressing({ what: 'the storage', limit: STALL_LIMIT, signal: outer }, ({ signal, advance }) =>
-    withStorage(storage, signal, (files) => work(withReadProgress(files, advance))),
-  );
+): Promise<T> => withStorageProgress(restic.storage, signal, work, STALL_LIMIT);
 
 /** Like `runRestic`, but removes stale and unreadable locks, and waits for the others. */
 export async function runUnlocked(

@@ -128,6 +128,10 @@ class Mount {
     return isLate || this.#hanging !== null ? new MountNotResponding(this.#root) : null;
   }
 
+  get #survivors(): readonly FileWorker[] {
+    return this.#hanging?.killed.filter(({ hasExited }) => !hasExited) ?? [];
+  }
+
   get #runningWorker(): FileWorker {
     if (this.#worker === undefined || this.#worker.ended) this.#worker = new FileWorker();
     return this.#worker;
@@ -151,8 +155,7 @@ class Mount {
 
   /** Workers that cannot be killed must not pile up. But they hang forever if the storage was mounted again. */
   #mayStartWorker(): boolean {
-    const survivors = this.#hanging?.killed.filter(({ hasExited }) => !hasExited) ?? [];
-    return survivors.length < MAX_SURVIVORS || this.#hanging?.table !== mountTable();
+    return this.#survivors.length < MAX_SURVIVORS || this.#hanging?.table !== mountTable();
   }
 
   /** Ends the worker unless the mount answers in time. Callers share one probe. */
@@ -166,8 +169,7 @@ class Mount {
         );
         if (await bounded(systemClock, answered, PROBE_LIMIT)) this.#hanging = null;
       } catch {
-        const survivors = this.#hanging?.killed.filter(({ hasExited }) => !hasExited) ?? [];
-        this.#hanging = { killed: [...survivors, worker], table: mountTable() };
+        this.#hanging = { killed: [...this.#survivors, worker], table: mountTable() };
         worker.end(new MountNotResponding(this.#root));
       }
       this.#probing = null;

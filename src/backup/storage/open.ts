@@ -1,6 +1,9 @@
 /** Opens a storage of any type. The clients of buckets and servers are imported on demand. */
+
+import { MINUTE, type Millis } from '../../base/units.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
-import { directoryFiles, type StorageFiles } from './files.ts';
+import { whileProgressing } from '../../system/progress.ts';
+import { directoryFiles, type StorageFiles, withReadProgress } from './files.ts';
 import { requireMarker } from './marker.ts';
 import { mountOf } from './mount.ts';
 
@@ -25,3 +28,14 @@ export async function withStorage<T>(
   const files = await openStorage(storage, signal);
   return work(files).finally(() => files.close?.());
 }
+
+/** Fails once the work has neither read anything nor called `advance` for the time `limit`. */
+export const withStorageProgress = <T>(
+  storage: PbmStorage,
+  outer: AbortSignal,
+  work: (files: StorageFiles, advance: () => void) => Promise<T>,
+  limit: Millis = 10 * MINUTE,
+): Promise<T> =>
+  whileProgressing({ what: 'the storage', limit, signal: outer }, ({ signal, advance }) =>
+    withStorage(storage, signal, (files) => work(withReadProgress(files, advance), advance)),
+  );

@@ -3,12 +3,7 @@
 import { tmpdir } from 'node:os';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import { obtainRestic, resticInstaller } from '../../install/restic.ts';
-import {
-  type PbmStorage,
-  type StorageCommand,
-  type StorageResult,
-  storageLocation,
-} from '../../protocol/pbm.ts';
+import { type StorageCommand, type StorageResult, storageLocation } from '../../protocol/pbm.ts';
 import { isSnapshotName } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
@@ -19,13 +14,13 @@ import { searchOplog } from '../search/searches.ts';
 import { storageFailure } from '../storage/failure.ts';
 import { inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { requireMarker, runMarkerCommand } from '../storage/marker.ts';
-import { openStorage, withStorage } from '../storage/open.ts';
+import { openStorage, withStorage, withStorageProgress } from '../storage/open.ts';
 import { deleteBackups, listBackups } from './backups.ts';
 import { checkFiles, tryRestic } from './check.ts';
 import { listingCacheOf } from './listingCache.ts';
 import { verifyBackup } from './verify.ts';
 
-export { openStorage, withStorage };
+export { openStorage, withStorage, withStorageProgress };
 
 /** OpenSSH drops some of more than ten connections that log in at once. */
 const SFTP_CONNECTIONS = 4;
@@ -34,16 +29,6 @@ const STALL_LIMIT: Millis = HOUR;
 /** How long a finished check waits to be collected. */
 const RESULT_KEPT: Millis = 10 * MINUTE;
 const background = new Map<string, Promise<StorageResult>>();
-
-/** Fails once the work has neither read anything nor called `advance` for ten minutes. */
-export const withStorageProgress = <T>(
-  storage: PbmStorage,
-  outer: AbortSignal,
-  work: (files: StorageFiles, advance: () => void) => Promise<T>,
-): Promise<T> =>
-  whileProgressing({ what: 'the storage', limit: 10 * MINUTE, signal: outer }, ({ signal, advance }) =>
-    withStorage(storage, signal, (files) => work(withReadProgress(files, advance), advance)),
-  );
 
 /** For a process that is not an agent. */
 const OWN_TOOLS: ResticTools = {
