@@ -24,7 +24,7 @@ import {
   timeText,
   unfinishedBackups,
 } from './catalog.ts';
-import { clockSkewOf, clockWarnings } from './clockSkew.ts';
+import { clockWarnings, positionSummary } from './clockSkew.ts';
 import { bypassesPbm, configObstacle, failureOf, pbmStorageRefusal, storageObstacle } from './config.ts';
 import { archiveProblem } from './coverage.ts';
 import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
@@ -41,7 +41,7 @@ import { isContinuous } from './policy.ts';
 import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
-import { compareEnds, endPointOf, periodText } from './restorePoints.ts';
+import { compareEnds, endPointOf } from './restorePoints.ts';
 import { failedRuns, finishedBackups, lastGoodRun } from './scheduleResults.ts';
 import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
 import { stallLimitOf } from './snapshotLock.ts';
@@ -169,11 +169,6 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
   const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
   const restorable = restorableRanges(input);
   const members = snapshotMembers(input.state);
-  const ranges = goodBackups(input)
-    .slice(-2)
-    .map((backup) => rangeEndOf(input, backup));
-  const { latest, rangeEndReason } = ranges.findLast((range) => range.latest ?? range.rangeEndReason) ?? {};
-  const clockSkew = clockSkewOf(input);
   const stallLimit = input.desired.backup?.maxWriteStall ?? impliedStallLimit(input);
   return {
     backup: {
@@ -189,8 +184,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(stallLimit && { maxWriteStall: stallLimit }),
       restorable,
       ...lostRanges(input, restorable),
-      ...(latest && !rangeEndReason && { latestPosition: latest.position }),
-      ...(clockSkew && { clockSkew: periodText(clockSkew) }),
+      ...positionSummary(input),
       pitr: pitrState(input),
       ...(isContinuous(input) && { archive: archiveStatus(input) }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
