@@ -33,9 +33,9 @@ export const shapeAfter = (step: Step, shape: Shape): Shape =>
 function drawShape(seed: number): Shape {
   const rng = makeRng(seed).fork('shape');
   return {
-    shards: rng.chance(0.3) ? 2 : 0,
+    shards: rng.chance(0.25) ? 2 : 0,
     storage: rng.chance(0.65) ? 'disk' : 's3',
-    series: rng.pick(['7.0', '8.0']),
+    series: rng.chance(0.65) ? '7.0' : '8.0',
   };
 }
 

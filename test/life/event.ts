@@ -38,3 +38,4 @@ export const isFault = (event: Event): event is Event & Fault => 'cause' in even
 export const isReplicaSet = ({ shards }: Shape): boolean => shards === 0;
 export const isOnDisk = ({ storage }: Shape): boolean => storage === 'disk';
 export const isOnS3 = ({ storage }: Shape): boolean => storage === 's3';
+export const isOnSeries7 = ({ series }: Shape): boolean => series === '7.0';

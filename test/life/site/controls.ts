@@ -59,9 +59,9 @@ export class Controls {
 
   #wrapBuild(version: string): void {
     const [real, bin] = [`${MONGODB_DIR}/${version}/bin`, `${this.builds}/${version}/bin`];
-    const clock = Object.entries(this.environment('mongod', '$port')).map(
-      ([name, value]) => `${name}="${value}"`,
-    );
+    // MongoDB 8.0 hangs at its start under libfaketime.
+    const variables = version === MONGODB_7 ? this.environment('mongod', '$port') : {};
+    const clock = Object.entries(variables).map(([name, value]) => `${name}="${value}"`);
     const script = `#!/bin/sh
 case "$*" in
   *--outputConfig* | *--version*) ;;
