@@ -1,10 +1,10 @@
-/** Adds a member and removes it again. */
+/** Adds two members and removes them again. */
 import { type Change, isReplicaSet } from '../../event.ts';
 import { changeSpec } from '../../requests.ts';
 
 export default {
   needs: isReplicaSet,
   async run(scenario) {
-    for (const members of [4, 3]) await changeSpec(scenario, { members });
+    for (const members of [5, 3]) await changeSpec(scenario, { members });
   },
 } satisfies Change;
