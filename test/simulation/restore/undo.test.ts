@@ -144,6 +144,21 @@ test('a state from before a restore follows the members, and deletes nothing', a
   expect([run.status?.readyMembers, run.pbm.live.data, run.setAside]).toEqual([5, 'restored', 3]);
 });
 
+test('with a state from before a restore, a member that missed that restore joins again', async () => {
+  const run = await new RestoreRun(11).setUp();
+  const before = (await storedState(run)).value as State;
+  const [absent] = machines(run).slice(-1);
+  absent?.crash();
+  await run.idle(2 * MINUTE);
+  expect(await run.restored()).toMatchObject(SUCCEEDED);
+  await replaceState(run, () => markRestored(before, run.sim.timeline.now));
+  await run.idle(2 * MINUTE);
+  absent?.boot();
+  await run.until(() => run.setAside === 3);
+  await run.ready();
+  expect([run.status?.readyMembers, run.pbm.live.data]).toEqual([3, 'restored']);
+});
+
 /** Replaces the state by a recovered one, in a store without Restores. */
 async function recover(run: RestoreRun, state: unknown): Promise<void> {
   await replaceState(run, () => markRestored(state as State, run.sim.timeline.now));

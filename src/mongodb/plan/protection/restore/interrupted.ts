@@ -34,11 +34,8 @@ const keptHold = ({ restore }: State, generation: number): RestoreHold | undefin
 
 function withInterrupted(state: State, interrupted: InterruptedRestore): State {
   const { restore, isClone, hold } = interrupted;
-  const subject = isClone
-    ? 'the restore of spec.dataSource'
-    : restore
-      ? `restore ${restore.name}`
-      : 'a restore';
+  const name = restore === undefined ? 'a restore' : `restore ${restore.name}`;
+  const subject = isClone ? 'the restore of spec.dataSource' : name;
   return withRestore(state, {
     interrupted,
     hold: {
@@ -48,7 +45,7 @@ function withInterrupted(state: State, interrupted: InterruptedRestore): State {
       ...(restore && { restore: restore.name }),
       ...(restore?.balancer && { balancer: restore.balancer }),
       // PBM may still be replacing the data files.
-      ...(restore?.source?.physical && restore.touched && { physical: true }),
+      ...(restore?.source?.physical && { physical: true }),
     },
   });
 }
@@ -90,8 +87,16 @@ export function withUnknownSwitch(state: State, generation: number): State {
 const dataMembers = ({ all }: PlannerInput): readonly MemberView[] =>
   all.filter(({ member }) => !isRouter(member) && member.stage !== 'removing' && !member.lost);
 
-const currentMembers = (input: PlannerInput): readonly MemberView[] =>
-  dataMembers(input).filter(({ facts }) => facts?.data?.generation === generationOf(input.state));
+/** The members that run on the current data. One that joined after the last known switch reports no generation. */
+function currentMembers(input: PlannerInput): readonly MemberView[] {
+  const generation = generationOf(input.state);
+  const hasSwitched = generation !== input.state.restore?.interrupted?.generation;
+  return dataMembers(input).filter(
+    ({ member, facts }) =>
+      facts?.data?.generation === generation ||
+      (!hasSwitched && member.data === undefined && facts?.data?.epoch === 0),
+  );
+}
 
 /** The backup jobs that ran on the current data, oldest first. An agent forgets its jobs when it switches directories. */
 const reportedJobs = (input: PlannerInput): readonly PbmRequest[] =>

@@ -24,6 +24,7 @@ import {
   unopenedSet,
   withoutFailedMembers,
 } from './members.ts';
+import { switchMissedMembers } from './missedSwitch.ts';
 import {
   CLEANUP_LIMIT,
   endExclusion,
@@ -74,6 +75,7 @@ export function trackRestores(before: State, desired: Desired, observed: Observe
   next = markClone(forgetReported(next, observed), desired);
   for (const update of [
     resolveInterrupted,
+    switchMissedMembers,
     linkRestores,
     confirmKeptData,
     expireKeptData,

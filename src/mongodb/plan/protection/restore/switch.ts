@@ -126,7 +126,7 @@ const describePrepared = (input: PlannerInput, preparation: Preparation, epoch: 
   })),
 });
 
-function switchedMember(input: PlannerInput, view: MemberView, data: DataGoal): MemberState {
+export function switchedMember(input: PlannerInput, view: MemberView, data: DataGoal): MemberState {
   const { oplogSizeMB: _, excluded: __, resync: ___, ...member } = view.member;
   const keepsStage = member.activated === null || member.stage === 'removing';
   const stage = keepsStage ? member.stage : data.existing ? 'active' : 'healthy';
