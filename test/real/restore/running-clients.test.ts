@@ -1,7 +1,8 @@
 /** One driver client stays connected while its database is restored, deleted and created again at the same address. */
 import { writeFileSync } from 'node:fs';
-import type { MongoClient } from 'mongodb';
+import { Binary, type ClientSession, Long, MongoClient, Timestamp } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { HOUR, SECOND } from '../../../src/base/units.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -25,16 +26,37 @@ let db: Database;
 let client: MongoClient;
 let withoutDatabase: string;
 
-const write = (_id: number): Promise<unknown> =>
+const write = (_id: number, options: { session?: ClientSession } = {}): Promise<unknown> =>
   client
     .db('shop')
     .collection<{ _id: number }>('marks')
-    .insertOne({ _id }, { writeConcern: { w: 'majority' } });
+    .insertOne({ _id }, { ...options, writeConcern: { w: 'majority' } });
 const userIsReady = (): Promise<unknown> => stack.untilPhase('shop-app', 'Ready', 'default', 'mongodbusers');
 
 async function deleteDatabase(): Promise<void> {
   await stack.run('delete', 'mongodb', 'shop', '--keep-backups', '--yes');
   await stack.untilGone('shop');
+}
+
+/** Has the effect of a clock that was ahead. A user with this privilege needs no signature. */
+async function advanceClusterTime(time: number): Promise<void> {
+  await db.withClient(async (userAdmin) => {
+    const privileges = [{ resource: { cluster: true }, actions: ['advanceClusterTime'] }];
+    await userAdmin.db('admin').command({ createRole: 'clock', privileges, roles: [] });
+    await userAdmin.db('admin').command({ createUser: 'clock', pwd: 'clock', roles: ['clock'] });
+  }, 'userAdmin');
+  const { host, port } = await db.member({ state: 'PRIMARY' });
+  const clock = new MongoClient(`mongodb://clock:clock@${host}:${port}/admin`);
+  const session = clock.startSession();
+  const signature = { hash: new Binary(Buffer.alloc(20)), keyId: Long.ZERO };
+  session.advanceClusterTime({
+    clusterTime: new Timestamp({ t: Math.floor(time / SECOND), i: 1 }),
+    signature,
+  });
+  await clock
+    .db('admin')
+    .command({ ping: 1 }, { session })
+    .finally(() => clock.close());
 }
 
 beforeAll(async () => {
@@ -93,11 +115,28 @@ test('after the database is created again, empty and without backups', async () 
   expect((await db.status()).warnings?.join()).not.toContain('restart the applications');
 });
 
+test('the status asks for a restart if a clock was ahead, and the new database lacks the signing key', async () => {
+  await advanceClusterTime(Date.now() + HOUR);
+  // This driver keeps the cluster time only in sessions and connections. Others keep it in the client.
+  const session = client.startSession();
+  await write(6, { session });
+  expect(session.clusterTime?.clusterTime.t).toBeGreaterThan((Date.now() + HOUR / 2) / SECOND);
+  // An agent hears from an idle member every ten seconds, and at once after an election.
+  await db.operate({ type: 'Restart' });
+  await deleteDatabase();
+  await db.change({});
+  await userIsReady();
+  await expect(write(7, { session })).rejects.toMatchObject({ codeName: 'KeyNotFound' });
+  expect((await db.status()).warnings).toContainEqual(
+    expect.stringMatching(/^restart .* refuse their cluster time/),
+  );
+});
+
 test('the status asks for a restart of the applications if the database has a new CA', async () => {
   await deleteDatabase();
   await db.apply({ security: { tls: { mode: 'requireTLS' } } });
   expect((await db.ready()).warnings).toContainEqual(
-    expect.stringMatching(/^restart the applications .* has a new CA$/),
+    expect.stringMatching(/^restart the applications .* has a new CA/),
   );
 });
 
