@@ -2,6 +2,7 @@
 import { globSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { archivedWrites, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -72,7 +73,9 @@ test('the command that a deletion prints brings back the spec, the users and the
   const documents = [documentOf('BackupStorage', 'disk', {}), db.document(), documentOf('Backup', base, {})];
   writeFileSync(file, documents.map((document) => JSON.stringify(document)).join('\n---\n'));
   await writeAsApplication(2);
+  const writer = await MajorityWriter.start(await stack.connect('shop', 'shop-app'), 20);
   const { code, err } = await stack.belay(['delete', '-f', file, '--yes']);
+  const closing = writer.close();
   expect([code, err]).toEqual([0, expect.stringContaining('to bring it back')]);
   await stack.run(...(/to bring it back: belay (.*)/.exec(err)?.[1] ?? '').split(' '));
   expect((await stack.object('mongodb', 'shop'))?.spec).toEqual({
@@ -81,7 +84,11 @@ test('the command that a deletion prints brings back the spec, the users and the
   });
   await stack.run('wait', 'mongodbusers', 'shop-app', '--for', 'Ready');
   await writeAsApplication(3);
-  expect(await contents(db)).toEqual({ 'shop.marks': [1, 2, 3] });
+  await closing;
+  expect(await contents(db)).toEqual({
+    'shop.marks': [1, 2, 3],
+    'live.writes': expect.arrayContaining([...writer.acknowledged]),
+  });
 });
 
 test('--delete-backups spares the backups of the earlier database, which have their own command', async () => {

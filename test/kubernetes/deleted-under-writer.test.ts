@@ -1,0 +1,39 @@
+// @module-tag archive
+// @module-tag restore
+import { describe, test } from 'vitest';
+import { ownCluster } from '../support/kubernetes/cluster.ts';
+import { RECOVERY, Site } from '../support/kubernetes/deletions.ts';
+
+const WINDOW = { backup: { storage: 'main', recoveryWindow: '14d' } };
+const SHARDED = {
+  type: 'ShardedCluster',
+  shardCount: 2,
+  mongodsPerShardCount: 1,
+  configServerCount: 1,
+  mongosCount: 1,
+};
+
+describe.skipIf(ownCluster() === undefined)('a namespace that is deleted under writers', () => {
+  const site = new Site('writers', { ownNamespace: true });
+  const databases = {
+    'one member': site.database('single', { members: 1, ...WINDOW }),
+    'three members': site.database('orders', { members: 3, ...WINDOW }),
+    'two shards': site.database('events', { ...SHARDED, ...WINDOW }),
+  };
+
+  test('the pods stop together', async () => {
+    const router = await databases['two shards'].connect();
+    await router.db('admin').command({ shardCollection: 'live.writes', key: { _id: 'hashed' } });
+    await Promise.all(Object.values(databases).map((database) => database.save()));
+    await site.recreateNamespace();
+    await Promise.all(Object.values(databases).map((database) => database.stopWriter()));
+  });
+
+  test.for(Object.entries(databases))(
+    'dataSource restores every acknowledged write of %s',
+    async ([, database]) => {
+      await database.start(RECOVERY);
+      await database.expectAcknowledgedWrites();
+    },
+  );
+});
