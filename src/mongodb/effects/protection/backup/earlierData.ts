@@ -1,5 +1,4 @@
 /** Finds the backups that a database's name had before it began. They may be known only to the storage. */
-import { storageLocation } from '../../../../protocol/pbm.ts';
 import type { StepOf } from '../../../plan/index.ts';
 import { discoveredBackups } from '../../../plan/protection/backup/discovery.ts';
 import { byReach, type Candidate, hasOplog, reachOf } from '../../../plan/protection/backup/selection.ts';
@@ -7,10 +6,9 @@ import { latestHistories } from '../../../plan/protection/backup/storageSource.t
 import type { RecoveryPoint } from '../../../plan/protection/backup/types.ts';
 import type { Effect } from '../../core/effect.ts';
 import { done, type Work } from '../../core/work.ts';
+import { listFolders } from './folders.ts';
 import { candidateOf, importBackup, type ListedBackup, withObjects } from './imports.ts';
 import { backupsAmong } from './objects.ts';
-import { storageHosts } from './storageHosts.ts';
-import { succeeded } from './storages.ts';
 
 /** Keeps the status short for a database without volumes, which starts empty again and again. */
 const MAX_OFFERED = 4;
@@ -43,22 +41,11 @@ function bestOf<T extends Candidate>(backups: readonly T[]): T | undefined {
   return sorted.findLast(({ status }) => status.problem === undefined) ?? sorted.at(-1);
 }
 
-async function earlierBackups(
-  { storages, backupIndex, desired, state }: Work,
-  name: string,
-): Promise<readonly ListedBackup[]> {
+async function earlierBackups(work: Work, name: string): Promise<readonly ListedBackup[]> {
+  const { backupIndex, desired, state } = work;
   const { namespace } = desired;
-  const storage = await storages.resolve(namespace, name, namespace);
-  const { found } = succeeded(
-    await storages.run({ kind: 'list', storage, startingWith: `${desired.name}-` }, storageHosts({ state })),
-  );
-  const backups = found
-    .flatMap((folder) =>
-      discoveredBackups(name, `${storageLocation(storage)}/${folder.prefix}`, {
-        ...folder,
-        prefix: `${namespace}/${folder.prefix}`,
-      }),
-    )
+  const backups = (await listFolders(work, name, `${namespace}/${desired.name}-`))
+    .flatMap((folder) => discoveredBackups(name, folder.destination, folder))
     .filter(({ status }) => status.source?.name === desired.name && status.prefix !== state.backupPrefix);
   return withObjects(backups, namespace, backupsAmong(backupIndex.usersOf({ namespace, name })));
 }

@@ -1,11 +1,10 @@
 /** Brings the Backup objects of a restored control plane up to date with a storage. */
 
-import { posix } from 'node:path';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import { listAll } from '../../../../engine/listAll.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
-import { type PbmBackup, type StoredBackups, storageLocation } from '../../../../protocol/pbm.ts';
+import type { PbmBackup } from '../../../../protocol/pbm.ts';
 import { parseDirectory } from '../../../plan/core/backupDirectory.ts';
 import type { StepOf } from '../../../plan/index.ts';
 import { isUnfinished, timeOf, wasCompleted } from '../../../plan/protection/backup/catalog.ts';
@@ -20,32 +19,11 @@ import type { StorageSearch } from '../../../plan/protection/backup/types.ts';
 import type { Effect } from '../../core/effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../core/names.ts';
 import { done, type Work } from '../../core/work.ts';
+import { type Folder, highestTermIn, listFolders } from './folders.ts';
 import { isBackupOf } from './objects.ts';
 import { storageHosts } from './storageHosts.ts';
-import { succeeded } from './storages.ts';
 
 type BackupObject = StoredObject<'Backup'>;
-
-interface Folder extends StoredBackups {
-  readonly destination: string;
-}
-
-/** Lists the directories of a storage whose path begins with `start`, such as `default/orders-`. */
-export async function listFolders(
-  { storages, desired, state }: Work,
-  name: string,
-  start: string,
-): Promise<readonly Folder[]> {
-  const parent = posix.dirname(start);
-  const storage = await storages.resolve(desired.namespace, name, parent);
-  const command = { kind: 'list', storage, startingWith: posix.basename(start) } as const;
-  const { found } = succeeded(await storages.run(command, storageHosts({ state })));
-  return found.map((folder) => ({
-    ...folder,
-    prefix: `${parent}/${folder.prefix}`,
-    destination: `${storageLocation(storage)}/${folder.prefix}`,
-  }));
-}
 
 /** Describes a backup in one of the database's directories as its own. Null if Belay cannot restore it. */
 function describe(
@@ -164,13 +142,3 @@ export async function searchStorage(work: Work, { storage }: StepOf<'searchStora
   const directory = folders.at(-1)?.prefix ?? first;
   return done({ storageSearch: { directory, finished }, term: highestTermIn(folders) });
 }
-
-export const highestTermIn = (folders: readonly StoredBackups[]): number =>
-  Math.max(
-    0,
-    ...folders.flatMap(({ highestTerm = 0, backups }) => [
-      highestTerm,
-      // An agent of 0.4.0 reports only these.
-      ...backups.map(({ snapshot }) => snapshot?.lastWrite.term ?? 0),
-    ]),
-  );
