@@ -6,8 +6,9 @@ import { SEGMENT_LOST } from '../../protocol/archive.ts';
 
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 
-/** The ends of ranges that follow from a user's request to Belay. */
-const REQUESTED = /restored|other data|feature compatibility|shard was added|window was removed/;
+/** The ends of ranges that follow from a user's request to Belay. Other reasons can quote an error, or a name. */
+const REQUESTED =
+  /^(the database (was restored|continued with)|the feature compatibility|a shard was added|the recovery window was removed)/;
 
 /** The ranges that ended unexpectedly, each with the beginning of the next. A wrong clock has its own alert. */
 export function archiveGaps({

@@ -37,12 +37,16 @@ async function planOf(database: string, snapshot: string): Promise<string> {
 async function untilShutdown(): Promise<void> {
   const [log = ''] = globSync(`${stack.agentDir('db1')}/services/*/**/mongod.log`);
   const { length } = readFileSync(log);
-  while (!readFileSync(log).includes('Received signal', length)) await sleep(10);
+  const deadline = Date.now() + stack.patience;
+  while (!readFileSync(log).includes('Terminating via shutdown command', length)) {
+    if (Date.now() > deadline) throw new Error('the shutdown has not begun');
+    await sleep(5);
+  }
 }
 
 test('a restore of a suspended database waits until it has resumed, and can be undone', async () => {
   await insert(db, 'shop.orders', [1]);
-  await stack.run('suspend', 'shop', '--yes');
+  await stack.run('suspend', 'shop');
   const plan = await planOf('shop', backup);
   expect(plan).toMatch(/prepare the data beside.*it can be undone for/s);
   expect(plan).not.toMatch(/only if|unprotected|may be missing/);

@@ -241,6 +241,7 @@ test.each([
   [OPLOG_NOT_SAVED, MINUTE, true],
   [OPLOG_NOT_SAVED, DAY, false],
   [SEGMENT_LOST, DAY, true],
+  ['restore r failed: the restored data does not match the saved oplog', MINUTE, true],
   [RESTORED, MINUTE, false],
   [FCV_CHANGED, MINUTE, false],
 ])('%s, and the next range began %i ms ago: reported %s', (endReason, age, reported) => {
