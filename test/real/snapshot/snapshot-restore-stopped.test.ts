@@ -1,8 +1,11 @@
 // @module-tag restore
 /** Snapshot restores of a database whose members are suspended, slow to stop or down. */
-import { globSync, readFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { globSync } from 'node:fs';
+import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { isSuspended } from '../../../src/system/procfs.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -33,15 +36,22 @@ async function planOf(database: string, snapshot: string): Promise<string> {
   return out + err;
 }
 
-/** Polls quickly, because an idle mongod stops within a second. */
-async function untilShutdown(): Promise<void> {
-  const [log = ''] = globSync(`${stack.agentDir('db1')}/services/*/**/mongod.log`);
-  const { length } = readFileSync(log);
-  const deadline = Date.now() + stack.patience;
-  while (!readFileSync(log).includes('Terminating via shutdown command', length)) {
-    if (Date.now() > deadline) throw new Error('the shutdown has not begun');
-    await sleep(5);
-  }
+/** Starts a restore, and pauses mongod once its shutdown has begun. An idle mongod can be gone first, so this may try again. */
+async function restoreWithPausedShutdown(attempt = 1): Promise<{ name: string; pid: number }> {
+  await new Backups(db).condition('Configured');
+  const [name, pid] = [`slow-${attempt}`, db.pidOf(await db.member({})) ?? Number.NaN];
+  const [log = ''] = globSync(`${stack.agentDir('db1')}/services/*/mongod.log`);
+  const tail = spawn('tail', ['--lines=0', '--follow', log], { timeout: stack.patience });
+  await stack.apply(restoreDocument(db, name, { backup }));
+  for await (const line of createInterface({ input: tail.stdout }))
+    if (line.includes('Terminating via shutdown command')) break;
+  kill(pid, 'SIGSTOP');
+  tail.kill();
+  await sleep(1_000);
+  if (isSuspended(pid)) return { name, pid };
+  expect(attempt, 'attempts to pause the shutdown').toBeLessThan(4);
+  await untilRestore(stack, name);
+  return restoreWithPausedShutdown(attempt + 1);
 }
 
 test('a restore of a suspended database waits until it has resumed, and can be undone', async () => {
@@ -63,21 +73,17 @@ test('a restore of a suspended database waits until it has resumed, and can be u
 });
 
 test('a restore waits for a shutdown that hangs, as long as spec.timing.shutdownTimeout allows', async () => {
-  await new Backups(db).condition('Configured');
-  const pid = db.pidOf(await db.member({})) ?? Number.NaN;
-  await stack.apply(restoreDocument(db, 'slow', { backup }));
-  await untilShutdown();
-  kill(pid, 'SIGSTOP');
+  const { name, pid } = await restoreWithPausedShutdown();
   try {
     await sleep(130_000);
-    expect(await untilRestore(stack, 'slow', () => true)).toMatchObject({
+    expect(await untilRestore(stack, name, () => true)).toMatchObject({
       state: 'Running',
       message: expect.stringContaining('shop-0 is still stopping'),
     });
   } finally {
     kill(pid, 'SIGCONT');
   }
-  expect(await untilRestore(stack, 'slow')).toMatchObject({ state: 'Succeeded' });
+  expect(await untilRestore(stack, name)).toMatchObject({ state: 'Succeeded' });
   expect(await contents(db)).toEqual({});
 });
 
