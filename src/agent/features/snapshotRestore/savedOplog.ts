@@ -131,7 +131,10 @@ export async function* savedEntries(
         chunks = (await list()).toReversed();
         continue;
       }
-      if (error instanceof Discontinuity) throw after(error.message);
+      if (error instanceof Discontinuity) {
+        refuseDamage();
+        throw after(error.message);
+      }
       await retries.failed(error);
       chunks.push(chunk);
       continue;

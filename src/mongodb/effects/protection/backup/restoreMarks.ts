@@ -4,7 +4,6 @@ import type { Millis } from '../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import type { ObjectKey, Store, StoredObject } from '../../../../engine/store.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
-import { timeOf } from '../../../plan/protection/backup/catalog.ts';
 import {
   correctedMark,
   type MarkedBackup,
@@ -14,6 +13,7 @@ import {
   type RestoreResult,
   withFailure,
 } from '../../../plan/protection/backup/failedRestores.ts';
+import { startPointOf } from '../../../plan/protection/backup/restorePoints.ts';
 import { selectBackup } from '../../../plan/protection/backup/selection.ts';
 import type { BackupRequest } from '../../../plan/protection/backup/types.ts';
 import { DRILL_FAILURE_ANNOTATION } from '../../core/names.ts';
@@ -24,7 +24,7 @@ const ANNOTATION = 'belay.dev/restore-result';
 type Backup = StoredObject<'Backup'>;
 
 const marked = ({ status }: Backup): MarkedBackup => ({
-  restoreTo: timeOf(status?.restoreTo),
+  restoreTo: startPointOf(status ?? {}).time,
   continuous: status?.continuous === true,
 });
 
@@ -68,7 +68,7 @@ function resultsOf(index: BackupIndex, backup: Backup): readonly RestoreResult[]
       name,
       spec,
       time: pointOf(spec)?.time ?? 0,
-      restoreTo: timeOf(backup.status?.restoreTo),
+      restoreTo: marked(backup).restoreTo,
       status: status ?? {},
     }));
 }

@@ -69,6 +69,7 @@ const withLimit = (mark: RestoreMark, limit: ReplayLimit): RestoreMark =>
 
 /** The backup that a mark belongs to. */
 export interface MarkedBackup {
+  /** The second of its last oplog timestamp, which is not the time of day after a wrong clock. */
   readonly restoreTo: Millis;
   /** The archive continues it. */
   readonly continuous: boolean;
