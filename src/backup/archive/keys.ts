@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { setImmediate as yieldToOthers } from 'node:timers/promises';
 import { Secret } from '../../base/secret.ts';
 import { type Bytes, MINUTE } from '../../base/units.ts';
+import { LINE_BREAK_HINT } from '../../model/kinds/storagePassword.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
@@ -36,7 +37,7 @@ async function* buffersOf(stream: AsyncIterable<Uint8Array>): AsyncGenerator<Buf
 export class WrongKey extends Error {
   constructor(file: string) {
     super(
-      `the password of the BackupStorage does not open ${file}; put the previous password back into its Secret. If the file is damaged, put back a copy, or delete it to begin a new archive`,
+      `the password of the BackupStorage does not open ${file}; put the previous password back into its Secret (${LINE_BREAK_HINT}). If the file is damaged, put back a copy, or delete it to begin a new archive`,
     );
   }
 }

@@ -5,7 +5,8 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { ResticError, ResticOutOfMemory, type ResticRun, runRestic } from '../../../backup/restic/cli.ts';
+import { ResticError, ResticOutOfMemory, type ResticRun } from '../../../backup/restic/cli.ts';
+import { runReading } from '../../../backup/restic/repository.ts';
 import { MarkerMissing } from '../../../backup/storage/marker.ts';
 import { type Bytes, MIB } from '../../../base/units.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
@@ -59,7 +60,7 @@ async function read(
   for (let run = 1; ; run++) {
     const { measure, onSpawn } = childActivity();
     let storageFailed = false;
-    const running = runRestic(restic, [...args, '--no-lock', '--no-cache'], {
+    const running = runReading(restic, [...args, '--no-lock', '--no-cache'], {
       signal,
       memory: context.memory(),
       ...reader,
