@@ -66,7 +66,7 @@ test('the times at which a clock was behind are refused, and those around them s
     code: 4,
     err: expect.stringContaining('a clock was wrong'),
   });
-  expect([(await planRestore(beforeBehind)).code, (await planRestore(beforeAhead)).code]).toEqual([0, 0]);
+  expect([(await planRestore(beforeBehind)).code, (await planRestore(beforeAhead)).code]).toEqual([10, 10]);
   await stack.until(async () => alertsOf(receiver, 'ClockSkew').length > 0, 'the alert');
 });
 
