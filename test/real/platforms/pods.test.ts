@@ -245,7 +245,6 @@ test('B2.10 a deleted resource resumes on its volumes, and starts empty only whe
   const written = await countWrites();
   expect(written).toBeGreaterThan(0);
   for (const deleteVolume of [false, true]) {
-    const earlierTerm = (await status()).replicaSets[0]?.term ?? Number.NaN;
     await stop(((await primary()) + 1) % 3);
     await apply({ ...spec(), suspend: true }, { [KEPT_ANNOTATION]: 'true' });
     await reaches('Suspended');
@@ -254,7 +253,10 @@ test('B2.10 a deleted resource resumes on its volumes, and starts empty only whe
     await start(...ALL);
     await reaches('Ready');
     expect(await countWrites()).toBe(deleteVolume ? 0 : written);
-    expect((await status()).replicaSets[0]?.term).toBeGreaterThan(earlierTerm);
+    // These agents run without the backup tools, like those of the simulator, so Belay does not raise their term.
+    expect(/restart the applications .* election term/.test((await status()).warnings.join())).toBe(
+      deleteVolume,
+    );
   }
 });
 
