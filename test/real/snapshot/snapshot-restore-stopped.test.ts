@@ -47,7 +47,9 @@ async function restoreWithPausedShutdown(attempt = 1): Promise<{ name: string; p
     if (line.includes('Terminating via shutdown command')) break;
   kill(pid, 'SIGSTOP');
   tail.kill();
-  await sleep(1_000);
+  // The agent continues the process once, when it sends SIGTERM.
+  const pausing = setInterval(() => kill(pid, 'SIGSTOP'), 2);
+  await sleep(20_000).finally(() => clearInterval(pausing));
   if (isSuspended(pid)) return { name, pid };
   expect(attempt, 'attempts to pause the shutdown').toBeLessThan(4);
   await untilRestore(stack, name);
@@ -75,7 +77,7 @@ test('a restore of a suspended database waits until it has resumed, and can be u
 test('a restore waits for a shutdown that hangs, as long as spec.timing.shutdownTimeout allows', async () => {
   const { name, pid } = await restoreWithPausedShutdown();
   try {
-    await sleep(130_000);
+    await sleep(115_000);
     expect(await untilRestore(stack, name, () => true)).toMatchObject({
       state: 'Running',
       message: expect.stringContaining('shop-0 is still stopping'),
