@@ -162,7 +162,7 @@ export const withReadProgress = (files: StorageFiles, advance: () => void): Stor
   stream: async (key) => (await files.stream(key))?.pause().on('data', advance) ?? null,
 });
 
-const PARALLEL = 16;
+export const PARALLEL = 16;
 
 export async function inBatches<K, T>(keys: readonly K[], action: (key: K) => Promise<T>): Promise<T[]> {
   const results: T[] = [];

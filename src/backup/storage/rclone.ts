@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { SECOND } from '../../base/units.ts';
 import type { RcloneStorage } from '../../protocol/storage.ts';
 import { nullIfMissing } from './fileCalls.ts';
-import { inBatches, insideStorage, type StorageFiles, type StoredFile } from './files.ts';
+import { insideStorage, PARALLEL, type StorageFiles, type StoredFile } from './files.ts';
 import { FOLDER } from './rcloneConfig.ts';
 import { RcloneServer } from './rcloneServer.ts';
 import { resuming } from './resuming.ts';
@@ -88,15 +88,15 @@ function bucketFiles(server: RcloneServer): StorageFiles {
 
 function sftpFiles(server: RcloneServer): StorageFiles {
   const files = bucketFiles(server);
-  // rclone's own recursion fails as a whole if a subdirectory is deleted meanwhile.
-  const walk = async (directory: string, shallow = false): Promise<readonly StoredFile[]> => {
-    const found = ((await listing(server, directory, false)) ?? []).filter(
-      ({ key }) => key !== 'lost+found/',
-    );
-    return shallow
-      ? found
-      : (await inBatches(found, async (file) => (file.key.endsWith('/') ? walk(file.key) : [file]))).flat();
-  };
+  const entriesOf = async (directory: string): Promise<readonly StoredFile[]> =>
+    ((await listing(server, directory, false)) ?? []).filter(({ key }) => key !== 'lost+found/');
+  /** Yields files as it finds them, which shows progress. rclone's own recursion fails if a subdirectory is deleted meanwhile. */
+  async function* walk(root: string): AsyncGenerator<StoredFile> {
+    for (const pending = [root]; pending.length > 0; )
+      for (const entry of (await Promise.all(pending.splice(0, PARALLEL).map(entriesOf))).flat())
+        if (entry.key.endsWith('/')) pending.push(entry.key);
+        else yield entry;
+  }
   const succeeds = (command: string, directory: string): Promise<boolean> =>
     server.call(command, { remote: remoteOf(directory) }).then(
       () => true,
@@ -105,7 +105,7 @@ function sftpFiles(server: RcloneServer): StorageFiles {
   return {
     ...files,
     async *list(directory, options) {
-      yield* await walk(directory, options?.shallow);
+      yield* options?.shallow ? await entriesOf(directory) : walk(directory);
     },
     write: async (key, data) => {
       const temporary = `${key}.${randomUUID()}.tmp`;
