@@ -27,7 +27,7 @@ interface UnlockedRun extends ResticRun {
 
 const PRUNE_WAIT = 'waiting for a prune of the repository; the lock of a killed one expires after 30 minutes';
 /** restic's errors for an index or key file that is damaged, and for data that the index does not list. */
-const REPAIRABLE = /<(index|key)\/|not found in repository/;
+export const REPAIRABLE = /<(index|key)\/|not found in repository|Unknown blob/;
 
 class UnreadableLock extends Error {
   constructor(key: string) {

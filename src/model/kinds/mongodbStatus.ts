@@ -198,7 +198,9 @@ const backupSummarySchema = z.strictObject({
   restorable: z
     .array(
       z.strictObject({
-        from: timestampText().describe('Earliest point in time.'),
+        from: timestampText().describe(
+          'Start of the range. The earliest restorable time is one second later.',
+        ),
         to: timestampText().describe('Latest point in time.'),
         endReason: z.string().optional().describe('Why later oplog does not extend the range.'),
         cloneOnly: z

@@ -10,6 +10,7 @@ import { Application } from './application.ts';
 
 const CLIENT_OPTIONS = { serverSelectionTimeoutMS: 10 * SECOND, socketTimeoutMS: 30 * SECOND };
 
+/** Both ends can be restored. */
 export interface Range {
   readonly from: Millis;
   readonly to: Millis;
@@ -42,7 +43,7 @@ export class Subject {
 
   get ranges(): readonly Range[] {
     return (this.status.backup?.restorable ?? []).map(({ from, to, cloneOnly = false }) => ({
-      from: Date.parse(from),
+      from: Math.min(Date.parse(from) + SECOND, Date.parse(to)),
       to: Date.parse(to),
       cloneOnly,
     }));
@@ -89,7 +90,7 @@ export class Subject {
     for (const write of this.ledger.acknowledged().filter(({ offeredAt }) => offeredAt === undefined)) {
       const later = ranges.filter(({ to }) => write.ackedAt < to);
       if (later.length > 0) write.passedAt ??= Date.now();
-      if (later.some(({ from }) => from <= write.ackedAt + SECOND)) write.offeredAt = Date.now();
+      if (later.some(({ from }) => from <= write.ackedAt + 2 * SECOND)) write.offeredAt = Date.now();
     }
   }
 }

@@ -113,6 +113,19 @@ test.each([
   expect(fs.statSync(join(target, 'collection.wt')).size).toBe(MIB);
 });
 
+test('a restore rebuilds an index that lists the directories but not the data', async () => {
+  const packs = filesIn('data/*').filter((path) => fs.statSync(path).size > MIB / 2);
+  const contents = packs.map((path) => fs.readFileSync(path));
+  for (const path of packs) fs.rmSync(path);
+  await runUnlocked(restic, ['repair', 'index'], run);
+  for (const [index, path] of packs.entries()) fs.writeFileSync(path, contents[index]!);
+  const target = fs.mkdtempSync(join(root, 'restored-'));
+  const restore = ['restore', `${ids['snapshot-a']}:${data}`, `--target=${target}`, '--no-lock'];
+  await expect(runRestic(restic, restore, run)).rejects.toThrow('Unknown blob');
+  await runReading(restic, restore, run);
+  expect(fs.statSync(join(target, 'collection.wt')).size).toBe(MIB);
+});
+
 test('a damaged key is set aside if there is another, and named if not', async () => {
   const [key = ''] = filesIn('keys');
   const strays = Array.from({ length: 40 }, () => `${folder}/restic/keys/${randomBytes(32).toString('hex')}`);

@@ -6,7 +6,7 @@ import { join, posix } from 'node:path';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ResticError, ResticOutOfMemory, type ResticRun } from '../../../backup/restic/cli.ts';
-import { runReading } from '../../../backup/restic/repository.ts';
+import { REPAIRABLE, runReading } from '../../../backup/restic/repository.ts';
 import { MarkerMissing } from '../../../backup/storage/marker.ts';
 import { type Bytes, MIB } from '../../../base/units.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
@@ -23,10 +23,9 @@ import { whileFlushing } from './flush.ts';
 const LARGE_FILE: Bytes = 32 * MIB;
 const WORKER_MEMORY: Bytes = 128 * MIB;
 const MAX_WORKERS = 8;
-const MISSING = /does not exist|no such file|not found in|no matching ID|failed to find snapshot/i;
+const MISSING =
+  /does not exist|no such file|not found in|Unknown blob|no matching ID|failed to find snapshot/i;
 const DAMAGED = /ciphertext verification|invalid data|wrong (hash|data)|too short|decrypting|decompressing/i;
-/** A file that belongs to no single snapshot. Data that is "not found in repository" may only be missing from the index. */
-const SHARED_FILE = /<(index|key)\/|config or key|not found in repository/;
 
 function classified(error: unknown): unknown {
   if (error instanceof MarkerMissing) return new RecoveryFailure('member', error.message);
@@ -43,7 +42,9 @@ function classified(error: unknown): unknown {
   if (kind === 'noRepository' || /no space left|quota exceeded|permission denied/i.test(message))
     return new RecoveryFailure('member', message);
   if (!MISSING.test(message) && !DAMAGED.test(message)) return error;
-  const damage = SHARED_FILE.test(message) ? ({ code: 'RepositoryDamaged' } as const) : BACKUP_UNUSABLE;
+  // These files belong to no single snapshot, and data that is not found may only be missing from the index.
+  const isShared = REPAIRABLE.test(message) || message.includes('config or key');
+  const damage = isShared ? ({ code: 'RepositoryDamaged' } as const) : BACKUP_UNUSABLE;
   const cause = showsHostError(message) ? UNRELATED : damage;
   return new RecoveryFailure('source', `the snapshot is missing or damaged: ${message}`, cause);
 }
