@@ -2,7 +2,6 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { pipeline } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Millis } from '../../../src/base/units.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
@@ -49,10 +48,13 @@ export class Bucket {
     const delay = this.#treatment(new URL(path, this.#service.endpointUrl));
     if (delay === 'reset') return void incoming.socket.resetAndDestroy();
     await sleep(delay, undefined, { ref: false });
-    const outgoing = request(this.#service.endpointUrl, { method, headers, path }, (answer) =>
-      pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => {}),
-    );
-    pipeline(incoming, outgoing, (error) => error && response.destroy());
+    if (response.destroyed) return;
+    const outgoing = request(this.#service.endpointUrl, { method, headers, path }, (answer) => {
+      answer.on('error', () => response.destroy());
+      answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
+    });
     outgoing.on('error', () => response.destroy());
+    response.on('close', () => response.writableFinished || outgoing.destroy());
+    incoming.pipe(outgoing);
   }
 }
