@@ -17,8 +17,24 @@ export async function openStorage(
   if (storage.type !== 'filesystem')
     return (await import('./rclone.ts')).rcloneFiles(storage, signal, sftpConnections);
   await requireMarker(storage);
-  return directoryFiles(storage.path, signal, mountOf(storage).calls);
+  return whileMounted(storage, directoryFiles(storage.path, signal, mountOf(storage).calls));
 }
+
+/**
+ * Checks the marker after each write and listing. If the mount is lost meanwhile, both succeed on the local directory beneath it,
+ * which would count a file as stored, or the storage as empty.
+ */
+const whileMounted = (storage: PbmStorage, files: StorageFiles): StorageFiles => ({
+  ...files,
+  async *list(directory, options) {
+    yield* files.list(directory, options);
+    await requireMarker(storage);
+  },
+  async write(...args) {
+    await files.write(...args);
+    await requireMarker(storage);
+  },
+});
 
 export async function withStorage<T>(
   storage: PbmStorage,
