@@ -26,7 +26,7 @@ export async function untilClientWrites(scenario: Scenario, subject: Subject): P
     );
 }
 
-/** Waits for a condition, and meanwhile runs each safe remedy of the status once. */
+/** Waits for a condition, and meanwhile runs each safe remedy of the status and the alerts once. */
 async function followRemedies(
   scenario: Scenario,
   subject: Subject,
@@ -36,8 +36,8 @@ async function followRemedies(
   const tried = new Set<string>();
   for (const end = Date.now() + RECOVERY_LIMIT; !(await scenario.within(REMEDY_AFTER, holds)); ) {
     if (Date.now() > end) throw new Violation('Recovers', `${subject.name} did not become ${goal}`);
-    const command = subject.status.remedies
-      ?.flatMap(({ command, losesData }) => (losesData || command === undefined ? [] : command))
+    const command = [...(subject.status.remedies ?? []), ...scenario.alerts.remedies(subject.name)]
+      .flatMap(({ command, losesData }) => (losesData || command === undefined ? [] : command))
       .find((text) => !tried.has(text));
     if (command === undefined) continue;
     tried.add(command);

@@ -23,6 +23,10 @@ export class Alerts {
     return this.#episodes.flatMap(({ alert, until }) => (until === Number.POSITIVE_INFINITY ? alert : []));
   }
 
+  remedies(database: string): Alert['remedies'] {
+    return this.firing().flatMap(({ name, remedies }) => (name === database ? remedies : []));
+  }
+
   backupWarnings(database: string): readonly Warning[] {
     return this.#episodes.filter(({ alert }) => alert.name === database && ABOUT_BACKUPS.test(alert.type));
   }
