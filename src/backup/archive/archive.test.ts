@@ -241,6 +241,22 @@ test('merging changes no range and no entry, wherever it is interrupted', async 
   );
 });
 
+test('a member that has only copied the key repairs it, but not with a wrong password', async () => {
+  const id = await new ArchiveKeys('rs', secret('password')).create(files);
+  const name = `oplog/rs/key-${id}.age`;
+  const intact = Buffer.from(stored.get(name)!);
+  const [standby, stranger] = [
+    new ArchiveKeys('rs', secret('password')),
+    new ArchiveKeys('rs', secret('other')),
+  ];
+  for (const member of [standby, stranger]) await member.keepCopy(files, id);
+  stored.set(name, Buffer.from(intact).fill(0, 150, 170));
+  await expect(stranger.open(files, id)).rejects.toThrow('does not open');
+  expect(stored.get(name)).not.toEqual(intact);
+  await standby.open(files, id);
+  expect(stored.get(name)).toEqual(intact);
+});
+
 test('pruning keeps the segment in which a snapshot ends, and the key', async () => {
   for (const from of [1, 3, 5]) await save(from, from + 2);
   await pruneOplog(files, 5 * SECOND, 0);

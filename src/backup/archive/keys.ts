@@ -46,7 +46,9 @@ export class WrongKey extends Error {
 export class ArchiveKeys {
   readonly set: string;
   readonly #password: Secret<string>;
-  readonly #opened = new Map<string, { readonly identity: Secret<string>; readonly file: Buffer }>();
+  readonly #identities = new Map<string, Secret<string>>();
+  /** The key files, still encrypted. */
+  readonly #copies = new Map<string, Buffer>();
 
   constructor(set: string, password: Secret<string>) {
     this.set = set;
@@ -62,40 +64,56 @@ export class ArchiveKeys {
     const [id, identity] = [randomBytes(4).toString('hex'), await generateX25519Identity()];
     const file = Buffer.from(await encrypter.encrypt(`${identity}\n`));
     await files.write(keyFileOf(this.set, id), file);
-    this.#opened.set(id, { identity: new Secret(identity), file });
+    this.#remember(id, new Secret(identity), file);
     return id;
   }
 
-  /** Reads a key from the storage, which proves that a restore could. A key that was opened before is repaired. */
+  /** Keeps a key's file without the cost of opening it, so that `open` and `putBack` can repair it. */
+  async keepCopy(files: StorageFiles, id: string): Promise<void> {
+    const file = await files.read(keyFileOf(this.set, id));
+    if (file !== null && !this.#copies.has(id)) this.#copies.set(id, file);
+  }
+
+  /** Reads a key from the storage, which proves that a restore could. A damaged file is replaced with an intact copy. */
   async open(files: StorageFiles, id: string): Promise<Secret<string>> {
     const key = keyFileOf(this.set, id);
     const file = await bounded(systemClock, files.read(key), MINUTE);
     if (file === null) throw new MissingFile(key);
-    const known = this.#opened.get(id);
-    if (known?.file.equals(file)) return known.identity;
-    const decrypter = new (await library()).Decrypter();
-    decrypter.addPassphrase(this.#password.reveal());
-    const text = await decrypter.decrypt(file, 'text').catch(() => null);
-    if (text === null) {
-      if (known === undefined) throw new WrongKey(key);
-      // This password has opened the file before, so it has been damaged since.
-      await bounded(systemClock, files.write(key, known.file), MINUTE);
-      return known.identity;
-    }
-    const identity = new Secret(text.trim());
-    this.#opened.set(id, { identity, file });
-    return identity;
+    const copy = this.#copies.get(id);
+    const isUnchanged = copy?.equals(file) === true;
+    const identity = (isUnchanged && this.#identities.get(id)) || (await this.#unwrap(file));
+    if (identity !== null) return this.#remember(id, identity, file);
+    if (copy === undefined || isUnchanged) throw new WrongKey(key);
+    const copied = this.#identities.get(id) ?? (await this.#unwrap(copy));
+    if (copied === null) throw new WrongKey(key);
+    // This password opens the earlier file, so the stored one has been damaged since.
+    await bounded(systemClock, files.write(key, copy), MINUTE);
+    return this.#remember(id, copied, copy);
   }
 
-  /** Writes the opened keys that are not among `stored`, and returns their ids. A bucket's lifecycle rule would delete them before their segments. */
+  /** Writes the known keys that are not among `stored`, and returns their ids. A bucket's lifecycle rule would delete them before their segments. */
   async putBack(files: StorageFiles, stored: readonly string[]): Promise<readonly string[]> {
-    const missing = [...this.#opened].filter(([id]) => !stored.includes(id));
-    for (const [id, { file }] of missing) await files.write(keyFileOf(this.set, id), file);
+    const missing = [...this.#copies].filter(([id]) => !stored.includes(id));
+    for (const [id, file] of missing) await files.write(keyFileOf(this.set, id), file);
     return missing.map(([id]) => id);
   }
 
+  /** Null if the password does not open the file. */
+  async #unwrap(file: Buffer): Promise<Secret<string> | null> {
+    const decrypter = new (await library()).Decrypter();
+    decrypter.addPassphrase(this.#password.reveal());
+    const text = await decrypter.decrypt(file, 'text').catch(() => null);
+    return text === null ? null : new Secret(text.trim());
+  }
+
+  #remember(id: string, identity: Secret<string>, file: Buffer): Secret<string> {
+    this.#identities.set(id, identity);
+    this.#copies.set(id, file);
+    return identity;
+  }
+
   async #identity(files: StorageFiles, id: string): Promise<string> {
-    return (this.#opened.get(id)?.identity ?? (await this.open(files, id))).reveal();
+    return (this.#identities.get(id) ?? (await this.open(files, id))).reveal();
   }
 
   async encrypt(

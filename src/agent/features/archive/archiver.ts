@@ -274,6 +274,7 @@ export class Archiver {
     this.#housekeeping.stop();
     this.#closeStorage();
     this.#writer.forgetHistory();
+    this.#housekeeping.copyKey(this.#closed.signal);
     if (advanced || dueSince === null) this.#caughtUp(now);
     else this.#report();
   }

@@ -34,6 +34,7 @@ export class Housekeeping {
   /** Null until the member has taken over. */
   #nextPass: Millis | null = null;
   #failure: { readonly count: number; readonly message: string } | null = null;
+  #copiedKeyId: string | undefined;
 
   constructor(options: Options) {
     const { goal, keys } = options;
@@ -63,6 +64,17 @@ export class Housekeeping {
     if (this.#running !== null || (this.writer.isComplete && !merges && this.#failure === null)) return;
     this.#running = { abort: new AbortController(), since: now };
     void this.#run(merges, this.#running.abort.signal);
+  }
+
+  /** A standby reads the key file once. If it is damaged and the uploader leaves, nothing else could open the archive. */
+  copyKey(closed: AbortSignal): void {
+    const { goal, keys } = this.#options;
+    const id = this.writer.tip?.keyId;
+    if (id === undefined || id === this.#copiedKeyId) return;
+    this.#copiedKeyId = id;
+    withStorageProgress(goal.storage, closed, (files) => keys.keepCopy(files, id)).catch(() => {
+      this.#copiedKeyId = undefined;
+    });
   }
 
   /** Interrupts the work, and closes its connection. */
