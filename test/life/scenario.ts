@@ -8,7 +8,7 @@ import { user } from '../support/documents.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { type Receiver, startReceiver } from '../support/receiver.ts';
 import { type Script, type Step, shapeAfter } from './draw.ts';
-import { isFault, type Shape } from './event.ts';
+import { isFault, isOnS3, type Shape } from './event.ts';
 import type { Period } from './judge/protection.ts';
 import { Alerts } from './site/alerts.ts';
 import { NAMESPACE } from './site/application.ts';
@@ -75,13 +75,13 @@ export class Scenario {
   }
 
   static async start(script: Script, options: ScenarioOptions): Promise<Scenario> {
-    const events = script.steps.flat();
+    const shapes = [script.shape];
+    for (const step of script.steps) shapes.push(shapeAfter(step, shapes.at(-1)!));
+    const faults = script.steps.flat().filter(isFault);
     const site = await Site.start({
       executable: options.executable,
-      clocks: events.filter(isFault).flatMap(({ clock }) => clock ?? []),
-      needsS3:
-        events.some((event) => !isFault(event) && event.leaves?.(script.shape).storage === 's3') ||
-        script.shape.storage === 's3',
+      clocks: faults.flatMap(({ clock }) => clock ?? []),
+      needsS3: shapes.some(isOnS3),
     });
     return new Scenario(site, await startReceiver(), script, options);
   }

@@ -49,6 +49,10 @@ export class Subject {
     }));
   }
 
+  get rangesInPlace(): readonly Range[] {
+    return this.ranges.filter(({ cloneOnly }) => !cloneOnly);
+  }
+
   get isBackupReady(): boolean {
     return this.status.conditions?.find(({ type }) => type === 'BackupReady')?.status === 'True';
   }
