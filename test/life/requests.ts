@@ -167,14 +167,14 @@ export async function deleteShop(
 ): Promise<{ command: readonly string[]; expected: () => Expectation[] }> {
   const { ledger } = scenario.shop;
   const history = ledger.currentHistory;
-  const offered = latestTarget(scenario).expected();
+  const offered = latestTarget(scenario);
   const output = await scenario.site.belay('delete', 'mongodb', 'shop', '--yes', '--timeout', '8m');
   const command = /to bring it back: belay (.*)/.exec(output)?.[1]?.split(' ');
   if (command === undefined) throw new Violation('Recovers', `the deletion names no way back: ${output}`);
   readPlan(scenario, output);
   // Only an announcement or damage excuses the loss of a write that was acknowledged.
   const mayLose = scenario.period.announcedFrom !== undefined || scenario.damagedAt !== undefined;
-  const expected = mayLose ? [...offered] : [ledger.through(history, ledger.writes.length)];
+  const expected = mayLose ? [...offered.expected()] : [ledger.through(history, ledger.writes.length)];
   return { command, expected: () => expected };
 }
 
