@@ -1,4 +1,5 @@
 /** The body of a generic webhook, and the defaults of a destination. */
+import type { AlertSeverity, AlertType } from '../model/kinds/alertTypes.ts';
 
 export const DESTINATION_FORMATS = ['generic', 'slack', 'email', 'pagerduty', 'heartbeat'] as const;
 export type DestinationFormat = (typeof DESTINATION_FORMATS)[number];
@@ -20,29 +21,6 @@ export type Thresholds = { readonly [Name in keyof typeof DEFAULT_THRESHOLDS]?: 
 export const defaultReminder = (format: DestinationFormat): string =>
   format === 'email' || format === 'pagerduty' ? '1h' : NEVER;
 
-export const ALERT_TYPES = [
-  'Degraded',
-  'NotWritable',
-  'Blocked',
-  'BackupFailing',
-  'BackupOverdue',
-  'DrillFailed',
-  'DrillOverdue',
-  'DiskSpaceLow',
-  'DiskFilling',
-  'CertificateExpiring',
-  'DataAtRisk',
-  'DataMissing',
-  'ReplicationLag',
-  'OplogWindowShort',
-  'ArchiveBehind',
-  'ArchiveOplogRunningOut',
-  'RestorableRangeEnded',
-  'ClockSkew',
-  'Test',
-] as const;
-export type AlertType = (typeof ALERT_TYPES)[number];
-
 export interface AlertRemedy {
   readonly description: string;
   readonly command?: string;
@@ -54,7 +32,7 @@ export interface Alert {
   readonly key: string;
   readonly state: 'firing' | 'resolved';
   readonly type: AlertType;
-  readonly severity: 'critical' | 'warning';
+  readonly severity: AlertSeverity;
   readonly kind: 'MongoDB' | 'Host' | 'ControlPlane';
   /** Empty for hosts and the control plane. */
   readonly namespace: string;

@@ -4,7 +4,8 @@
  */
 import type { Millis } from '../../src/base/units.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
-import type { Alert, AlertType } from '../../src/protocol/notifications.ts';
+import type { AlertType } from '../../src/model/kinds/alertTypes.ts';
+import type { Alert } from '../../src/protocol/notifications.ts';
 import { databaseFindings } from '../../src/server/features/notifications/conditions.ts';
 import { MAX_QUEUED, SWEEP_EVERY } from '../../src/server/features/notifications/limits.ts';
 import { type OpenAlerts, type Subject, Tracker } from '../../src/server/features/notifications/tracker.ts';

@@ -7,12 +7,12 @@ import { acknowledgementOf, type StoredIncident } from '../../../engine/incident
 import { keyOf } from '../../../engine/informer.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
+import { alertInfo } from '../../../model/kinds/alertTypes.ts';
 import { namespacesWith } from '../../../security/grants.ts';
 import { ignoring, recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Call, type CallOf, type Endpoint, implement } from '../../http/route.ts';
 import { isActive, SILENCE_KIND } from '../notifications/silences.ts';
-import { severityOf } from '../notifications/tracker.ts';
 import { readActivity, timelineWith } from './timeline.ts';
 
 export const incidentRoutes = (deps: ApiDeps): readonly Endpoint[] =>
@@ -63,7 +63,7 @@ function present(incident: StoredIncident): Incident {
     database,
     category,
     state: tracked === null ? 'Closed' : endedAt === null ? 'Open' : 'Recovered',
-    severity: severityOf(worst.type),
+    severity: alertInfo(worst.type).severity,
     startedAt: formatMoment(startedAt),
     ...(endedAt !== null && { endedAt: formatMoment(endedAt) }),
     impact: worst.impact,

@@ -1,33 +1,11 @@
 /** How an incident follows its alerts. Pure. */
 import type { Millis } from '../../../base/units.ts';
 import type { IncidentRecord, TimelineEntry } from '../../../engine/incidents.ts';
-import type { Alert, AlertType } from '../../../protocol/notifications.ts';
-import { categoryOf, rankOf } from '../notifications/grouping.ts';
+import { alertInfo } from '../../../model/kinds/alertTypes.ts';
+import type { Alert } from '../../../protocol/notifications.ts';
 import { shortened } from '../notifications/text.ts';
 import { identityOf, type OpenAlerts } from '../notifications/tracker.ts';
 import { timelineWith } from './timeline.ts';
-
-const IMPACTS: Readonly<Record<AlertType, string>> = {
-  NotWritable: 'writes stopped',
-  Degraded: 'redundancy reduced',
-  ReplicationLag: 'secondary behind',
-  Blocked: 'changes blocked',
-  BackupFailing: 'backup failed',
-  BackupOverdue: 'backup overdue',
-  ArchiveBehind: 'recent writes not restorable',
-  ArchiveOplogRunningOut: 'restorable range at risk',
-  RestorableRangeEnded: 'gap in the restorable range',
-  ClockSkew: 'recent times not restorable',
-  DrillFailed: 'restore not proven',
-  DrillOverdue: 'restore not proven',
-  DiskFilling: 'disk full within a week',
-  DiskSpaceLow: 'disk space low',
-  CertificateExpiring: 'certificate expiring',
-  DataAtRisk: 'data at risk',
-  DataMissing: 'data missing',
-  OplogWindowShort: 'oplog window short',
-  Test: '',
-};
 
 const FAULTS = ['MemberUnhealthy', 'MemberUnreachable', 'NotWritable', 'Degraded'];
 const RECOVERIES = ['MemberHealthy', 'Writable', 'Ready'];
@@ -36,7 +14,7 @@ const worstOf = ({
   type,
   message,
   cause = message,
-  impact = IMPACTS[type],
+  impact = alertInfo(type).impact,
 }: Alert): IncidentRecord['worst'] => ({ type, impact, cause });
 
 export const opened = (id: string, uid: string, alert: Alert, now: Millis): IncidentRecord => ({
@@ -44,7 +22,7 @@ export const opened = (id: string, uid: string, alert: Alert, now: Millis): Inci
   uid,
   namespace: alert.namespace,
   database: alert.name,
-  category: categoryOf(alert.type),
+  category: alertInfo(alert.type).category,
   startedAt: now,
   endedAt: null,
   worsenedAt: now,
@@ -89,7 +67,7 @@ export function updated(old: IncidentRecord, change: Change): IncidentRecord {
   const keys = Object.keys(tracked);
   let { worst, worsenedAt } = old;
   for (const alert of fired) {
-    const rise = rankOf(alert.type) - rankOf(worst.type);
+    const rise = alertInfo(alert.type).rank - alertInfo(worst.type).rank;
     if (rise >= 0) worsenedAt = now;
     if (rise <= 0) continue;
     const next = worstOf(alert);

@@ -6,6 +6,7 @@ import { DAY, formatLimit, formatMoment, MINUTE, type Millis, SECOND } from '../
 import type { StoredObject } from '../../../engine/store.ts';
 import { isProblem } from '../../../model/display/summary.ts';
 import type { Condition, MongoDBSpec, MongoDBStatus } from '../../../model/index.ts';
+import { ALERT_TYPES, type AlertType } from '../../../model/kinds/alertTypes.ts';
 import { clockSkewText } from '../../../model/kinds/clockSkew.ts';
 import { type HealthProblem, isMemberProblem, isOutage, isWritable } from '../../../model/kinds/health.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
@@ -24,12 +25,7 @@ import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.t
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { isFillingWarning } from '../../../mongodb/plan/status/diskReport.ts';
 import { SEGMENT_LOST } from '../../../protocol/archive.ts';
-import {
-  ALERT_TYPES,
-  type Alert,
-  type AlertRemedy,
-  type AlertType,
-} from '../../../protocol/notifications.ts';
+import type { Alert, AlertRemedy } from '../../../protocol/notifications.ts';
 import { archiveGaps, isOplogRunningOut } from '../../core/archiveHealth.ts';
 import {
   AGENT_CERTIFICATE_WARNING,

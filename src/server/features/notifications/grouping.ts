@@ -1,6 +1,7 @@
 /** Joins the tracker's related alerts into incidents, and selects those that open, worsen or end one. Pure. */
 import type { Millis } from '../../../base/units.ts';
-import type { Alert, AlertType } from '../../../protocol/notifications.ts';
+import { alertInfo } from '../../../model/kinds/alertTypes.ts';
+import type { Alert } from '../../../protocol/notifications.ts';
 import {
   identityOf,
   type OpenAlerts,
@@ -11,32 +12,11 @@ import {
   type Transitions,
 } from './tracker.ts';
 
-/** An alert makes those of a lower rank in its category redundant. Any other type is a category of its own. */
-const RELATED: ReadonlyMap<string, readonly [category: string, rank: number]> = new Map<
-  AlertType,
-  [string, number]
->([
-  ['NotWritable', ['Availability', 2]],
-  ['Degraded', ['Availability', 1]],
-  ['ReplicationLag', ['Availability', 1]],
-  ['Blocked', ['Availability', 0]],
-  ['BackupFailing', ['Backup', 1]],
-  ['BackupOverdue', ['Backup', 0]],
-  ['ArchiveOplogRunningOut', ['Archive', 1]],
-  ['ArchiveBehind', ['Archive', 0]],
-  ['DiskSpaceLow', ['DiskSpaceLow', 1]],
-  ['DiskFilling', ['DiskSpaceLow', 0]],
-  ['DrillFailed', ['Drill', 1]],
-  ['DrillOverdue', ['Drill', 0]],
-]);
-
-export const categoryOf = (type: string): string => RELATED.get(type)?.[0] ?? type;
-export const rankOf = (type: string): number => RELATED.get(type)?.[1] ?? 0;
-
 /** `CATEGORY/SUBJECT`, which the alerts of one incident share. */
-export const groupOf = (key: string): string => `${categoryOf(identityOf(key).type)}/${subjectOfKey(key)}`;
+export const groupOf = (key: string): string =>
+  `${alertInfo(identityOf(key).type).category}/${subjectOfKey(key)}`;
 
-const rank = (key: string): number => rankOf(identityOf(key).type);
+const rank = (key: string): number => alertInfo(identityOf(key).type).rank;
 
 /** Like the tracker's transitions, but an alert stays open until its fault has not recurred for the quiet period. */
 export function groupedTransitions(

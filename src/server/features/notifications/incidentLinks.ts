@@ -2,14 +2,14 @@
 import { formatMoment, MINUTE, SECOND } from '../../../base/units.ts';
 import { acknowledgementOf, type StoredIncident } from '../../../engine/incidents.ts';
 import type { Store } from '../../../engine/store.ts';
+import { alertInfo } from '../../../model/kinds/alertTypes.ts';
 import type { Alert } from '../../../protocol/notifications.ts';
-import { categoryOf } from './grouping.ts';
 
 async function incidentOf(store: Store, alert: Alert): Promise<StoredIncident | undefined> {
   const { kind, namespace, name: database, type, startedAt, resolvedAt } = alert;
   if (kind !== 'MongoDB') return undefined;
   const since = Date.parse(startedAt);
-  const query = { namespaces: [namespace], database, category: categoryOf(type), limit: 1 };
+  const query = { namespaces: [namespace], database, category: alertInfo(type).category, limit: 1 };
   // Each tracker finds the faults that depend on the time in a sweep of its own.
   const until = Math.min(since + MINUTE, resolvedAt ? Date.parse(resolvedAt) + SECOND : Infinity);
   const [overlapping] = await store.incidents({ ...query, since, until });

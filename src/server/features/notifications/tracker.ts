@@ -1,7 +1,8 @@
 /** Times the findings for one destination or for the incidents, and decides which alerts fire and resolve. It has no I/O and no clock. */
 
 import { formatMoment, type Millis } from '../../../base/units.ts';
-import type { Alert, AlertType } from '../../../protocol/notifications.ts';
+import { type AlertType, alertInfo } from '../../../model/kinds/alertTypes.ts';
+import type { Alert } from '../../../protocol/notifications.ts';
 import type { Finding, Findings } from './conditions.ts';
 import {
   FIRE_AFTER,
@@ -58,40 +59,13 @@ export interface Transitions {
   readonly nextAt: Millis;
 }
 
-const RESOLUTIONS: Readonly<Record<AlertType, string>> = {
-  Degraded: 'every member is healthy again',
-  NotWritable: 'the database accepts writes again',
-  Blocked: 'reconciliation is no longer blocked',
-  BackupFailing: 'backups are no longer failing',
-  BackupOverdue: 'no backup is overdue',
-  DrillFailed: 'restore drills are no longer failing',
-  DrillOverdue: 'no restore drill is overdue',
-  DiskFilling: 'the free disk space lasts more than a week',
-  DiskSpaceLow: 'disk space is no longer low',
-  CertificateExpiring: 'no certificate is near its expiry',
-  DataAtRisk: 'no deletion in Kubernetes is pending',
-  DataMissing: 'the earlier data was restored, or its loss was accepted',
-  ReplicationLag: 'no member lags by more than the threshold',
-  OplogWindowShort: 'no oplog window is below the threshold',
-  ArchiveBehind: 'the oplog archive is no longer behind',
-  ArchiveOplogRunningOut: 'the oplog is no longer about to overwrite entries that are not archived',
-  ClockSkew: 'the timestamps in the oplog agree with the clock again',
-  RestorableRangeEnded: 'new writes can be restored again',
-  Test: '',
-};
-
-const CRITICAL: readonly AlertType[] = ['NotWritable', 'DataAtRisk', 'DataMissing', 'ArchiveOplogRunningOut'];
-
-export const severityOf = (type: string): Alert['severity'] =>
-  CRITICAL.includes(type as AlertType) ? 'critical' : 'warning';
-
 export const subjectOfKey = (key: string): Subject => key.slice(key.indexOf('/') + 1);
 
 export function identityOf(
   key: string,
 ): Pick<Alert, 'key' | 'type' | 'severity' | 'kind' | 'namespace' | 'name'> {
   const [type, kind, namespace, name] = key.split('/') as [AlertType, Alert['kind'], string, string];
-  return { key, type, severity: severityOf(type), kind, namespace, name };
+  return { key, type, severity: alertInfo(type).severity, kind, namespace, name };
 }
 
 const firingAlert = (key: string, { message, remedies, details }: Finding, since: Millis): Alert => ({
@@ -111,7 +85,7 @@ export const resolvedAlert = (key: string, from: Millis, to: Millis, { exists }:
   message:
     exists?.(subjectOfKey(key)) === false
       ? 'it was suspended or deleted, or this destination no longer covers it'
-      : RESOLUTIONS[identityOf(key).type],
+      : alertInfo(identityOf(key).type).resolution,
   remedies: [],
   startedAt: formatMoment(from),
   resolvedAt: formatMoment(to),

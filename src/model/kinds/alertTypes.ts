@@ -1,0 +1,50 @@
+/** The alert types, and how each is reported. */
+
+export type AlertSeverity = 'critical' | 'warning';
+
+interface AlertInfo {
+  readonly severity: AlertSeverity;
+  /** The alerts of one database and category form one incident. */
+  readonly category: string;
+  /** An alert makes those of a lower rank in its category redundant. */
+  readonly rank: number;
+  /** The effect, as an incident states it. */
+  readonly impact: string;
+  /** The message when it resolves. */
+  readonly resolution: string;
+}
+
+type Row = readonly [AlertSeverity, category: string, rank: number, impact: string, resolution: string];
+
+// biome-ignore format: one row for each type
+const ALERTS = {
+  NotWritable: ['critical', 'Availability', 2, 'writes stopped', 'the database accepts writes again'],
+  Degraded: ['warning', 'Availability', 1, 'redundancy reduced', 'every member is healthy again'],
+  ReplicationLag: ['warning', 'Availability', 1, 'secondary behind', 'no member lags by more than the threshold'],
+  Blocked: ['warning', 'Availability', 0, 'changes blocked', 'reconciliation is no longer blocked'],
+  BackupFailing: ['warning', 'Backup', 1, 'backup failed', 'backups are no longer failing'],
+  BackupOverdue: ['warning', 'Backup', 0, 'backup overdue', 'no backup is overdue'],
+  ArchiveOplogRunningOut: ['critical', 'Archive', 1, 'restorable range at risk', 'the oplog is no longer about to overwrite entries that are not archived'],
+  ArchiveBehind: ['warning', 'Archive', 0, 'recent writes not restorable', 'the oplog archive is no longer behind'],
+  RestorableRangeEnded: ['warning', 'RestorableRangeEnded', 0, 'gap in the restorable range', 'new writes can be restored again'],
+  ClockSkew: ['warning', 'ClockSkew', 0, 'recent times not restorable', 'the timestamps in the oplog agree with the clock again'],
+  DrillFailed: ['warning', 'Drill', 1, 'restore not proven', 'restore drills are no longer failing'],
+  DrillOverdue: ['warning', 'Drill', 0, 'restore not proven', 'no restore drill is overdue'],
+  DiskSpaceLow: ['warning', 'DiskSpaceLow', 1, 'disk space low', 'disk space is no longer low'],
+  DiskFilling: ['warning', 'DiskSpaceLow', 0, 'disk full within a week', 'the free disk space lasts more than a week'],
+  CertificateExpiring: ['warning', 'CertificateExpiring', 0, 'certificate expiring', 'no certificate is near its expiry'],
+  DataAtRisk: ['critical', 'DataAtRisk', 0, 'data at risk', 'no deletion in Kubernetes is pending'],
+  DataMissing: ['critical', 'DataMissing', 0, 'data missing', 'the earlier data was restored, or its loss was accepted'],
+  OplogWindowShort: ['warning', 'OplogWindowShort', 0, 'oplog window short', 'no oplog window is below the threshold'],
+  Test: ['warning', 'Test', 0, '', ''],
+} as const satisfies Readonly<Record<string, Row>>;
+
+export type AlertType = keyof typeof ALERTS;
+export const ALERT_TYPES = Object.keys(ALERTS) as readonly AlertType[];
+
+/** Also takes a type that a newer release stored. It counts as a warning in a category of its own. */
+export function alertInfo(type: string): AlertInfo {
+  const row: Row = ALERTS[type as AlertType] ?? ['warning', type, 0, '', ''];
+  const [severity, category, rank, impact, resolution] = row;
+  return { severity, category, rank, impact, resolution };
+}
