@@ -26,12 +26,12 @@ import {
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/schema/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/schema/shapes.ts';
 import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
-import { databaseKeyOf } from '../src/mongodb/effects/protection/backup/objects.ts';
+import { databaseKeyOf } from '../src/mongodb/effects/protection/backup/catalog/objects.ts';
 import {
   folderOf,
   keySecretsOf,
   passwordSecretOf,
-} from '../src/mongodb/effects/protection/backup/storages.ts';
+} from '../src/mongodb/effects/protection/backup/storage/storages.ts';
 import {
   cloneSpec,
   observeRestores,

@@ -17,7 +17,7 @@ import { rcloneExecutable, rcloneInstaller, useRclone } from '../../src/install/
 import { cacheDirectory } from '../../src/install/settings.ts';
 import type { Source } from '../../src/install/source.ts';
 import { backupStorageSchema } from '../../src/model/kinds/backup.ts';
-import { folderOf } from '../../src/mongodb/effects/protection/backup/storages.ts';
+import { folderOf } from '../../src/mongodb/effects/protection/backup/storage/storages.ts';
 import type { RcloneStorage } from '../../src/protocol/storage.ts';
 import { endingWithParent } from '../../src/system/environment.ts';
 import { documentOf } from './backups.ts';

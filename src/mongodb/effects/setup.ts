@@ -26,9 +26,9 @@ import { OperationIndex, operationTarget } from './core/operationObjects.ts';
 import { ReconnectGrace } from './core/reconnectGrace.ts';
 import { watchSealed } from './core/sealedWatch.ts';
 import { type MongoDBProvider, mongodbProvider } from './mongodb.ts';
-import { BackupIndex } from './protection/backup/objects.ts';
+import { BackupIndex } from './protection/backup/catalog/objects.ts';
 import { addBackupReconcilers } from './protection/backup/setup.ts';
-import { type LocalAccess, Storages } from './protection/backup/storages.ts';
+import { type LocalAccess, Storages } from './protection/backup/storage/storages.ts';
 import { isDeclaredLost, lostHostReconciler } from './repair/lostHosts.ts';
 
 export interface ProviderOptions {

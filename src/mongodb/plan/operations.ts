@@ -25,7 +25,7 @@ import type { Desired, Observed, State } from './core/types.ts';
 import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
 import { FORCE_RECONFIG } from './lifecycle/membership/forceReconfig.ts';
 import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
-import { ACCEPT_DATA_LOSS } from './protection/backup/missingData.ts';
+import { ACCEPT_DATA_LOSS } from './protection/backup/catalog/missingData.ts';
 import { ACCEPT_INTERRUPTED } from './protection/restore/interrupted.ts';
 import { RESUME_EXPIRY } from './protection/restore/ttlExpiry.ts';
 import { frozenTargets, KILL } from './repair/operations/kill.ts';

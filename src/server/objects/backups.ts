@@ -22,10 +22,10 @@ import {
   describeObject,
   isBackupOf,
   storageNamesOf,
-} from '../../mongodb/effects/protection/backup/objects.ts';
-import { flawOf } from '../../mongodb/effects/protection/backup/storageSnapshots.ts';
-import { passwordSecretOf } from '../../mongodb/effects/protection/backup/storages.ts';
-import { isUnfinished, timeOf } from '../../mongodb/plan/protection/backup/catalog.ts';
+} from '../../mongodb/effects/protection/backup/catalog/objects.ts';
+import { flawOf } from '../../mongodb/effects/protection/backup/snapshots/storageSnapshots.ts';
+import { passwordSecretOf } from '../../mongodb/effects/protection/backup/storage/storages.ts';
+import { isUnfinished, timeOf } from '../../mongodb/plan/protection/backup/catalog/backups.ts';
 import {
   AWAIT_ARCHIVE_ANNOTATION,
   KEEP_BACKUPS_ANNOTATION,

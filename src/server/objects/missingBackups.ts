@@ -2,7 +2,7 @@
 import type { Millis } from '../../base/units.ts';
 import { SECOND } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog.ts';
+import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog/backups.ts';
 import type { ApiDeps } from '../deps.ts';
 
 /** Any change of a BackupStorage's annotations starts a check. */

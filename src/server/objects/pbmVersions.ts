@@ -7,7 +7,7 @@ import type { BelayObject, MongoDBSpec } from '../../model/index.ts';
 import { backupKinds, pbmRefusal } from '../../model/mongodb/pbmSupport.ts';
 import { backupKeyOf } from '../../mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
-import { pbmPolicyRefusal, runningPbm } from '../../mongodb/plan/protection/backup/pbmVersions.ts';
+import { pbmPolicyRefusal, runningPbm } from '../../mongodb/plan/protection/backup/pbm/pbmVersions.ts';
 import type { ApiDeps } from '../deps.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;

@@ -7,7 +7,7 @@ import { WINDOW_FIELD, windowOf, windowStorages } from '../../model/kinds/recove
 import { noPasswordText } from '../../model/kinds/snapshotRules.ts';
 import { isMap, mapAt, textAt } from '../../model/schema/paths.ts';
 import { desiredFrom, groupsOf } from '../../mongodb/plan/index.ts';
-import { stallRefusal } from '../../mongodb/plan/protection/backup/snapshots.ts';
+import { stallRefusal } from '../../mongodb/plan/protection/backup/snapshots/snapshots.ts';
 import type { ApiDeps } from '../deps.ts';
 import { keyOf } from './admission.ts';
 

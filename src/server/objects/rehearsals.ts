@@ -8,7 +8,7 @@ import { changeText } from '../../model/display/rehearsalText.ts';
 import type { RehearsalSpec } from '../../model/kinds/rehearsal.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { seriesOf } from '../../model/mongodb/series.ts';
-import { isRehearsalOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { isRehearsalOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { buildsOf } from '../../mongodb/effects/protection/rehearsal/objects.ts';
 import type { PlannerInput } from '../../mongodb/plan/core/planner.ts';
 import { views } from '../../mongodb/plan/index.ts';

@@ -11,7 +11,7 @@ import type { BelayObject, MongoDBSpec } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
 import { valueAt } from '../../model/schema/paths.ts';
 import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
-import { Storages } from '../../mongodb/effects/protection/backup/storages.ts';
+import { Storages } from '../../mongodb/effects/protection/backup/storage/storages.ts';
 import {
   backupKeyOf,
   cloneSpec,

@@ -13,7 +13,7 @@ import { isKind, type StoredObject } from '../../engine/store.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
 import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
-import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { derivedId } from '../core/records.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';

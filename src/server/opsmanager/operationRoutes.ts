@@ -8,7 +8,7 @@ import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { nameText } from '../../model/schema/fields.ts';
 import { isAbout } from '../../mongodb/effects/core/operationObjects.ts';
-import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { hasCode } from '../core/records.ts';
 import { createOperation, isOpen, requestCancel } from '../features/operations/service.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';

@@ -12,7 +12,7 @@ import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import { clusterSecrets, databaseCaSecrets, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
-import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { isRestoreOpen } from '../../mongodb/effects/protection/restore/objects.ts';
 import type { State } from '../../mongodb/plan/index.ts';
 import { keptBy } from '../../mongodb/plan/protection/restore/state.ts';

@@ -5,7 +5,7 @@ import type { Json } from '../../api/schema.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { parseDuration } from '../../model/index.ts';
-import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { derivedId } from '../core/records.ts';
 import { notFound, parse } from '../features/projects/errors.ts';
 import { cluster, clusters, type Entity } from './inventoryRoutes.ts';

@@ -13,10 +13,10 @@ import {
   candidateOf,
   importBackup,
   type ListedBackup,
-} from '../../mongodb/effects/protection/backup/imports.ts';
-import type { Candidate } from '../../mongodb/plan/protection/backup/selection.ts';
-import { selectorFor } from '../../mongodb/plan/protection/backup/selection.ts';
-import { selectInStorage } from '../../mongodb/plan/protection/backup/storageSource.ts';
+} from '../../mongodb/effects/protection/backup/catalog/imports.ts';
+import type { Candidate } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { selectorFor } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { selectInStorage } from '../../mongodb/plan/protection/backup/catalog/storageSource.ts';
 import type { ApiDeps } from '../deps.ts';
 import { listStorage, withExisting } from '../features/backups/service.ts';
 import { ApiError, invalidRequest, notFound } from '../features/projects/errors.ts';

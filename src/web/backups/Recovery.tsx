@@ -11,7 +11,7 @@ import {
   reachOf,
   selectBackup,
   selectSnapshot,
-} from '../../mongodb/plan/protection/backup/selection.ts';
+} from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { documentOf } from '../api/client.ts';
 import type { Backup, RestoreDrill } from '../api/types.ts';

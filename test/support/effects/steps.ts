@@ -10,7 +10,7 @@ import { Credentials } from '../../../src/mongodb/effects/core/credentials.ts';
 import { singleCa } from '../../../src/mongodb/effects/core/databaseCas.ts';
 import { perform } from '../../../src/mongodb/effects/effects.ts';
 import type { Observation } from '../../../src/mongodb/effects/observe.ts';
-import { BackupIndex } from '../../../src/mongodb/effects/protection/backup/objects.ts';
+import { BackupIndex } from '../../../src/mongodb/effects/protection/backup/catalog/objects.ts';
 import {
   type CommandOutcome,
   type Desired,

@@ -15,10 +15,10 @@ import {
   views,
 } from '../../../src/mongodb/plan/index.ts';
 import { type DetailedPreview, detailedPreview } from '../../../src/mongodb/plan/preview/preview.ts';
-import { timeText } from '../../../src/mongodb/plan/protection/backup/catalog.ts';
-import { configTask } from '../../../src/mongodb/plan/protection/backup/config.ts';
+import { timeText } from '../../../src/mongodb/plan/protection/backup/catalog/backups.ts';
+import { expiredBackups } from '../../../src/mongodb/plan/protection/backup/catalog/retention.ts';
 import { goalSteps } from '../../../src/mongodb/plan/protection/backup/goals.ts';
-import { expiredBackups } from '../../../src/mongodb/plan/protection/backup/retention.ts';
+import { configTask } from '../../../src/mongodb/plan/protection/backup/pbm/config.ts';
 import { withBackup } from '../../../src/mongodb/plan/protection/backup/state.ts';
 import type {
   BackupRequest,

@@ -1,7 +1,7 @@
 /** Inputs for the drill planner. */
 import { GIB, HOUR } from '../../../src/base/units.ts';
 import type { MongoDBSpec, MongoDBStatus } from '../../../src/model/index.ts';
-import { discoveredBackups } from '../../../src/mongodb/plan/protection/backup/discovery.ts';
+import { discoveredBackups } from '../../../src/mongodb/plan/protection/backup/catalog/discovery.ts';
 import { type DrillInput, planDrill, withCheck } from '../../../src/mongodb/plan/protection/drill/plan.ts';
 import type { PbmBackup } from '../../../src/protocol/pbm.ts';
 

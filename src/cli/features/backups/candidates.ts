@@ -1,5 +1,5 @@
 import type { ApiObject } from '../../../api/objects.ts';
-import type { Candidate } from '../../../mongodb/plan/protection/backup/selection.ts';
+import type { Candidate } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 

@@ -3,7 +3,11 @@ import { parsePosition } from '../../../base/oplogPosition.ts';
 import { formatMoment } from '../../../base/units.ts';
 import { unsavedWritesText } from '../../../model/kinds/deletion.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
-import { type Candidate, reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
+import {
+  type Candidate,
+  reachOf,
+  selectBackup,
+} from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { type Options, text } from '../../core/options.ts';
 import { LATEST } from './time.ts';
 

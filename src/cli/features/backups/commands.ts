@@ -7,14 +7,14 @@ import { pointOf } from '../../../base/oplogPosition.ts';
 import { formatCount, MINUTE, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
-import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
 import {
   type Candidate,
   latestProblem,
   latestTargetOf,
   type RestoreTarget,
   selectorFor,
-} from '../../../mongodb/plan/protection/backup/selection.ts';
+} from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
 import { specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/source.ts';
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';

@@ -4,7 +4,7 @@ import { refused } from '../../../base/error.ts';
 import { DELETED_SOURCE_ANNOTATION } from '../../../model/kinds/deletion.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { type Loose, mapAt } from '../../../model/schema/paths.ts';
-import type { Candidate } from '../../../mongodb/plan/protection/backup/selection.ts';
+import type { Candidate } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { cloneSeries } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';

@@ -5,7 +5,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { formatCount, formatMoment } from '../../../base/units.ts';
 import { keepsBackupsByDefault } from '../../../model/kinds/deletion.ts';
 import { timeLostWith } from '../../../mongodb/plan/preview/lostTime.ts';
-import { reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
+import { reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { hasKind, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';

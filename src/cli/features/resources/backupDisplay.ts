@@ -12,7 +12,7 @@ import {
 import { changeText, regressionCount } from '../../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { storageAddress } from '../../../model/kinds/storageTypes.ts';
-import { rangeNote } from '../../../mongodb/plan/protection/backup/selection.ts';
+import { rangeNote } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { hasKind } from '../../core/connection/client.ts';
 import { age } from '../../core/output.ts';
 import { AGE, type Column, type ColumnsByKind, column, NAME, wide } from './columns.ts';

@@ -20,8 +20,8 @@ import {
 import type { SuppliedCertificates } from '../changes/tls/supplied.ts';
 import type { UserSecrets } from '../changes/users/userObjects.ts';
 import type { Observation } from '../observe.ts';
-import type { BackupIndex } from '../protection/backup/objects.ts';
-import type { Storages } from '../protection/backup/storages.ts';
+import type { BackupIndex } from '../protection/backup/catalog/objects.ts';
+import type { Storages } from '../protection/backup/storage/storages.ts';
 import type { Credentials } from './credentials.ts';
 import type { Effect } from './effect.ts';
 import type { PlatformDeps } from './observePlatform.ts';

@@ -1,15 +1,15 @@
 import { recoveryOf } from '../../plan/core/agentJob.ts';
 import { memberHost } from '../../plan/core/topology.ts';
 import { views } from '../../plan/index.ts';
-import { backupsOf } from '../../plan/protection/backup/catalog.ts';
-import { causeOf } from '../../plan/protection/backup/releasedCauses.ts';
+import { backupsOf } from '../../plan/protection/backup/catalog/backups.ts';
+import { causeOf } from '../../plan/protection/backup/catalog/releasedCauses.ts';
 import { sourceOf } from '../../plan/protection/restore/source.ts';
 import type { SeedingStep } from '../../plan/seeding/types.ts';
 import { command, outcomeOf, run } from '../core/commands.ts';
 import type { Effect } from '../core/effect.ts';
 import { publishWithData } from '../core/memberConfigs.ts';
 import { type EffectTable, member, type Work } from '../core/work.ts';
-import { markDamaged } from '../protection/backup/restoreMarks.ts';
+import { markDamaged } from '../protection/backup/catalog/restoreMarks.ts';
 import { recoverySource, startRecovery } from '../protection/restore/preparationEffects.ts';
 
 async function download(work: Work, name: string, requestId: string): Promise<Effect> {

@@ -1,8 +1,8 @@
 /** The restorable time that a change or an operation costs, for the warnings of `belay plan`. */
 import { lacks } from '../../../protocol/features.ts';
 import type { PlannerInput } from '../core/planner.ts';
-import { failureIn, mainLocation } from '../protection/backup/archive.ts';
-import { continuedLag, continuedSnapshots, locationOf } from '../protection/backup/coverage.ts';
+import { failureIn, mainLocation } from '../protection/backup/archive/archive.ts';
+import { continuedLag, continuedSnapshots, locationOf } from '../protection/backup/archive/coverage.ts';
 import { backupState } from '../protection/backup/state.ts';
 import type { PreviewStep } from './preview.ts';
 

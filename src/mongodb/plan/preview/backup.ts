@@ -4,11 +4,11 @@ import { views } from '../core/interpret.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { NO_IMPACT } from '../core/stepDefinition.ts';
 import type { Desired } from '../core/types.ts';
-import { continuedSnapshots } from '../protection/backup/coverage.ts';
-import { claimSteps, mayUsePbm, withPbmClaim } from '../protection/backup/existingPbm.ts';
+import { continuedSnapshots } from '../protection/backup/archive/coverage.ts';
+import { BASE_ATTEMPTS, needsBase } from '../protection/backup/catalog/schedules.ts';
 import { goalSteps, goalText } from '../protection/backup/goals.ts';
-import { BASE_ATTEMPTS, needsBase } from '../protection/backup/schedules.ts';
-import { plannedStall, prefersSnapshots } from '../protection/backup/snapshots.ts';
+import { claimSteps, mayUsePbm, withPbmClaim } from '../protection/backup/pbm/existingPbm.ts';
+import { plannedStall, prefersSnapshots } from '../protection/backup/snapshots/snapshots.ts';
 import { backupState } from '../protection/backup/state.ts';
 import type { DetailedPreview, PreviewStep } from './preview.ts';
 

@@ -2,9 +2,15 @@
 import { formatCount } from '../../../base/units.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import type { Desired } from '../core/types.ts';
-import { goodBackups, hasArchive, mainBackups, storedBackups, timeOf } from '../protection/backup/catalog.ts';
-import { rangeEndOf } from '../protection/backup/ranges.ts';
-import { archiveStart, expiredBackups, oldestBase } from '../protection/backup/retention.ts';
+import {
+  goodBackups,
+  hasArchive,
+  mainBackups,
+  storedBackups,
+  timeOf,
+} from '../protection/backup/catalog/backups.ts';
+import { rangeEndOf } from '../protection/backup/catalog/ranges.ts';
+import { archiveStart, expiredBackups, oldestBase } from '../protection/backup/catalog/retention.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';
 import { listed, lostTimeText, type Span, without } from './lostTime.ts';
 

@@ -13,7 +13,7 @@ import { memberOf } from '../core/state.ts';
 import { componentOf } from '../core/topology.ts';
 import type { MemberState, State } from '../core/types.ts';
 import { fcvOf } from '../core/versions.ts';
-import { goodBackups, storageOf, timeOf } from '../protection/backup/catalog.ts';
+import { goodBackups, storageOf, timeOf } from '../protection/backup/catalog/backups.ts';
 import { fileLayoutOf, layoutChanges } from '../protection/backup/fileLayout.ts';
 import { mountObstacle } from '../protection/backup/mounts.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';

@@ -12,7 +12,7 @@ import { memberHost } from '../core/topology.ts';
 import type { Desired, MemberState } from '../core/types.ts';
 import { planSequential } from '../plan.ts';
 import { perform, preview } from '../preview/preview.ts';
-import { expiredBackups } from '../protection/backup/retention.ts';
+import { expiredBackups } from '../protection/backup/catalog/retention.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';
 import { nextEpoch } from '../protection/restore/memberData.ts';
 import { guard, startStep } from '../steps.ts';

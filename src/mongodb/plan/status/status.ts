@@ -19,7 +19,7 @@ import type { Desired, Observed, State } from '../core/types.ts';
 import { activeOverride } from '../core/windows.ts';
 import { adoptionStatus } from '../external/adoption/status.ts';
 import { workingRouter } from '../lifecycle/sharding/routers.ts';
-import { missingDataConditions } from '../protection/backup/missingData.ts';
+import { missingDataConditions } from '../protection/backup/catalog/missingData.ts';
 import { backupCondition, backupSummary } from '../protection/backup/status.ts';
 import { blockedCondition, blocksStatus, remediesStatus } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';

@@ -2,9 +2,13 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../test/support/plan/backups.ts';
 import { DAY, MINUTE } from '../../../base/units.ts';
 import { applyOutcome } from '../index.ts';
-import { timeText } from '../protection/backup/catalog.ts';
-import { historyWarnings, isDeletedWithDatabase, withNewHistory } from '../protection/backup/histories.ts';
-import { missingDataConditions, searchWarnings } from '../protection/backup/missingData.ts';
+import { timeText } from '../protection/backup/catalog/backups.ts';
+import {
+  historyWarnings,
+  isDeletedWithDatabase,
+  withNewHistory,
+} from '../protection/backup/catalog/histories.ts';
+import { missingDataConditions, searchWarnings } from '../protection/backup/catalog/missingData.ts';
 import { backupCondition, backupSummary, backupWarnings } from '../protection/backup/status.ts';
 import { finish } from '../protection/restore/outcome.ts';
 import type { ActiveRestore } from '../protection/restore/types.ts';

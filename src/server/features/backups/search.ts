@@ -9,17 +9,21 @@ import { formatMoment, HOUR, type Millis, SECOND } from '../../../base/units.ts'
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
-import { storageNamesOf } from '../../../mongodb/effects/protection/backup/objects.ts';
-import { storageHosts } from '../../../mongodb/effects/protection/backup/storageHosts.ts';
-import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storages.ts';
+import { storageNamesOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
+import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
+import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import {
   gapWarnings,
   type SearchRange,
   searchRanges,
   uncertainPeriodsIn,
   uncertainPeriodWarning,
-} from '../../../mongodb/plan/protection/backup/searchRanges.ts';
-import { type Candidate, reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
+} from '../../../mongodb/plan/protection/backup/catalog/searchRanges.ts';
+import {
+  type Candidate,
+  reachOf,
+  selectBackup,
+} from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { supports } from '../../../protocol/features.ts';
 import { mostNotable, type SearchQuery, type SearchResult } from '../../../protocol/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';

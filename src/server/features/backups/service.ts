@@ -12,17 +12,20 @@ import {
   importBackup,
   type ListedBackup,
   withObjects,
-} from '../../../mongodb/effects/protection/backup/imports.ts';
-import { storageNamesOf } from '../../../mongodb/effects/protection/backup/objects.ts';
-import { storageHosts } from '../../../mongodb/effects/protection/backup/storageHosts.ts';
+} from '../../../mongodb/effects/protection/backup/catalog/imports.ts';
+import { storageNamesOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
+import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
 import {
   folderOf,
   identityOf,
   Storages,
   succeeded,
   withoutMarker,
-} from '../../../mongodb/effects/protection/backup/storages.ts';
-import { discoveredBackups, withOriginalNames } from '../../../mongodb/plan/protection/backup/discovery.ts';
+} from '../../../mongodb/effects/protection/backup/storage/storages.ts';
+import {
+  discoveredBackups,
+  withOriginalNames,
+} from '../../../mongodb/plan/protection/backup/catalog/discovery.ts';
 import { type PbmStorage, type StoredBackups, storageLocation } from '../../../protocol/pbm.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { backupsOn } from '../../objects/backups.ts';

@@ -1,7 +1,7 @@
 /** Lets the control plane reach a storage while no pod can, as in a new cluster that has only the bucket. */
 
 import { credentialsSecretOf } from '../../../model/kinds/storageTypes.ts';
-import type { LocalAccess } from '../../../mongodb/effects/protection/backup/storages.ts';
+import type { LocalAccess } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { managerOf } from '../../objects/managed.ts';
 
 export const LOCAL_ACCESS: LocalAccess = {

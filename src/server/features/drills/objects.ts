@@ -3,7 +3,7 @@ import type { Engine } from '../../../engine/engine.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { NewEvent, ObjectKey, Store, StoredObject } from '../../../engine/store.ts';
 import type { DrillSummary } from '../../../model/kinds/drill.ts';
-import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/objects.ts';
+import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { DRILLS_ANNOTATION, drillSummary } from '../../../mongodb/plan/protection/drill/summary.ts';
 import type { ApiDeps } from '../../deps.ts';
 

@@ -14,7 +14,7 @@ import {
   DRILL_FINALIZER,
   systemPasswordSecret,
 } from '../../../mongodb/effects/core/names.ts';
-import { databaseKeyOf, storageNamesOf } from '../../../mongodb/effects/protection/backup/objects.ts';
+import { databaseKeyOf, storageNamesOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../../mongodb/plan/protection/backup/desired.ts';
 import {
   concluded,

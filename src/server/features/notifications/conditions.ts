@@ -20,7 +20,7 @@ import { CERTIFICATE_RENEWAL, SPACE_WARNING } from '../../../mongodb/plan/core/l
 import { backUpText, scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
 import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
 import { desiredFrom, knownStatus } from '../../../mongodb/plan/index.ts';
-import type { ArchiveProblem } from '../../../mongodb/plan/protection/backup/archive.ts';
+import type { ArchiveProblem } from '../../../mongodb/plan/protection/backup/archive/archive.ts';
 import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { isFillingWarning } from '../../../mongodb/plan/status/diskReport.ts';

@@ -10,7 +10,7 @@ import { CANCEL_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../../mongodb/effects/core/operationObjects.ts';
 import { scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
 import { desiredFrom } from '../../../mongodb/plan/index.ts';
-import { isUnfinished } from '../../../mongodb/plan/protection/backup/catalog.ts';
+import { isUnfinished } from '../../../mongodb/plan/protection/backup/catalog/backups.ts';
 import type { Identity } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { authorizeDocument, authorizeTarget } from '../../objects/namespaceAccess.ts';

@@ -8,7 +8,7 @@ import { podHostName } from '../../../channel/dedicatedHosts.ts';
 import { validate } from '../../../model/index.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
 import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
-import { Storages } from '../../../mongodb/effects/protection/backup/storages.ts';
+import { Storages } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { Pods } from './pods.ts';
 
 const site = new PodSite();

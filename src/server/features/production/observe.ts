@@ -10,7 +10,7 @@ import { passwordFlaw } from '../../../model/kinds/storagePassword.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
-import { passwordSecretOf } from '../../../mongodb/effects/protection/backup/storages.ts';
+import { passwordSecretOf } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { type Group, isRouter } from '../../../mongodb/plan/core/topology.ts';
 import type { Desired } from '../../../mongodb/plan/core/types.ts';
 import { desiredFrom, groupsOf } from '../../../mongodb/plan/index.ts';

@@ -11,7 +11,7 @@ import {
   keySecretsOf,
   markerFileOf,
   withKeys,
-} from '../../../mongodb/effects/protection/backup/storages.ts';
+} from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import type { PbmStorage } from '../../../protocol/pbm.ts';
 import type { ApiDeps } from '../../deps.ts';
 

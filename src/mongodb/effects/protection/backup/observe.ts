@@ -11,7 +11,7 @@ import { worksWithPbm } from '../../../../model/kinds/storageTypes.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { storageLocation } from '../../../../protocol/pbm.ts';
 import type { Desired, State } from '../../../plan/index.ts';
-import { timeOf } from '../../../plan/protection/backup/catalog.ts';
+import { timeOf } from '../../../plan/protection/backup/catalog/backups.ts';
 import type {
   BackupRequest,
   MemberArchives,
@@ -20,10 +20,10 @@ import type {
 } from '../../../plan/protection/backup/types.ts';
 import { replicaSetKey } from '../../../plan/spec/nameClash.ts';
 import { CANCEL_ANNOTATION } from '../../core/names.ts';
-import { type BackupIndex, isBackupOf, sourceKeyOf, storageNamesOf } from './objects.ts';
-import { failuresOf } from './restoreMarks.ts';
-import { storageMarkersOf, storagePathsOf } from './storagePaths.ts';
-import { folderOf, type Storages, unreportedOf } from './storages.ts';
+import { type BackupIndex, isBackupOf, sourceKeyOf, storageNamesOf } from './catalog/objects.ts';
+import { failuresOf } from './catalog/restoreMarks.ts';
+import { storageMarkersOf, storagePathsOf } from './storage/storagePaths.ts';
+import { folderOf, type Storages, unreportedOf } from './storage/storages.ts';
 
 export interface BackupDeps {
   readonly agents: Agents;

@@ -5,13 +5,13 @@ import type { Engine } from '../../../../engine/engine.ts';
 import { isChangeOf, needsReconcile, type ObjectChanged } from '../../../../engine/informer.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import { isKind } from '../../../../engine/store.ts';
-import { isUnfinished } from '../../../plan/protection/backup/catalog.ts';
-import { detachedBackups } from './detachedBackups.ts';
-import { databaseKeyOf, sourceKeyOf, storageNamesOf } from './objects.ts';
+import { isUnfinished } from '../../../plan/protection/backup/catalog/backups.ts';
+import { detachedBackups } from './catalog/detachedBackups.ts';
+import { databaseKeyOf, sourceKeyOf, storageNamesOf } from './catalog/objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
-import { backupActivity, StorageChecks } from './storageChecks.ts';
-import { hostsOf, storageHosts } from './storageHosts.ts';
-import { identityOf, keySecretsOf, passwordSecretOf } from './storages.ts';
+import { backupActivity, StorageChecks } from './storage/storageChecks.ts';
+import { hostsOf, storageHosts } from './storage/storageHosts.ts';
+import { identityOf, keySecretsOf, passwordSecretOf } from './storage/storages.ts';
 
 export interface BackupEvents {
   secretChanged(name: string): void;

@@ -7,20 +7,20 @@ import { type PbmGoal, type PbmJob, storageLocation } from '../../../../protocol
 import type { SnapshotRepository } from '../../../../protocol/snapshot.ts';
 import { leavesMongodToPbm, recoveryLogin } from '../../../plan/core/activity/restore.ts';
 import type { StepOf } from '../../../plan/index.ts';
-import { discoveredBackups, ownBackup } from '../../../plan/protection/backup/discovery.ts';
-import { isDeletedWithDatabase } from '../../../plan/protection/backup/histories.ts';
+import { discoveredBackups, ownBackup } from '../../../plan/protection/backup/catalog/discovery.ts';
+import { isDeletedWithDatabase } from '../../../plan/protection/backup/catalog/histories.ts';
 import { backupState } from '../../../plan/protection/backup/state.ts';
 import type { ArchiveTarget, BackupStep, PbmTask } from '../../../plan/protection/backup/types.ts';
 import { command } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../core/names.ts';
 import { done, type EffectTable, type Work } from '../../core/work.ts';
-import { findEarlierData } from './earlierData.ts';
-import { createOwnBackup, searchStorage } from './laterBackups.ts';
-import { backupsAmong, hasSnapshots, isBackupOf } from './objects.ts';
-import { recordExpiry, recordPruning } from './retentionEvents.ts';
-import { storageHosts } from './storageHosts.ts';
-import { succeeded, usableOn } from './storages.ts';
+import { findEarlierData } from './catalog/earlierData.ts';
+import { createOwnBackup, searchStorage } from './catalog/laterBackups.ts';
+import { backupsAmong, hasSnapshots, isBackupOf } from './catalog/objects.ts';
+import { recordExpiry, recordPruning } from './catalog/retentionEvents.ts';
+import { storageHosts } from './storage/storageHosts.ts';
+import { succeeded, usableOn } from './storage/storages.ts';
 
 export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
   claimPbm: (work, { via, replace }) =>

@@ -9,7 +9,7 @@ import type { State } from '../../../plan/index.ts';
 import { rehearsalStatus } from '../../../plan/protection/rehearsal/status.ts';
 import type { RehearsalRequest } from '../../../plan/protection/rehearsal/types.ts';
 import { CANCEL_ANNOTATION } from '../../core/names.ts';
-import type { BackupIndex } from '../backup/objects.ts';
+import type { BackupIndex } from '../backup/catalog/objects.ts';
 
 export function buildsOf(agents: Agents, { members }: State): RehearsalRequest['builds'] {
   return Object.fromEntries(

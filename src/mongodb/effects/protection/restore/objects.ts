@@ -9,13 +9,13 @@ import { type DataSource, parseDuration } from '../../../../model/index.ts';
 import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/backup.ts';
 import type { PlannerInput } from '../../../plan/core/planner.ts';
 import { type Observed, type Plan, views } from '../../../plan/index.ts';
-import { adviceAfter } from '../../../plan/protection/backup/failedRestores.ts';
+import { adviceAfter } from '../../../plan/protection/backup/catalog/failedRestores.ts';
 import { collectionStatus } from '../../../plan/protection/collectionRestore/status.ts';
 import type { CollectionRequest } from '../../../plan/protection/collectionRestore/types.ts';
 import { sourceOf } from '../../../plan/protection/restore/source.ts';
 import { restoreStatus, statusWithoutUndo } from '../../../plan/protection/restore/status.ts';
 import type { RestoreRequest } from '../../../plan/protection/restore/types.ts';
-import { nextBase } from '../backup/restoreMarks.ts';
+import { nextBase } from '../backup/catalog/restoreMarks.ts';
 
 type Spec = Restore['spec'];
 

@@ -5,7 +5,7 @@ import type { StepOf } from '../../../plan/index.ts';
 import { command } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { done, type Work } from '../../core/work.ts';
-import { highestTermIn, listFolders } from '../backup/folders.ts';
+import { highestTermIn, listFolders } from '../backup/catalog/folders.ts';
 
 export async function findEarlierTerm(
   work: Work,

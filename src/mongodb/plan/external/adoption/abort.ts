@@ -2,7 +2,7 @@
 import { formatList } from '../../../../base/units.ts';
 import { isDataAccessUser } from '../../changes/users/dataAccess.ts';
 import type { Cluster } from '../../core/cluster.ts';
-import { ownsPbm } from '../../protection/backup/existingPbm.ts';
+import { ownsPbm } from '../../protection/backup/pbm/existingPbm.ts';
 import type { SharedSet } from './sharedSet.ts';
 
 /** The `w` to set again; null unless the default is still one that Belay has changed. */

@@ -11,7 +11,7 @@ import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.t
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { type Notice, warning } from '../../core/notices.ts';
-import { ownsPbm } from '../../protection/backup/existingPbm.ts';
+import { ownsPbm } from '../../protection/backup/pbm/existingPbm.ts';
 import { isMuchSmaller, OPTIONS_FIELD, pbmFinding, settingsFindings, uncopiedFindings } from './settings.ts';
 
 /** Everything else is compared. */

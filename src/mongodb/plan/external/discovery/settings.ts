@@ -7,7 +7,7 @@ import { managedKey } from '../../../../model/mongodb/managedKeys.ts';
 import { CACHE_SIZE } from '../../../../model/mongodb/runtimeSettings.ts';
 import { ENGINE_CONFIG, OPLOG_SIZE, UNUSABLE_OPTIONS } from '../../../../model/mongodb/serverOptions.ts';
 import type { EffectiveSettings, ExistingPbm } from '../../../../protocol/effectiveSettings.ts';
-import { REPLACE_FIELD } from '../../protection/backup/existingPbm.ts';
+import { REPLACE_FIELD } from '../../protection/backup/pbm/existingPbm.ts';
 import { warning, warnings } from './types.ts';
 
 export const OPTIONS_FIELD = 'spec.additionalMongodConfig';

@@ -13,9 +13,9 @@ import {
   wait,
 } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
-import { isArchiving, LAST_UPLOAD_LIMIT, lastUploaders } from './archive.ts';
-import { backupsOf } from './catalog.ts';
-import { continuedLag } from './coverage.ts';
+import { isArchiving, LAST_UPLOAD_LIMIT, lastUploaders } from './archive/archive.ts';
+import { continuedLag } from './archive/coverage.ts';
+import { backupsOf } from './catalog/backups.ts';
 import { pbmGoalsAcknowledged, planPbmGoals } from './goals.ts';
 import { backupState } from './state.ts';
 

@@ -7,10 +7,10 @@ import { silence } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { withFailure, withoutRetry } from '../../core/state.ts';
 import type { State } from '../../core/types.ts';
-import { foundInStorage, succeededStatus, timeText } from './catalog.ts';
-import { isPart, withPartTaken, withShardsStarted } from './clusterSnapshot.ts';
+import { foundInStorage, succeededStatus, timeText } from './catalog/backups.ts';
 import { inventoryOf } from './goals.ts';
-import { requestedLock } from './snapshotLock.ts';
+import { isPart, withPartTaken, withShardsStarted } from './snapshots/clusterSnapshot.ts';
+import { requestedLock } from './snapshots/snapshotLock.ts';
 import { backupState, FAILED_JOB, taskTarget, withBackup, withUsedStorage } from './state.ts';
 import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
 

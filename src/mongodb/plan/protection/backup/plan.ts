@@ -10,14 +10,23 @@ import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import { backingOff, type PlannerInput, soon } from '../../core/planner.ts';
 import { componentOf } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
-import { configTask, isRepeatedRepair, pbmStorageRefusal, profileTask, storageObstacle } from './config.ts';
-import { releaseSteps } from './continuous.ts';
-import { claimSteps } from './existingPbm.ts';
+import { releaseSteps } from './archive/continuous.ts';
+import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog/backups.ts';
+import { searchSteps } from './catalog/missingData.ts';
+import { archivePruning, expiredBackups, oplogPruning } from './catalog/retention.ts';
+import { creationSteps } from './catalog/schedules.ts';
+import { storageSearchSteps, unknownBackups } from './catalog/uncatalogued.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
 import { reportOf } from './jobs.ts';
-import { searchSteps } from './missingData.ts';
+import {
+  configTask,
+  isRepeatedRepair,
+  pbmStorageRefusal,
+  profileTask,
+  storageObstacle,
+} from './pbm/config.ts';
+import { claimSteps } from './pbm/existingPbm.ts';
 import { policyOf } from './policy.ts';
 import type { QueueInput } from './queue.ts';
 import {
@@ -28,13 +37,10 @@ import {
   otherWork,
   queueReason,
 } from './queue.ts';
-import { archivePruning, expiredBackups, oplogPruning } from './retention.ts';
-import { creationSteps } from './schedules.ts';
-import { requestedLock } from './snapshotLock.ts';
-import { failingUpload, isSnapshot, needsPbm, snapshotTask } from './snapshots.ts';
+import { requestedLock } from './snapshots/snapshotLock.ts';
+import { failingUpload, isSnapshot, needsPbm, snapshotTask } from './snapshots/snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
-import { storageSearchSteps, unknownBackups } from './uncatalogued.ts';
 
 export function planBackups(input: QueueInput, others: Plan): Plan {
   const { observed, desired, state, now } = input;

@@ -10,7 +10,8 @@ import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import { type ConditionDraft, type Notice, type StatusWarning, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { type ArchiveSummary, archiveObstacle, archiveSummary, oplogRunningOut } from './archive.ts';
+import { type ArchiveSummary, archiveObstacle, archiveSummary, oplogRunningOut } from './archive/archive.ts';
+import { archiveProblem } from './archive/coverage.ts';
 import {
   backupsOf,
   goodBackups,
@@ -23,28 +24,27 @@ import {
   timeOf,
   timeText,
   unfinishedBackups,
-} from './catalog.ts';
-import { clockWarnings, positionSummary } from './clockSkew.ts';
-import { bypassesPbm, configObstacle, failureOf, pbmStorageRefusal, storageObstacle } from './config.ts';
-import { archiveProblem } from './coverage.ts';
-import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
-import { foreignAgents } from './existingPbm.ts';
+} from './catalog/backups.ts';
+import { clockWarnings, positionSummary } from './catalog/clockSkew.ts';
+import { historyWarnings } from './catalog/histories.ts';
+import { lostRanges } from './catalog/lostRanges.ts';
+import { missingDataConditions, searchWarnings, sourceWarnings } from './catalog/missingData.ts';
+import { rangeEndOf, restorableRanges, withRange } from './catalog/ranges.ts';
+import { nextRenewal, renewalReason } from './catalog/renewal.ts';
+import { compareEnds, endPointOf } from './catalog/restorePoints.ts';
+import { failedRuns, finishedBackups, lastGoodRun } from './catalog/scheduleResults.ts';
+import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './catalog/schedules.ts';
 import { inventoryOf, isResharding, usesPbm } from './goals.ts';
-import { historyWarnings } from './histories.ts';
 import { reportOf, startedStatus } from './jobs.ts';
-import { lostRanges } from './lostRanges.ts';
-import { missingDataConditions, searchWarnings, sourceWarnings } from './missingData.ts';
 import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
-import { pbmPolicyRefusal } from './pbmVersions.ts';
+import { bypassesPbm, configObstacle, failureOf, pbmStorageRefusal, storageObstacle } from './pbm/config.ts';
+import { backupEncryptionWarnings, encryptionWarnings } from './pbm/encryption.ts';
+import { foreignAgents } from './pbm/existingPbm.ts';
+import { pbmPolicyRefusal } from './pbm/pbmVersions.ts';
 import { activeBackup, deletionTask } from './plan.ts';
 import { isContinuous } from './policy.ts';
 import { databaseObstacle, queueReason } from './queue.ts';
-import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
-import { nextRenewal, renewalReason } from './renewal.ts';
-import { compareEnds, endPointOf } from './restorePoints.ts';
-import { failedRuns, finishedBackups, lastGoodRun } from './scheduleResults.ts';
-import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
-import { stallLimitOf } from './snapshotLock.ts';
+import { stallLimitOf } from './snapshots/snapshotLock.ts';
 import {
   alwaysStalling,
   failingUpload,
@@ -56,7 +56,7 @@ import {
   snapshotRefusal,
   snapshotWait,
   stallAdvice,
-} from './snapshots.ts';
+} from './snapshots/snapshots.ts';
 import { backupState, isBackupAction } from './state.ts';
 import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
 

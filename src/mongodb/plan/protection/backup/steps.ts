@@ -22,19 +22,19 @@ import {
   unchanged,
 } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
-import { allStoredBackups, backupsOf, storageOf } from './catalog.ts';
-import { CLAIM_TARGET, claimSteps, withPbmClaim } from './existingPbm.ts';
+import { allStoredBackups, backupsOf, storageOf } from './catalog/backups.ts';
+import { isDeletedWithDatabase } from './catalog/histories.ts';
+import { withSearchResult } from './catalog/missingData.ts';
+import { withRenewal } from './catalog/renewal.ts';
+import { archivePruning, expiredBackups, oplogPruning } from './catalog/retention.ts';
+import { withBackupCreated } from './catalog/schedules.ts';
+import { withStorageSearched } from './catalog/uncatalogued.ts';
 import { inventoryOf } from './goals.ts';
-import { isDeletedWithDatabase } from './histories.ts';
-import { withSearchResult } from './missingData.ts';
+import { CLAIM_TARGET, claimSteps, withPbmClaim } from './pbm/existingPbm.ts';
 import { isContinuous, policyOf } from './policy.ts';
-import { withRenewal } from './renewal.ts';
-import { archivePruning, expiredBackups, oplogPruning } from './retention.ts';
-import { withBackupCreated } from './schedules.ts';
-import { requestedLock } from './snapshotLock.ts';
+import { requestedLock } from './snapshots/snapshotLock.ts';
 import { backupState, taskTarget, withBackup, withSentJob, withUsedStorage } from './state.ts';
 import type { BackupStep } from './types.ts';
-import { withStorageSearched } from './uncatalogued.ts';
 
 const COMMON = {
   ...NO_STATE_UPDATES,

@@ -8,18 +8,18 @@ import { leavesMongodToPbm, restoreOwnsPbm } from '../../core/activity/restore.t
 import { views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
-import { bypassesPbm, pbmStorageRefusal } from './config.ts';
-import { updateArchive, updatePbmUse } from './continuous.ts';
-import { leaveMixedDirectory } from './histories.ts';
+import { updateArchive, updatePbmUse } from './archive/continuous.ts';
+import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog/backups.ts';
+import { leaveMixedDirectory } from './catalog/histories.ts';
+import { updateBase, updateSchedules } from './catalog/schedules.ts';
+import { updateCatalogued } from './catalog/uncatalogued.ts';
 import { followJob, withResult } from './jobs.ts';
+import { bypassesPbm, pbmStorageRefusal } from './pbm/config.ts';
 import { policyOf } from './policy.ts';
 import { queueReason, waitedFor } from './queue.ts';
-import { updateBase, updateSchedules } from './schedules.ts';
-import { isSnapshot, needsPbm, snapshotRefusal } from './snapshots.ts';
+import { isSnapshot, needsPbm, snapshotRefusal } from './snapshots/snapshots.ts';
 import { backupState, isBackupAction, withBackup } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
-import { updateCatalogued } from './uncatalogued.ts';
 
 /** A queued backup that still cannot start after this long fails. */
 const START_DEADLINE: Millis = 2 * HOUR;

@@ -10,7 +10,7 @@ import { advanceQueue } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { causeOf } from '../backup/releasedCauses.ts';
+import { causeOf } from '../backup/catalog/releasedCauses.ts';
 import { describeSource } from '../restore/checks.ts';
 import { withMemoryRemedy } from '../restore/jobMemory.ts';
 import { hasPrimaries } from '../restore/members.ts';

@@ -3,8 +3,8 @@ import { drillInput, pbmBackup, scratchDatabase } from '../../../../../test/supp
 import { DAY, GIB, HOUR } from '../../../../base/units.ts';
 import { API_VERSION, validate } from '../../../../model/index.ts';
 import { drillPolicySchema } from '../../../../model/kinds/drill.ts';
-import { discoveredBackups } from '../backup/discovery.ts';
-import { cloneShape, selectBackup } from '../backup/selection.ts';
+import { discoveredBackups } from '../backup/catalog/discovery.ts';
+import { cloneShape, selectBackup } from '../backup/catalog/selection.ts';
 import { type DrillInput, planDrill, withCheck } from './plan.ts';
 import { advanceSchedule, withResult } from './summary.ts';
 

@@ -28,10 +28,10 @@ import {
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import type { HostFacts } from '../../../../protocol/facts.ts';
-import { timeOf, timeText } from '../backup/catalog.ts';
-import { blamesBackup } from '../backup/failedRestores.ts';
-import { causeOf } from '../backup/releasedCauses.ts';
-import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
+import { timeOf, timeText } from '../backup/catalog/backups.ts';
+import { blamesBackup } from '../backup/catalog/failedRestores.ts';
+import { causeOf } from '../backup/catalog/releasedCauses.ts';
+import { type Candidate, cloneShape, selectBackup } from '../backup/catalog/selection.ts';
 import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
 
 /** The scratch database may share a disk with production members, so a drill never takes the last of it. */

@@ -4,8 +4,8 @@ import { isHarmlessOption } from '../../../../model/mongodb/harmlessOptions.ts';
 import { seriesOf } from '../../../../model/mongodb/series.ts';
 import { ENCRYPTION } from '../../../../model/mongodb/serverOptions.ts';
 import { type Loose, listAt, mapAt, valueAt } from '../../../../model/schema/paths.ts';
+import { cloneShape } from '../backup/catalog/selection.ts';
 import { lostEncryption, withEncryption, withFileLayout, withOptions } from '../backup/fileLayout.ts';
-import { cloneShape } from '../backup/selection.ts';
 import type { RestoreProblem } from './checks.ts';
 
 interface Source {

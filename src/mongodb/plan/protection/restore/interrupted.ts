@@ -13,7 +13,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { ACCEPT_DATA_LOSS } from '../backup/missingData.ts';
+import { ACCEPT_DATA_LOSS } from '../backup/catalog/missingData.ts';
 import { endExclusion, finish, withHoldUpdated } from './outcome.ts';
 import { endPreparation } from './preparation.ts';
 import { followsOutcome, stagesOf } from './procedures.ts';

@@ -6,7 +6,7 @@ import { lacksVolume } from '../../core/damage.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
-import { backupsOf } from '../backup/catalog.ts';
+import { backupsOf } from '../backup/catalog/backups.ts';
 import { isContinuous } from '../backup/policy.ts';
 import { awaitsResume, hasPrimaries, isUnreachable, keptMember } from './members.ts';
 import { preparedDirectory } from './preparation.ts';

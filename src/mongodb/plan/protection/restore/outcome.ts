@@ -5,7 +5,7 @@ import { awaitsClone } from '../../core/activity/restore.ts';
 import { parseDirectory } from '../../core/backupDirectory.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { withNewHistory } from '../backup/histories.ts';
+import { withNewHistory } from '../backup/catalog/histories.ts';
 import { describeSource, formatTime, selects } from './checks.ts';
 import { contentNotes } from './contents.ts';
 import { keptBy, keptFor, withActive, withExpiry, withRestore } from './state.ts';

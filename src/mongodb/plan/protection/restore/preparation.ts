@@ -23,7 +23,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import { groupsOf, isRouter, memberHost } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { causeOf } from '../backup/releasedCauses.ts';
+import { causeOf } from '../backup/catalog/releasedCauses.ts';
 import { jobsAtOnce, withMemoryRemedy } from './jobMemory.ts';
 import { nextEpoch } from './memberData.ts';
 import { newConfig } from './members.ts';

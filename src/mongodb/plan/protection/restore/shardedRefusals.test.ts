@@ -8,7 +8,7 @@ import { backupPolicyProblems } from '../../../../model/kinds/backupRules.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { type Desired, desiredFrom, initialState, type State, views } from '../../index.ts';
-import { outdatedAgent, snapshotRefusal } from '../backup/snapshots.ts';
+import { outdatedAgent, snapshotRefusal } from '../backup/snapshots/snapshots.ts';
 import { restoreProblems } from './checks.ts';
 import { specForBackup } from './cloneSpec.ts';
 import { acceptRestore } from './method.ts';

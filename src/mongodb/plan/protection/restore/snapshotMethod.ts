@@ -7,7 +7,7 @@ import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
 import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
 import { type MemberView, majority } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { agentWithoutArchive } from '../backup/archive.ts';
+import { agentWithoutArchive } from '../backup/archive/archive.ts';
 import type { RestoreProblem } from './checks.ts';
 import {
   availableMemory,

@@ -5,7 +5,7 @@ import type { Bytes, Millis } from '../../../../base/units.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { ComponentKey } from '../../core/topology.ts';
-import { endPointOf, startPointOf, uncertainPeriodsOf } from '../backup/restorePoints.ts';
+import { endPointOf, startPointOf, uncertainPeriodsOf } from '../backup/catalog/restorePoints.ts';
 import type { BackupRequest } from '../backup/types.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 

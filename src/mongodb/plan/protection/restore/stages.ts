@@ -18,8 +18,8 @@ import {
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { isArchiving, lastUploaders } from '../backup/archive.ts';
-import { backupsOf } from '../backup/catalog.ts';
+import { isArchiving, lastUploaders } from '../backup/archive/archive.ts';
+import { backupsOf } from '../backup/catalog/backups.ts';
 import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
 import {
   founderOf,

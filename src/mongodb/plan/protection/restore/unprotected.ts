@@ -4,7 +4,7 @@ import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { isContinuous } from '../backup/policy.ts';
-import { snapshotWait, stallAdvice } from '../backup/snapshots.ts';
+import { snapshotWait, stallAdvice } from '../backup/snapshots/snapshots.ts';
 import { awaitsResume, isUnreachable } from './members.ts';
 
 /** If its replica set has no primary, a member with a reachable agent is expected to start on the restored data. */

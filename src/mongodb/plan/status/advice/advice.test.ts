@@ -6,7 +6,7 @@ import { mongodbStatusSchema } from '../../../../model/kinds/mongodbStatus.ts';
 import { remedyCommand } from '../../../../model/remedies/remedy.ts';
 import type { ProcessFacts } from '../../../../protocol/facts.ts';
 import { scopeOf } from '../../core/remedyScope.ts';
-import { timeText } from '../../protection/backup/catalog.ts';
+import { timeText } from '../../protection/backup/catalog/backups.ts';
 import { status } from '../status.ts';
 
 const exited = {

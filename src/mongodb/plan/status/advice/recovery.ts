@@ -17,11 +17,16 @@ import type { MemberFailure, MemberState } from '../../core/types.ts';
 import { FORCE_MANUALLY } from '../../external/adoption/checks.ts';
 import { sharedSetOf } from '../../external/adoption/sharedSet.ts';
 import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
-import { allStoredBackups, backupsOf, goodBackups, storedBackups } from '../../protection/backup/catalog.ts';
-import { remedyTargetOf } from '../../protection/backup/missingData.ts';
+import {
+  allStoredBackups,
+  backupsOf,
+  goodBackups,
+  storedBackups,
+} from '../../protection/backup/catalog/backups.ts';
+import { remedyTargetOf } from '../../protection/backup/catalog/missingData.ts';
+import { rangeEndOf, withRange } from '../../protection/backup/catalog/ranges.ts';
+import { byReach, hasOplog, reachOf } from '../../protection/backup/catalog/selection.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
-import { rangeEndOf, withRange } from '../../protection/backup/ranges.ts';
-import { byReach, hasOplog, reachOf } from '../../protection/backup/selection.ts';
 import { backupState } from '../../protection/backup/state.ts';
 
 /**

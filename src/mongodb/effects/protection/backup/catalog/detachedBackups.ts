@@ -1,0 +1,153 @@
+/** Reconciles the Backups that no database does: those whose source is gone, and deleted ones that PBM has released. */
+
+import { asBelayError } from '../../../../../base/error.ts';
+import { HOUR, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
+import { keyOf } from '../../../../../engine/informer.ts';
+import type { Reconciler } from '../../../../../engine/provider.ts';
+import type { StoredObject } from '../../../../../engine/store.ts';
+import type { StorageCommand, StorageResult } from '../../../../../protocol/pbm.ts';
+import type { State } from '../../../../plan/index.ts';
+import { isUnfinished, timeText, withChecks } from '../../../../plan/protection/backup/catalog/backups.ts';
+import {
+  withListedRange,
+  withRange,
+  withReplayLimit,
+} from '../../../../plan/protection/backup/catalog/ranges.ts';
+import { withoutFuture } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+import { expiryOf } from '../../../../plan/protection/backup/catalog/retention.ts';
+import { completeStatus } from '../../../../plan/protection/backup/status.ts';
+import type { BackupStatus } from '../../../../plan/protection/backup/types.ts';
+import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../../../core/names.ts';
+import type { ReconcilerDeps } from '../observe.ts';
+import { storageHosts } from '../storage/storageHosts.ts';
+import { succeeded } from '../storage/storages.ts';
+import { backupsAmong, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
+import { failuresOf, updateMarks } from './restoreMarks.ts';
+import { recordExpiry } from './retentionEvents.ts';
+
+const RETRY: Millis = 15 * SECOND;
+const DELETE_LIMIT: Millis = 5 * MINUTE;
+
+export const detachedBackups = (deps: ReconcilerDeps): Reconciler => ({
+  kind: 'Backup',
+  reconcile: (uid) => reconcile(deps, uid),
+  drop: () => {},
+});
+
+async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | null> {
+  const { informer, store, clock, backupIndex } = deps;
+  const backup = informer.byUid(uid, 'Backup');
+  const fence = deps.fenceOf(uid);
+  if (backup === null || fence === null) return null;
+  if (await updateMarks(store, backupIndex, backup)) return null;
+  const status = backup.status ?? {};
+  const database = informer.get(databaseKeyOf(backup)) ?? (await store.get(databaseKeyOf(backup)));
+  const attached = database !== null && isBackupOf(backup, database);
+  if (attached && status.state !== 'Deleting') return null;
+  const key = keyOf(backup);
+  const deleting = backup.metadata.deletionTimestamp !== null;
+  const report = (value: Partial<BackupStatus>): Promise<unknown> =>
+    store.commit({ fence, status: [{ key, uid, value: completeStatus(value, deleting) }] });
+  const neededBy = backupIndex.neededBy(backup);
+  if (deleting) {
+    const writer = attached && (await writesTo(deps, database, backup)) ? database : null;
+    const obstacle =
+      neededBy === null
+        ? (pruneWait(backup, writer) ?? (await deleteFiles(deps, backup, writer !== null)))
+        : `${neededBy} needs it`;
+    if (obstacle === null)
+      await store.commit({ fence, releases: [{ key, uid, finalizer: BACKUP_FINALIZER }] });
+    else await report({ ...status, message: `deletion is pending: ${obstacle}` });
+    return obstacle === null ? null : clock.now() + RETRY;
+  }
+  const expiry = isLastBase(deps, backup)
+    ? Number.POSITIVE_INFINITY
+    : expiryOf({ spec: backup.spec, status });
+  if (expiry <= clock.now() && neededBy === null) {
+    await recordExpiry(deps, backup, backup);
+    await store.update(key, { delete: true }, backup.metadata.resourceVersion);
+  } else await report(detachedStatus(deps, backup));
+  return Number.isFinite(expiry) ? Math.min(Math.max(expiry, clock.now() + RETRY), clock.now() + HOUR) : null;
+}
+
+/** The newest good snapshot of a recovery window may be the only way to the last writes, so it does not expire. */
+function isLastBase({ backupIndex }: ReconcilerDeps, backup: StoredObject<'Backup'>): boolean {
+  if (!backup.status?.continuous || backup.spec.expireAfter === undefined) return false;
+  const last = backupIndex
+    .backupsNaming(databaseKeyOf(backup))
+    .findLast(
+      ({ status }) =>
+        status?.continuous && status.phase === 'Ready' && status.destination === backup.status?.destination,
+    );
+  return last?.metadata.uid === backup.metadata.uid;
+}
+
+/** The database still saves backups and oplog in the folder of this backup. */
+async function writesTo(
+  { store }: ReconcilerDeps,
+  database: StoredObject,
+  { status }: StoredObject<'Backup'>,
+): Promise<boolean> {
+  const state = (await store.loadState(database.metadata.uid))?.value as State | undefined;
+  return state === undefined || state.backupPrefix === status?.prefix;
+}
+
+function detachedStatus(
+  { informer, clock }: ReconcilerDeps,
+  backup: StoredObject<'Backup'>,
+): Partial<BackupStatus> {
+  const status = backup.status ?? {};
+  const { namespace, uid, annotations } = backup.metadata;
+  if (!isUnfinished(status)) {
+    const storage = informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' });
+    const checks = storage?.status ?? {};
+    const known = { uid, status, ...failuresOf(backup) };
+    const listed = checks.findings?.find((finding) => finding.uid === uid);
+    const range = withoutFuture(withListedRange(status, listed), status, clock.now());
+    return withRange(withChecks(known, checks), withReplayLimit(range, known));
+  }
+  const message = `MongoDB ${namespace}/${databaseKeyOf(backup).name} does not exist`;
+  return annotations[CANCEL_ANNOTATION] === undefined && status.state !== 'Running'
+    ? { state: 'Waiting', message }
+    : { ...status, state: 'Cancelled', message, finishedAt: timeText(clock.now()) };
+}
+
+/** A prune locks the repository, which a running snapshot needs between its two passes. */
+function pruneWait(backup: StoredObject<'Backup'>, database: StoredObject<'MongoDB'> | null): string | null {
+  const { running, member } = database?.status?.backup ?? {};
+  return hasSnapshots([backup]) && member !== undefined ? `waiting for snapshot ${running}` : null;
+}
+
+/** Returns the error, if any. The oplog in a folder that is no longer in use goes with its last backup. */
+async function deleteFiles(
+  { storages, backupIndex }: ReconcilerDeps,
+  backup: StoredObject<'Backup'>,
+  inUse: boolean,
+): Promise<string | null> {
+  const { storage: name, prefix, pbmName } = backup.status ?? {};
+  if (name === undefined || prefix === undefined || pbmName === undefined) return null;
+  const { namespace } = backup.metadata;
+  const users = backupIndex.usersOf({ namespace, name });
+  const hosts = storageHosts({ users, backups: [backup] });
+  try {
+    const storage = await storages.resolve(namespace, name, prefix);
+    const others = backupsAmong(users).filter(({ status }) => status?.prefix === prefix);
+    const folder = { storage, ...(hasSnapshots(others) && { snapshots: {} }) };
+    const access = hasSnapshots([backup]) && { snapshots: await storages.snapshotAccess(namespace, name) };
+    const run = (command: StorageCommand): Promise<StorageResult> =>
+      storages.run(command, hosts, DELETE_LIMIT);
+    const deleted = await run({ kind: 'deleteBackup', storage, backup: pbmName, ...access });
+    // The repository goes with the last snapshot, even if its password is lost.
+    if (!inUse && (deleted.ok || (access && !deleted.pending))) {
+      const { found } = succeeded(await run({ kind: 'list', ...folder }));
+      if (found.every(({ backups }) => backups.length === 0)) {
+        succeeded(await run({ kind: 'purge', ...folder }));
+        return null;
+      }
+    }
+    succeeded(deleted);
+    return null;
+  } catch (failure) {
+    return asBelayError(failure).message;
+  }
+}

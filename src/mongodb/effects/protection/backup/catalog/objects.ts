@@ -1,0 +1,180 @@
+/** Backup and Restore objects, and how they relate to databases. */
+
+import type { Informer, ObjectChanged } from '../../../../../engine/informer.ts';
+import type { ObjectKey, StoredObject } from '../../../../../engine/store.ts';
+import { isKind } from '../../../../../engine/store.ts';
+
+/** The objects that name a BackupStorage. */
+export type StorageUser = StoredObject<'MongoDB' | 'Backup'>;
+/** The objects that restore from a Backup. */
+type Reader = StoredObject<'MongoDB' | 'Restore'>;
+
+export const backupsAmong = (users: readonly StorageUser[]): readonly StoredObject<'Backup'>[] =>
+  users.filter((user) => user.kind === 'Backup');
+
+export const hasSnapshots = (backups: readonly StoredObject<'Backup'>[]): boolean =>
+  backups.some((backup) => backup.spec.type === 'snapshot');
+
+/** The MongoDB that a Backup, Restore, RestoreDrill or Rehearsal names. */
+export function databaseKeyOf(
+  object: StoredObject<'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal'>,
+): ObjectKey<'MongoDB'> {
+  const { name, namespace } = { namespace: undefined, ...object.spec.mongodbResourceRef };
+  return { kind: 'MongoDB', namespace: namespace ?? object.metadata.namespace, name };
+}
+
+/** The Backup that a Restore or a MongoDB's dataSource names. */
+export function sourceKeyOf({ kind, metadata, spec }: Reader): ObjectKey<'Backup'> | null {
+  if (kind === 'Restore') {
+    const { backup, backupNamespace } = spec;
+    return backup === undefined
+      ? null
+      : { kind: 'Backup', namespace: backupNamespace ?? metadata.namespace, name: backup };
+  }
+  const { dataSource } = spec;
+  return dataSource === undefined
+    ? null
+    : { kind: 'Backup', namespace: dataSource.namespace ?? metadata.namespace, name: dataSource.backup };
+}
+
+type Named = Pick<ObjectKey, 'namespace' | 'name'>;
+const pathOf = ({ namespace, name }: Named): string => `${namespace}/${name}`;
+
+/** A database does not inherit the backups of an earlier one with its name. */
+export const isBackupOf = (backup: StoredObject<'Backup'>, { metadata }: StoredObject): boolean =>
+  pathOf(databaseKeyOf(backup)) === pathOf(metadata) &&
+  (backup.status?.source?.uid ?? metadata.uid) === metadata.uid;
+
+/** An older one was meant for an earlier database with this name. */
+export const isRehearsalOf = (rehearsal: StoredObject<'Rehearsal'>, { metadata }: StoredObject): boolean =>
+  pathOf(databaseKeyOf(rehearsal)) === pathOf(metadata) &&
+  rehearsal.metadata.creationTimestamp >= metadata.creationTimestamp;
+
+export function storageNamesOf(database: StoredObject<'MongoDB'>): readonly string[] {
+  const { backup } = database.spec;
+  return backup?.enabled === true
+    ? [backup.storage, ...backup.schedules.flatMap(({ storage }) => storage ?? [])]
+    : [];
+}
+
+/** The Restore or MongoDB among `readers` that has yet to prove its restore of a backup. */
+export function dependentOf(
+  backup: Named,
+  readers: readonly Reader[],
+  find: (key: ObjectKey<'MongoDB'>) => StoredObject<'MongoDB'> | null,
+): Reader | undefined {
+  const own = readers.filter((reader) => {
+    const source = sourceKeyOf(reader);
+    const safety =
+      reader.kind === 'Restore' ? { ...reader.metadata, name: reader.status?.safetyBackup ?? '' } : null;
+    return [source, safety].some((key) => key !== null && pathOf(key) === pathOf(backup));
+  });
+  const wasRestored = ({ metadata }: StoredObject): boolean =>
+    own.some(
+      (reader) =>
+        reader.kind === 'Restore' &&
+        pathOf(databaseKeyOf(reader)) === pathOf(metadata) &&
+        reader.metadata.creationTimestamp >= metadata.creationTimestamp &&
+        reader.status?.state === 'Succeeded',
+    );
+  return own.find((reader) => {
+    const target = reader.kind === 'Restore' ? find(databaseKeyOf(reader)) : reader;
+    if (target === null || target.metadata.deletionTimestamp !== null) return false;
+    if (reader.kind === 'Restore')
+      return !['Succeeded', 'Failed'].includes(reader.status?.state ?? 'Waiting');
+    return target.status?.phase !== 'Ready' && !wasRestored(target);
+  });
+}
+
+export const describeObject = ({ kind, metadata }: StoredObject): string => `${kind} ${pathOf(metadata)}`;
+
+/** For users of the backup's namespace, who may have no access to the dependent's. An admin can find it by its uid. */
+export const describeDependent = (dependent: StoredObject, { namespace }: Named): string =>
+  dependent.metadata.namespace === namespace
+    ? describeObject(dependent)
+    : `a ${dependent.kind} in another namespace (uid ${dependent.metadata.uid})`;
+
+/** The members of each kind of group. */
+interface Relations {
+  Backup: StoredObject<'Backup'>;
+  Restore: StoredObject<'Restore'>;
+  Rehearsal: StoredObject<'Rehearsal'>;
+  storage: StorageUser;
+  source: Reader;
+}
+
+/** Looks up related objects in memory, at no cost to databases without backups. */
+export class BackupIndex {
+  readonly #informer: Informer;
+  readonly #groups = new Map<string, Map<string, StoredObject>>();
+
+  constructor(informer: Informer) {
+    this.#informer = informer;
+    informer.onChange((change) => this.#update(change));
+    for (const kind of ['MongoDB', 'Backup', 'Restore', 'Rehearsal'])
+      for (const after of informer.all(kind)) this.#update({ before: null, after });
+  }
+
+  /** Including those of earlier databases with this name. */
+  backupsNaming(database: Named): readonly StoredObject<'Backup'>[] {
+    return this.#group('Backup', database);
+  }
+
+  restoresOf(database: StoredObject): readonly StoredObject<'Restore'>[] {
+    return this.#group('Restore', database.metadata);
+  }
+
+  restoresFrom(backup: StoredObject): readonly StoredObject<'Restore'>[] {
+    return this.#group('source', backup.metadata).filter((reader) => reader.kind === 'Restore');
+  }
+
+  rehearsalsOf(database: StoredObject): readonly StoredObject<'Rehearsal'>[] {
+    return this.#group('Rehearsal', database.metadata).filter((each) => isRehearsalOf(each, database));
+  }
+
+  usersOf(storage: Named): readonly StorageUser[] {
+    return this.#group('storage', storage);
+  }
+
+  neededBy({ metadata }: StoredObject): string | null {
+    const dependent = dependentOf(metadata, this.#group('source', metadata), (key) =>
+      this.#informer.get(key),
+    );
+    return dependent === undefined ? null : describeDependent(dependent, metadata);
+  }
+
+  /** Oldest first. */
+  #group<Relation extends keyof Relations>(relation: Relation, of: Named): readonly Relations[Relation][] {
+    const order = ({ metadata }: StoredObject): string => `${metadata.creationTimestamp} ${metadata.name}`;
+    const group = [...(this.#groups.get(`${relation}/${pathOf(of)}`)?.values() ?? [])];
+    return (group as Relations[Relation][]).sort((a, b) => (order(a) < order(b) ? -1 : 1));
+  }
+
+  #update({ before, after }: ObjectChanged): void {
+    if (before !== null)
+      for (const key of groupsOf(before)) {
+        this.#groups.get(key)?.delete(before.metadata.uid);
+        if (this.#groups.get(key)?.size === 0) this.#groups.delete(key);
+      }
+    if (after !== null)
+      for (const key of groupsOf(after))
+        this.#groups.set(key, (this.#groups.get(key) ?? new Map()).set(after.metadata.uid, after));
+  }
+}
+
+function groupsOf(object: StoredObject): readonly string[] {
+  const storage = (name: string): string => `storage/${object.metadata.namespace}/${name}`;
+  if (isKind(object, 'Backup')) {
+    const name = object.status?.storage ?? object.spec.storage;
+    return [`Backup/${pathOf(databaseKeyOf(object))}`, ...(name === undefined ? [] : [storage(name)])];
+  }
+  if (isKind(object, 'Rehearsal')) return [`Rehearsal/${pathOf(databaseKeyOf(object))}`];
+  if (!isKind(object, 'MongoDB') && !isKind(object, 'Restore')) return [];
+  const source = sourceKeyOf(object);
+  return [
+    ...(object.kind === 'Restore'
+      ? [`Restore/${pathOf(databaseKeyOf(object))}`]
+      : storageNamesOf(object).map(storage)),
+    ...(source === null ? [] : [`source/${pathOf(source)}`]),
+  ];
+}

@@ -1,0 +1,129 @@
+/** Marks the backups whose contents or saved oplog made a restore fail. */
+import { pointOf } from '../../../../../base/oplogPosition.ts';
+import type { Millis } from '../../../../../base/units.ts';
+import { type Informer, keyOf } from '../../../../../engine/informer.ts';
+import type { ObjectKey, Store, StoredObject } from '../../../../../engine/store.ts';
+import type { RestoreCause } from '../../../../../model/kinds/restoreCause.ts';
+import {
+  correctedMark,
+  type MarkedBackup,
+  markAfter,
+  misplacedBlame,
+  type RestoreMark,
+  type RestoreResult,
+  withFailure,
+} from '../../../../plan/protection/backup/catalog/failedRestores.ts';
+import { startPointOf } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+import { selectBackup } from '../../../../plan/protection/backup/catalog/selection.ts';
+import type { BackupRequest } from '../../../../plan/protection/backup/types.ts';
+import { DRILL_FAILURE_ANNOTATION } from '../../../core/names.ts';
+import { type BackupIndex, databaseKeyOf } from './objects.ts';
+
+const ANNOTATION = 'belay.dev/restore-result';
+
+type Backup = StoredObject<'Backup'>;
+
+const marked = ({ status }: Backup): MarkedBackup => ({
+  restoreTo: startPointOf(status ?? {}).time,
+  continuous: status?.continuous === true,
+});
+
+function markOf(backup: Backup): RestoreMark | undefined {
+  const text = backup.metadata.annotations[ANNOTATION];
+  return text === undefined ? undefined : correctedMark(JSON.parse(text), marked(backup));
+}
+
+export function failuresOf(
+  backup: Backup,
+): Pick<BackupRequest, 'drillFailure' | 'restoreFailure' | 'replayLimit' | 'damageFoundAt'> {
+  const { failure, replayLimit, damageFoundAt } = markOf(backup) ?? {};
+  const drillFailure = backup.metadata.annotations[DRILL_FAILURE_ANNOTATION];
+  return {
+    drillFailure: drillFailure && misplacedBlame(drillFailure) ? undefined : drillFailure,
+    restoreFailure: failure?.message,
+    replayLimit,
+    damageFoundAt,
+  };
+}
+
+const isStored = ({ metadata }: Backup, mark: RestoreMark | undefined): boolean =>
+  JSON.stringify(mark) === metadata.annotations[ANNOTATION];
+
+async function saveMark(store: Store, backup: Backup, mark: RestoreMark | undefined): Promise<void> {
+  if (isStored(backup, mark)) return;
+  const { annotations, resourceVersion } = backup.metadata;
+  const changed = { ...annotations, [ANNOTATION]: JSON.stringify(mark) };
+  await store.update(keyOf(backup), { annotations: changed }, resourceVersion);
+}
+
+/** The users of another namespace can only read the backup, so their restores do not count. */
+function resultsOf(index: BackupIndex, backup: Backup): readonly RestoreResult[] {
+  const { namespace, creationTimestamp } = backup.metadata;
+  return index
+    .restoresFrom(backup)
+    .filter(
+      ({ metadata }) => metadata.namespace === namespace && metadata.creationTimestamp >= creationTimestamp,
+    )
+    .map(({ metadata: { name }, spec, status }) => ({
+      name,
+      spec,
+      time: pointOf(spec)?.time ?? 0,
+      restoreTo: marked(backup).restoreTo,
+      status: status ?? {},
+    }));
+}
+
+/** The other backups that the same saved oplog continues. */
+const sharingOplog = (index: BackupIndex, backup: Backup): readonly Backup[] =>
+  index
+    .backupsNaming(databaseKeyOf(backup))
+    .filter(
+      ({ metadata, status }) =>
+        metadata.uid !== backup.metadata.uid &&
+        metadata.namespace === backup.metadata.namespace &&
+        status?.restoreTo !== undefined &&
+        status.destination === backup.status?.destination &&
+        status.continuous === backup.status?.continuous,
+    );
+
+/** Applies the results of the backup's restores, also to the backups that share its oplog. Returns whether it has changed. */
+export async function updateMarks(store: Store, index: BackupIndex, backup: Backup): Promise<boolean> {
+  const markWith = (target: Backup, others: readonly RestoreResult[]): RestoreMark | undefined =>
+    markAfter(markOf(target), marked(target), [
+      ...resultsOf(index, target).map((result) => ({ ...result, own: true })),
+      ...others.map((result) => ({ ...result, own: false })),
+    ]);
+  const mark = markWith(backup, []);
+  if (isStored(backup, mark)) return false;
+  // The backup's own mark is saved last, so that an interrupted update is repeated.
+  const results = resultsOf(index, backup);
+  for (const other of sharingOplog(index, backup)) await saveMark(store, other, markWith(other, results));
+  await saveMark(store, backup, mark);
+  return true;
+}
+
+/** Marks a snapshot whose files a job has found damaged, if no Restore records that job. */
+export async function markDamaged(
+  store: Store,
+  key: ObjectKey<'Backup'>,
+  { code }: RestoreCause,
+  message: string,
+  now: Millis,
+): Promise<void> {
+  const backup = code === 'BackupUnusable' || code === 'RepositoryDamaged' ? await store.get(key) : null;
+  if (backup === null) return;
+  const mark = { ...markOf(backup), at: now, damageFoundAt: now };
+  await saveMark(store, backup, code === 'BackupUnusable' ? withFailure(mark, message, 0) : mark);
+}
+
+/** The newest other backup of the same database that has no problem and reaches `time`. */
+export function nextBase(informer: Informer, backup: Backup, time: number | undefined): string | undefined {
+  const source = backup.status?.source;
+  const others = [...informer.all('Backup')].flatMap(({ metadata: { name, namespace }, status }) =>
+    namespace === backup.metadata.namespace && name !== backup.metadata.name && status && !status.problem
+      ? { name, status }
+      : [],
+  );
+  const chosen = source && selectBackup(others, { database: source.name, uid: source.uid, time });
+  return chosen?.ok ? chosen.value.name : undefined;
+}

@@ -1,0 +1,40 @@
+/** Events for the deletions by retention. Each is written before its deletion, so that a crash cannot hide one. */
+import { formatMoment, type Millis } from '../../../../../base/units.ts';
+import type { StoredObject } from '../../../../../engine/store.ts';
+import type { ReconcilerDeps } from '../observe.ts';
+
+type Deps = Pick<ReconcilerDeps, 'store' | 'clock'>;
+
+async function record(
+  { store, clock }: Deps,
+  { kind, metadata }: StoredObject,
+  reason: string,
+  message: string,
+): Promise<void> {
+  const { namespace, name, uid } = metadata;
+  await store.commit({
+    events: [{ namespace, regarding: { kind, name, uid }, type: 'Normal', reason, message, at: clock.now() }],
+  });
+}
+
+export function recordExpiry(
+  deps: Deps,
+  subject: StoredObject,
+  { metadata, status }: StoredObject<'Backup'>,
+): Promise<void> {
+  const contents = status?.restoreTo ? `with data as of ${status.restoreTo}` : 'which did not succeed';
+  return record(deps, subject, 'BackupExpired', `retention deletes backup ${metadata.name}, ${contents}`);
+}
+
+export const recordPruning = (
+  deps: Deps,
+  database: StoredObject,
+  directory: string,
+  olderThan: Millis,
+): Promise<void> =>
+  record(
+    deps,
+    database,
+    'OplogExpired',
+    `retention deletes the oplog before ${formatMoment(olderThan)} in ${directory}`,
+  );

@@ -1,0 +1,45 @@
+/** pbm-agent outlives its agent, so a backup can finish without a report. Only the storage then knows of it. */
+import { type Millis, SECOND } from '../../../../../base/units.ts';
+import type { StoredObject } from '../../../../../engine/store.ts';
+import type { PbmBackup } from '../../../../../protocol/pbm.ts';
+import { timeOf } from '../../../../plan/protection/backup/catalog/backups.ts';
+import type { UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
+
+const CLOCK_SKEW: Millis = 5 * SECOND;
+
+/** It has started, and either was given up or runs in a database that cannot report it. */
+export function mayHaveFinished(
+  backup: StoredObject<'Backup'>,
+  database: StoredObject<'MongoDB'> | null,
+): boolean {
+  const { state, startedAt } = backup.status ?? {};
+  if (startedAt === undefined || backup.metadata.deletionTimestamp !== null) return false;
+  const conditions = database?.status?.conditions ?? [];
+  const silent = conditions.some(({ type, reason }) => type === 'BackupReady' && reason === 'NoPrimary');
+  return state === 'Failed' || (state === 'Running' && silent);
+}
+
+/** `known` are all Backups of the folder. One whose name was never reported is recognised by its type and start. */
+export function unreportedBackups(
+  candidates: readonly StoredObject<'Backup'>[],
+  known: readonly StoredObject<'Backup'>[],
+  stored: readonly PbmBackup[],
+): readonly UnreportedBackup[] {
+  const claimed = new Set(known.map((backup) => backup.status?.pbmName));
+  return candidates.flatMap((candidate) => {
+    const { pbmName, startedAt, finishedAt } = candidate.status ?? {};
+    const matches = (backup: PbmBackup): boolean =>
+      pbmName === undefined
+        ? !claimed.has(backup.name) &&
+          backup.type === candidate.spec.type &&
+          backup.startedAt >= timeOf(startedAt) - CLOCK_SKEW &&
+          (finishedAt === undefined || backup.startedAt < timeOf(finishedAt))
+        : backup.name === pbmName;
+    const metadata = stored.find(
+      (backup) => backup.state === 'succeeded' && !backup.problem && matches(backup),
+    );
+    if (metadata === undefined) return [];
+    claimed.add(metadata.name);
+    return { uid: candidate.metadata.uid, metadata };
+  });
+}

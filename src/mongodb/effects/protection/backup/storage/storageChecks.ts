@@ -1,0 +1,386 @@
+/** Checks that a BackupStorage is writable and still holds its backups: when it changes, after a backup, and periodically. */
+
+import { asBelayError } from '../../../../../base/error.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
+import { keyOf } from '../../../../../engine/informer.ts';
+import type { Reconciler } from '../../../../../engine/provider.ts';
+import { withTransitionTimes } from '../../../../../engine/status.ts';
+import type { StoredObject } from '../../../../../engine/store.ts';
+import { lacks, supports } from '../../../../../protocol/features.ts';
+import type { PbmStorage, ResticTrial, StorageResult, StoredBackups } from '../../../../../protocol/pbm.ts';
+import {
+  isUnfinished,
+  timeOf,
+  timeText,
+  wasCompleted,
+} from '../../../../plan/protection/backup/catalog/backups.ts';
+import { listedRangeOf } from '../../../../plan/protection/backup/catalog/ranges.ts';
+import { compareEnds } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+import { NOT_MOUNTED, notMountedText } from '../../../../plan/protection/backup/mounts.ts';
+import type { StorageFinding } from '../../../../plan/protection/backup/types.ts';
+import { backupsAmong, databaseKeyOf, hasSnapshots, type StorageUser } from '../catalog/objects.ts';
+import { mayHaveFinished, unreportedBackups } from '../catalog/unreportedBackups.ts';
+import type { ReconcilerDeps } from '../observe.ts';
+import { flawOf, snapshotVerdict, wasPasswordInUse } from '../snapshots/storageSnapshots.ts';
+import { storageHosts } from './storageHosts.ts';
+import { type Survey, surveyStorage } from './storageIdentity.ts';
+import { CHECK_INTERVAL, FolderListings, type Listing } from './storageListings.ts';
+import {
+  identityOf,
+  markerFileOf,
+  passwordSecretOf,
+  succeeded,
+  unreportedOf,
+  withoutMarker,
+} from './storages.ts';
+
+const RETRY_INTERVAL: Millis = 15 * SECOND;
+/** The agent remembers what a listing has read, so the next attempt continues from there. */
+const LIST_LIMIT: Millis = 5 * MINUTE;
+/** A check waits this long for all its listings. After that, it only spaces their starts. */
+const LIST_WAIT: Millis = 10 * SECOND;
+const LIST_SPACING: Millis = 250;
+const NO_HOST = 'no connected host of their database is known to see the storage';
+const IN_RESTORE = 'RestoreInProgress';
+
+/** A listing, without the Backups that were deleted since, and with those that it did not look for. */
+type FolderResult = Listing & { readonly unchecked: readonly string[] };
+
+export class StorageChecks implements Reconciler {
+  readonly kind = 'BackupStorage';
+  readonly #deps: ReconcilerDeps;
+  readonly #wake: (uid: string) => void;
+  /** Both by storage uid. */
+  readonly #listings = new Map<string, FolderListings>();
+  readonly #surveys = new Map<
+    string,
+    { readonly inputs: string; readonly at: Millis; readonly survey: Survey }
+  >();
+
+  constructor(deps: ReconcilerDeps, wake: (uid: string) => void) {
+    this.#wake = wake;
+    this.#deps = deps;
+  }
+
+  drop(belongs: (uid: string) => boolean): void {
+    for (const uid of [...this.#listings.keys(), ...this.#surveys.keys()])
+      if (belongs(uid)) this.#forget(uid);
+  }
+
+  #forget(uid: string): void {
+    this.#listings.delete(uid);
+    this.#surveys.delete(uid);
+  }
+
+  async reconcile(uid: string): Promise<Millis | null> {
+    const { informer, store, clock, backupIndex, storages, fenceOf } = this.#deps;
+    const object = informer.byUid(uid, 'BackupStorage');
+    const fence = fenceOf(uid);
+    if (object === null || fence === null) {
+      this.#forget(uid);
+      return null;
+    }
+    const { namespace, name, generation } = object.metadata;
+    const now = clock.now();
+    // A database can send a single backup to a storage that its spec does not name.
+    const users = backupIndex
+      .usersOf(object.metadata)
+      .flatMap<StorageUser>((user) =>
+        user.kind === 'Backup' && isUnfinished(user.status ?? {})
+          ? [user, informer.get(databaseKeyOf(user)) ?? user]
+          : user,
+      );
+    const backups = backupsAmong(users).filter(
+      (user) => user.metadata.deletionTimestamp === null && wasCompleted(user.status ?? {}),
+    );
+    let { missing = [], findings = [], hostsWithoutMarker = [] } = object.status ?? {};
+    const doubtful = backupsAmong(users).filter((user) =>
+      mayHaveFinished(user, informer.get(databaseKeyOf(user))),
+    );
+    let unreported = unreportedOf(object);
+    let identity = identityOf(object);
+    let listings: readonly FolderResult[] = [];
+    let hanging: readonly string[] = [];
+    let restic: ResticTrial | undefined;
+    const flaw = flawOf((await storages.snapshotAccess(namespace, name)).password);
+    let passwordInUse = flaw !== null && wasPasswordInUse(object);
+    let ready = {
+      type: 'Ready',
+      status: 'True',
+      reason: 'Accessible',
+      message: 'a test file was written, read and deleted',
+    };
+    try {
+      const survey = await this.#survey(object, users, backups, now);
+      ({ identity, hanging } = survey);
+      // The earlier hosts of a database no longer need the storage.
+      const current = storageHosts({ users: users.filter(({ kind }) => kind === 'MongoDB') });
+      hostsWithoutMarker = survey.lacking.filter(
+        (host) => survey.seeing.length === 0 || current.includes(host),
+      );
+      const marker = markerFileOf(object, identity);
+      const resolve = async (folder: string): Promise<PbmStorage> => {
+        const storage = await storages.resolve(namespace, name, folder);
+        return storage.type === 'filesystem' && marker ? { ...storage, marker } : storage;
+      };
+      const [storage, hosts] = [await resolve(''), storageHosts({ users })];
+      const withRestic = passwordSecretOf(object) !== null;
+      ({ restic } = succeeded(await storages.run({ kind: 'check', storage, withRestic }, hosts)));
+      if (flaw !== null) passwordInUse ||= await this.#holdsSnapshots(storage, hosts);
+      listings = await this.#list(object, backups, doubtful, resolve, now);
+      missing = listings.flatMap((listing) => listing.missing);
+      findings = listings.flatMap((listing) => listing.findings);
+      unreported = listings.flatMap((listing) => listing.unreported ?? []);
+    } catch (failure) {
+      const { code, message } = asBelayError(failure);
+      ready = { ...ready, status: 'False', reason: code, message };
+      this.#forget(uid);
+    }
+    const verdict = snapshotVerdict({ name, users, flaw, passwordInUse, restic });
+    if (ready.status === 'True' && verdict.failure) ready = { ...ready, status: 'False', ...verdict.failure };
+    const unchecked = listings.flatMap((listing) => listing.unchecked);
+    const waiting = ['AgentNotConnected', 'SecretMissing'].includes(ready.reason);
+    const status = {
+      observedGeneration: generation,
+      phase: ready.status === 'True' ? 'Ready' : waiting ? 'Pending' : 'Failed',
+      message: ready.message,
+      conditions: [ready],
+      warnings: [
+        ...(hostsWithoutMarker.length === 0 || ready.reason === NOT_MOUNTED
+          ? []
+          : [notMountedText(hostsWithoutMarker, name, identity?.location ?? '')]),
+        ...hanging.filter((message) => message !== ready.message),
+        ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
+        ...listingWarnings(listings),
+        ...verdict.warnings,
+        ...this.#limitWarnings(object, users),
+        ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
+          ? [
+              'the Secret in spec.encryption does not exist or lacks the key, so no snapshot can be taken or restored',
+            ]
+          : []),
+      ],
+      lastChecked: timeText(now),
+      backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
+      ...(identity && { identity }),
+      keepsUnsuitablePassword: passwordInUse,
+      ...(hostsWithoutMarker.length > 0 && { hostsWithoutMarker }),
+      missing,
+      findings,
+      ...(unchecked.length > 0 && { unchecked }),
+      ...(unreported.length > 0 && { unreported }),
+    };
+    await store.commit({
+      fence,
+      status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, object.status, now) }],
+    });
+    const settled =
+      ready.status === 'True' &&
+      restic?.state !== 'untested' &&
+      unchecked.length + hostsWithoutMarker.length + hanging.length === 0 &&
+      !doubtful.some((backup) => isUnfinished(backup.status ?? {}));
+    return clock.now() + (settled ? CHECK_INTERVAL : RETRY_INTERVAL);
+  }
+
+  /** Includes those that have not been imported, as after the loss of a control plane. */
+  async #holdsSnapshots(storage: PbmStorage, hosts: readonly string[]): Promise<boolean> {
+    const result = await this.#deps.storages.run({ kind: 'list', storage, snapshots: {} }, hosts, LIST_LIMIT);
+    return succeeded(result).found.some(({ backups }) => backups.some(({ type }) => type === 'snapshot'));
+  }
+
+  #limitWarnings({ spec }: StoredObject<'BackupStorage'>, users: readonly StorageUser[]): readonly string[] {
+    if (spec.type !== 'SFTP' || spec.maxConnections === undefined) return [];
+    return [...new Set(storageHosts({ users }))]
+      .filter((host) => lacks(this.#deps.agents.host(host)?.facts, 'sftpConnections'))
+      .map((host) => `the agent on ${host} ignores spec.maxConnections; upgrade it`);
+  }
+
+  /** Asks every host, unless they all saw the marker a moment ago. */
+  async #survey(
+    object: StoredObject<'BackupStorage'>,
+    users: readonly StorageUser[],
+    backups: readonly StoredObject<'Backup'>[],
+    now: Millis,
+  ): Promise<Survey> {
+    const { storages, agents } = this.#deps;
+    const { namespace, name, uid, generation, annotations } = object.metadata;
+    const root = withoutMarker(await storages.resolve(namespace, name, ''));
+    const preferred = storageHosts({ users });
+    const hosts = (await storages.hostsFor({ kind: 'check', storage: root }, preferred)).filter((host) =>
+      supports(agents.host(host)?.facts, 'storageMarker'),
+    );
+    const inputs = JSON.stringify([
+      generation,
+      annotations,
+      hosts,
+      backups.map(({ metadata }) => metadata.uid).at(0),
+      users.map(backupActivity).filter(Boolean),
+    ]);
+    const last = this.#surveys.get(uid);
+    if (last?.inputs === inputs && Math.abs(now - last.at) < CHECK_INTERVAL) return last.survey;
+    this.#surveys.delete(uid);
+    const survey = await surveyStorage(storages, { object, root, users, backups, hosts });
+    if (survey.seeing.length === hosts.length) this.#surveys.set(uid, { inputs, at: now, survey });
+    return survey;
+  }
+
+  async #list(
+    object: StoredObject<'BackupStorage'>,
+    backups: readonly StoredObject<'Backup'>[],
+    doubtful: readonly StoredObject<'Backup'>[],
+    resolve: (folder: string) => Promise<PbmStorage>,
+    now: Millis,
+  ): Promise<readonly FolderResult[]> {
+    const { storages, informer, clock } = this.#deps;
+    const { metadata } = object;
+    const password = await storages.passwordRevision(object);
+    const listings =
+      this.#listings.get(metadata.uid) ?? new FolderListings(clock, () => this.#wake(metadata.uid));
+    this.#listings.set(metadata.uid, listings);
+    const folders = Map.groupBy([...backups, ...doubtful], folderOf);
+    listings.keepOnly(new Set(folders.keys()));
+    const deadline = clock.now() + LIST_WAIT;
+    const results: FolderResult[] = [];
+    for (const [folder, sought] of folders) {
+      const activity = sought[0] && backupActivity(informer.get(databaseKeyOf(sought[0])));
+      const expected = sought.filter((backup) => wasCompleted(backup.status ?? {}));
+      const candidates = sought.filter((backup) => !wasCompleted(backup.status ?? {}));
+      const inputs = JSON.stringify([
+        metadata.generation,
+        metadata.annotations,
+        password,
+        expected.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
+        candidates.map((backup) => (isUnfinished(backup.status ?? {}) ? now : backup.metadata.uid)),
+        activity,
+      ]);
+      const listing = await listings.latest(folder, {
+        inputs,
+        postpone: activity === IN_RESTORE,
+        wait: Math.max(deadline - clock.now(), LIST_SPACING),
+        list: () =>
+          resolve(folder)
+            .then((storage) => this.#listFolder(object, storage, expected, candidates))
+            .catch((failure: unknown) =>
+              notListed(object, expected, `listing them failed: ${asBelayError(failure).message}`),
+            ),
+      });
+      results.push(resultOf(listing ?? previousListing(object, expected), expected));
+    }
+    return results;
+  }
+
+  async #listFolder(
+    object: StoredObject<'BackupStorage'>,
+    storage: PbmStorage,
+    expected: readonly StoredObject<'Backup'>[],
+    candidates: readonly StoredObject<'Backup'>[],
+  ): Promise<Listing> {
+    const { metadata } = object;
+    const { storages, backupIndex, agents } = this.#deps;
+    const users = backupIndex.usersOf(metadata);
+    const sought = [...expected, ...candidates];
+    const snapshots = hasSnapshots(sought) && {
+      snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
+    };
+    const result = await storages
+      .run({ kind: 'list', storage, ...snapshots }, storageHosts({ users, backups: sought }), LIST_LIMIT)
+      .catch(nullIfNoHost);
+    const stored = folderIn(result);
+    // An older agent does not look for the marker, so a directory without backups may only lack its mount.
+    const unsure =
+      !stored?.backups.length &&
+      'marker' in storage &&
+      lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
+    if (stored === null || unsure) return notListed(object, expected, NO_HOST);
+    const neighbours = backupsAmong(users).filter((user) => folderOf(user) === folderOf(sought[0]));
+    return {
+      checked: expected.map(uidOf),
+      ...compare(expected, stored),
+      unreported: unreportedBackups(candidates, neighbours, stored?.backups ?? []),
+    };
+  }
+}
+
+const folderOf = (backup: StoredObject<'Backup'> | undefined): string => backup?.status?.prefix ?? '';
+const uidOf = ({ metadata }: StoredObject<'Backup'>): string => metadata.uid;
+
+/** A change is a reason to list the database's folder: PBM may have saved oplog that it can no longer report. */
+export function backupActivity(database: StorageUser | null): string {
+  const reasonOf = (condition: string): string =>
+    database?.status?.conditions?.find(({ type }) => type === condition)?.reason ?? '';
+  const ready = reasonOf('Ready');
+  if (ready === 'Restoring' || ready === IN_RESTORE) return IN_RESTORE;
+  return [reasonOf('BackupReady'), ready.startsWith('Restore') && ready].filter(Boolean).join();
+}
+
+function nullIfNoHost(failure: unknown): null {
+  if (asBelayError(failure).code === 'AgentNotConnected') return null;
+  throw failure;
+}
+
+/** Null if no host could list the folder, and undefined if it is empty. */
+function folderIn(result: StorageResult | null): StoredBackups | null | undefined {
+  if (result === null || (!result.ok && result.code === NOT_MOUNTED)) return null;
+  return succeeded(result).found.find(({ prefix }) => prefix === '');
+}
+
+/** What the storage's status says, which outlasts the control plane's process. */
+function previousListing(
+  storage: StoredObject<'BackupStorage'>,
+  backups: readonly StoredObject<'Backup'>[],
+): Listing {
+  const {
+    missing = [],
+    findings = [],
+    unchecked = [],
+    lastChecked,
+    phase,
+    observedGeneration,
+  } = storage.status ?? {};
+  const until =
+    phase === 'Ready' && observedGeneration === storage.metadata.generation ? timeOf(lastChecked) : 0;
+  const checked = backups.filter(({ status }) => timeOf(status?.finishedAt) < until).map(uidOf);
+  return { checked: checked.filter((uid) => !unchecked.includes(uid)), missing, findings };
+}
+
+/** The database keeps its last results, and does not stop the backups of the others. */
+const notListed = (
+  storage: StoredObject<'BackupStorage'>,
+  backups: readonly StoredObject<'Backup'>[],
+  failure: string,
+): Listing => ({ ...previousListing(storage, backups), checked: [], failure });
+
+function resultOf(listing: Listing, backups: readonly StoredObject<'Backup'>[]): FolderResult {
+  const [uids, checked] = [new Set(backups.map(uidOf)), new Set(listing.checked)];
+  return {
+    ...listing,
+    missing: listing.missing.filter((uid) => uids.has(uid)),
+    findings: listing.findings.filter(({ uid }) => uids.has(uid)),
+    unchecked: [...uids].filter((uid) => !checked.has(uid)),
+  };
+}
+
+const listingWarnings = (results: readonly FolderResult[]): readonly string[] =>
+  [...Map.groupBy(results, ({ failure }) => failure)].flatMap(([failure, failed]) => {
+    const { length } = failed.flatMap(({ unchecked }) => unchecked);
+    return failure && length > 0 ? `${length} of its backups cannot be checked, because ${failure}` : [];
+  });
+
+function compare(
+  expected: readonly StoredObject<'Backup'>[],
+  folder?: StoredBackups,
+): Pick<Listing, 'missing' | 'findings'> {
+  const stored = new Map(folder?.backups.map((backup) => [backup.name, backup]));
+  const missing: string[] = [];
+  const findings: StorageFinding[] = [];
+  for (const object of expected) {
+    const { uid } = object.metadata;
+    const { pbmName = '' } = object.status ?? {};
+    const backup = stored.get(pbmName);
+    const range = backup && folder && listedRangeOf(folder, backup);
+    if (backup === undefined) missing.push(uid);
+    else if (backup.problem || range?.rangeEndReason || compareEnds(range ?? {}, object.status ?? {}) > 0)
+      findings.push({ uid, ...range, ...(backup.problem && { problem: backup.problem }) });
+  }
+  return { missing, findings };
+}

@@ -1,0 +1,46 @@
+/** Chooses the hosts through which a storage is reached. */
+
+import { isDedicatedHost } from '../../../../../channel/dedicatedHosts.ts';
+import type { StoredObject } from '../../../../../engine/store.ts';
+import type { State } from '../../../../plan/index.ts';
+import type { StorageUser } from '../catalog/objects.ts';
+import { databaseKeyOf } from '../catalog/objects.ts';
+
+/** What a storage command is about. */
+export type StorageScope =
+  /** The work of one database, such as a restore. */
+  | { readonly state: State }
+  /** The whole storage, or only these backups in one folder. `users` are the storage's MongoDBs and Backups. */
+  | { readonly users: readonly StorageUser[]; readonly backups?: readonly StoredObject<'Backup'>[] };
+
+/** Of a Backup, the hosts at its time; of a database, the current ones. */
+export const hostsOf = (user: StorageUser): readonly string[] =>
+  user.kind === 'Backup'
+    ? (user.status?.source?.hosts ?? [])
+    : (user.status?.members ?? []).flatMap(({ role, hostName }) =>
+        role === 'router' ? [] : (hostName ?? []),
+      );
+
+/** The hosts that should reach the storage, best first. */
+export function storageHosts(scope: StorageScope): readonly string[] {
+  const hosts =
+    'state' in scope
+      ? scope.state.members.flatMap(({ host, role, lost }) => (lost || role === 'router' ? [] : (host ?? [])))
+      : scope.backups === undefined
+        ? scope.users.flatMap(hostsOf)
+        : folderHosts(scope.backups, scope.users);
+  return [...new Set(hosts)];
+}
+
+/** The database may have moved since its backups. A dedicated host gets a storage's credentials only if its database uses it. */
+function folderHosts(
+  backups: readonly StoredObject<'Backup'>[],
+  users: readonly StorageUser[],
+): readonly string[] {
+  const key = backups[0] && databaseKeyOf(backups[0]);
+  const databases = users.filter(({ kind }) => kind === 'MongoDB');
+  const own = databases.filter(
+    ({ metadata }) => metadata.namespace === key?.namespace && metadata.name === key.name,
+  );
+  return [...[...backups, ...own].flatMap(hostsOf), ...databases.flatMap(hostsOf).filter(isDedicatedHost)];
+}

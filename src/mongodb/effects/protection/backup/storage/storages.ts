@@ -1,0 +1,289 @@
+/** Turns BackupStorage objects into what agents need, and reaches the storage through a host. */
+
+import path from 'node:path';
+import { commandLine } from '../../../../../base/commandLine.ts';
+import { BelayError } from '../../../../../base/error.ts';
+import type { Secret } from '../../../../../base/secret.ts';
+import { type Millis, SECOND } from '../../../../../base/units.ts';
+import type { Agents } from '../../../../../channel/agents.ts';
+import { isDedicatedHost } from '../../../../../channel/dedicatedHosts.ts';
+import type { Store, StoredObject } from '../../../../../engine/store.ts';
+import type { BackupStorage } from '../../../../../model/index.ts';
+import { CAPABILITIES } from '../../../../../model/kinds/platforms.ts';
+import { noPasswordText } from '../../../../../model/kinds/snapshotRules.ts';
+import type { HostFacts } from '../../../../../protocol/facts.ts';
+import { supports } from '../../../../../protocol/features.ts';
+import {
+  type PbmStorage,
+  type StorageCommand,
+  type StorageResult,
+  storageLocation,
+} from '../../../../../protocol/pbm.ts';
+import type { SnapshotRepository } from '../../../../../protocol/snapshot.ts';
+import { usesRclone } from '../../../../../protocol/storage.ts';
+import { NOT_MOUNTED } from '../../../../plan/protection/backup/mounts.ts';
+import type { StorageIdentity, UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
+import type { UserSecrets } from '../../../changes/users/userObjects.ts';
+import { namedSecret } from '../../../core/names.ts';
+import { isDeclaredLost } from '../../../repair/lostHosts.ts';
+
+/** Below the time limit of an effect. */
+const STORAGE_LIMIT: Millis = 25 * SECOND;
+
+export const unreportedOf = (storage: StoredObject<'BackupStorage'>): readonly UnreportedBackup[] =>
+  (storage.status?.unreported ?? []) as unknown as readonly UnreportedBackup[];
+
+/** A folder of the storage, without credentials. */
+export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorage {
+  if (spec.type === 'Filesystem') return { type: 'filesystem', path: path.posix.resolve(spec.path, folder) };
+  const prefix = path.posix.resolve('/', spec.type === 'SFTP' ? spec.path : spec.prefix, folder).slice(1);
+  if (spec.type === 'SFTP') {
+    const { host, port, user, hostKeys, maxConnections } = spec;
+    return { type: 'sftp', host, port, user, hostKeys, prefix, ...(maxConnections && { maxConnections }) };
+  }
+  const place = { prefix, ...(spec.endpointUrl && { endpointUrl: spec.endpointUrl }) };
+  if (spec.type === 'Azure')
+    return { type: 'azure', account: spec.account, bucket: spec.container, ...place };
+  if (spec.type === 'GCS') return { type: 'gcs', bucket: spec.bucket, ...place };
+  const { bucket, region, forcePathStyle, insecureSkipTLSVerify, caBundle, serverSideEncryption: sse } = spec;
+  return {
+    type: 's3',
+    bucket,
+    region,
+    ...place,
+    forcePathStyle,
+    insecureSkipTLSVerify,
+    ...(spec.client === 'minio' ? { client: spec.client } : {}),
+    ...(caBundle === undefined ? {} : { caPem: caBundle }),
+    ...(sse && {
+      serverSideEncryption: {
+        algorithm: sse.algorithm,
+        ...(sse.kmsKeyId === undefined ? {} : { kmsKeyId: sse.kmsKeyId }),
+      },
+    }),
+  };
+}
+
+/** The sealed secrets with the credentials: for S3, the access key id and the secret access key. */
+export function keySecretsOf(storage: StoredObject<'BackupStorage'> | BackupStorage): readonly string[] {
+  const { spec } = storage;
+  const keys = spec.type === 'Filesystem' ? undefined : spec.credentialsSecretRef;
+  return keys === undefined
+    ? []
+    : ('key' in keys ? [keys.key] : [keys.accessKeyIdKey, keys.secretAccessKeyKey]).map((key) =>
+        namedSecret(storage.metadata.namespace, keys.name, key),
+      );
+}
+
+/** Adds the values of `keySecretsOf`. */
+export function withKeys(storage: PbmStorage, [key, secretAccessKey]: readonly Secret<string>[]): PbmStorage {
+  if (key === undefined || storage.type === 'filesystem') return storage;
+  return storage.type === 's3'
+    ? { ...storage, ...(secretAccessKey && { credentials: { accessKeyId: key, secretAccessKey } }) }
+    : { ...storage, credential: key };
+}
+
+/** The sealed secret with the password of the snapshots. */
+export function passwordSecretOf(storage: StoredObject<'BackupStorage'>): string | null {
+  const reference = storage.spec.encryption?.passwordSecretKeyRef;
+  return reference ? namedSecret(storage.metadata.namespace, reference.name, reference.key) : null;
+}
+
+/** Absent until a host has written the marker, and again after the storage has moved. */
+export function identityOf(storage: StoredObject<'BackupStorage'>): StorageIdentity | undefined {
+  const { identity } = storage.status ?? {};
+  return identity?.location === storageLocation(folderOf(storage.spec, '')) ? identity : undefined;
+}
+
+/** The path of the marker file of a filesystem storage. */
+export function markerFileOf(
+  storage: StoredObject<'BackupStorage'>,
+  identity = identityOf(storage),
+): string | undefined {
+  const { spec } = storage;
+  return spec.type === 'Filesystem' && identity ? path.posix.resolve(spec.path, identity.marker) : undefined;
+}
+
+/** For finding out what a host has at the storage's path. */
+export const withoutMarker = (storage: PbmStorage): PbmStorage =>
+  storage.type === 'filesystem' ? { type: 'filesystem', path: storage.path } : { ...storage };
+
+/** For when none of the hosts that were asked sees the marker file. */
+const noMarkerText = (hosts: readonly string[], file: string): string =>
+  `the marker file ${file} is missing on ${hosts.join(', ')}; check that the storage is mounted there. If it was emptied or replaced, run this on a host that has it mounted: ${commandLine('touch', file)}`;
+
+export const onHost = (host: string, message: string): string => `on host ${host}, ${message}`;
+
+function noHostText({ storage }: StorageCommand, preferred: readonly string[]): string {
+  const text = 'no host that can reach the storage is connected';
+  if (usesRclone(storage)) return `${text}; its type needs an agent of Belay 0.4.0 or later`;
+  const hosts = [...new Set(preferred)].filter((name) => !isDedicatedHost(name)).slice(0, 5);
+  return storage.type === 'filesystem' && hosts.length > 0
+    ? `${text}; start the agent on ${hosts.join(' or ')}, or declare the hosts that will not return lost`
+    : text;
+}
+
+/** Runs storage commands in the control plane's own process. */
+export interface LocalAccess {
+  serves(storage: StoredObject<'BackupStorage'>): boolean;
+  run(command: StorageCommand, timeoutMillis: Millis): Promise<StorageResult>;
+}
+
+export class Storages {
+  readonly #store: Pick<Store, 'get'>;
+  readonly #secrets: UserSecrets;
+  readonly #agents: Agents;
+  readonly #local: LocalAccess | undefined;
+  /** The resolved folders that `#local` serves. */
+  readonly #reachable = new WeakSet<PbmStorage>();
+  /** For the resolved folders of a bucket, the hosts that reach another bucket at its address. */
+  readonly #withoutMarker = new WeakMap<PbmStorage, readonly string[]>();
+
+  constructor(store: Pick<Store, 'get'>, secrets: UserSecrets, agents: Agents, local?: LocalAccess) {
+    this.#local = local;
+    this.#store = store;
+    this.#secrets = secrets;
+    this.#agents = agents;
+  }
+
+  /** A folder of the named storage, with its credentials or its marker. Throws StorageNotFound or SecretMissing. */
+  async resolve(namespace: string, name: string, folder: string): Promise<PbmStorage> {
+    const object = await this.#object(namespace, name);
+    const storage = folderOf(object.spec, folder);
+    const marker = markerFileOf(object);
+    if (storage.type === 'filesystem') return { ...storage, ...(marker && { marker }) };
+    const keys = await Promise.all(keySecretsOf(object).map((secret) => this.#key(secret)));
+    const resolved = withKeys(storage, keys);
+    if (keys.length > 0 && this.#local?.serves(object)) this.#reachable.add(resolved);
+    this.#withoutMarker.set(resolved, object.status?.hostsWithoutMarker ?? []);
+    return resolved;
+  }
+
+  /** Like `resolve`, with the password of the snapshots. SecretMissing also means that the storage names none. */
+  async resolveRepository(namespace: string, name: string, folder: string): Promise<SnapshotRepository> {
+    const secret = passwordSecretOf(await this.#object(namespace, name));
+    if (secret === null) throw new BelayError('SecretMissing', noPasswordText(name), { retry: 'later' });
+    return { password: await this.#key(secret), storage: await this.resolve(namespace, name, folder) };
+  }
+
+  /** The `snapshots` of a storage command. It has no password if the storage or its Secret lacks one. */
+  async snapshotAccess(namespace: string, name: string): Promise<NonNullable<StorageCommand['snapshots']>> {
+    const secret = passwordSecretOf(await this.#object(namespace, name));
+    const password = secret === null ? null : await this.#secrets.password(secret);
+    return password === null ? {} : { password };
+  }
+
+  async #object(namespace: string, name: string): Promise<StoredObject<'BackupStorage'>> {
+    const object = await this.#store.get({ kind: 'BackupStorage', namespace, name });
+    if (object !== null) return object;
+    throw new BelayError('StorageNotFound', `BackupStorage ${namespace}/${name} does not exist`, {
+      retry: 'later',
+    });
+  }
+
+  async #key(secret: string): Promise<Secret<string>> {
+    const value = await this.#secrets.password(secret);
+    if (value !== null) return value;
+    const [, namespace, name, key] = secret.split('/');
+    throw new BelayError(
+      'SecretMissing',
+      `Secret ${namespace}/${name} with key ${key} does not exist; apply it`,
+      { retry: 'later' },
+    );
+  }
+
+  /** Changes with the spec and the keys, and reveals neither. */
+  async revision(storage: StoredObject<'BackupStorage'>): Promise<string> {
+    const keys = await Promise.all(keySecretsOf(storage).map((secret) => this.#secrets.fingerprint(secret)));
+    return [storage.metadata.uid, storage.metadata.generation, ...keys].join('/');
+  }
+
+  /** Changes with the password of the snapshots; null without one. */
+  async passwordRevision(storage: StoredObject<'BackupStorage'>): Promise<string | null> {
+    const secret = passwordSecretOf(storage);
+    return secret === null ? null : this.#secrets.fingerprint(secret);
+  }
+
+  /**
+   * The connected hosts that can run a command, best first. `preferred` comes from `storageHosts`. Other hosts may not have a
+   * filesystem mounted, so they serve only when the preferred are deleted or lost.
+   */
+  async hostsFor(command: StorageCommand, preferred: readonly string[]): Promise<readonly string[]> {
+    const { storage, snapshots } = command;
+    const excluded = this.#withoutMarker.get(storage) ?? [];
+    const rank = (facts: HostFacts): number =>
+      (['snapshots', 'storageMarker', 'shardedSnapshots', 'oplogArchive'] as const).filter((name) =>
+        supports(facts, name),
+      ).length;
+    const usable = this.#agents
+      .hosts()
+      .flatMap(({ connected, facts }) => (connected && supports(facts, 'backups') ? facts : []))
+      .filter(
+        (facts) =>
+          (supports(facts, 'snapshots') || snapshots === undefined) && !excluded.includes(facts.name),
+      )
+      .filter((facts) => command.kind !== 'pruneOplog' || supports(facts, 'oplogArchive'))
+      .filter((facts) => !usesRclone(storage) || supports(facts, 'rcloneStorages'))
+      .sort((a, b) => rank(b) - rank(a) || preferred.indexOf(a.name) - preferred.indexOf(b.name))
+      .map(({ name }) => name);
+    const own = usable.filter((name) => preferred.includes(name));
+    if (own.length > 0 || (storage.type === 'filesystem' && (await this.#anyMayReturn(preferred))))
+      return own;
+    return usable.filter((name) => !isDedicatedHost(name));
+  }
+
+  /** Runs a command on the first host that sees the storage's marker, and whose mount responds. `host` is absent if the control plane ran it. */
+  async run(
+    command: StorageCommand,
+    preferred: readonly string[],
+    timeoutMillis: Millis = STORAGE_LIMIT,
+  ): Promise<StorageResult & { readonly host?: string }> {
+    const { storage } = command;
+    const hosts = await this.hostsFor(command, preferred);
+    if (hosts.length === 0 && this.#local !== undefined && this.#reachable.has(storage))
+      return this.#local.run(command, timeoutMillis);
+    let hanging: (StorageResult & { readonly host: string }) | undefined;
+    for (const host of hosts) {
+      const result = await this.runOn(host, command, timeoutMillis);
+      if (!result.ok && result.hanging)
+        hanging ??= { ...result, host, message: onHost(host, result.message) };
+      else if (result.ok || result.code !== NOT_MOUNTED) return { ...result, host };
+    }
+    if (hanging !== undefined) return hanging;
+    if (hosts.length === 0 || storage.type !== 'filesystem')
+      throw new BelayError('AgentNotConnected', noHostText(command, preferred), {
+        retry: 'later',
+        ...(storage.type === 'filesystem' && {
+          fix: 'for a host that will not return: belay host lost HOST',
+        }),
+      });
+    return { ok: false, code: NOT_MOUNTED, message: noMarkerText(hosts, storage.marker ?? '') };
+  }
+
+  async runOn(host: string, command: StorageCommand, timeoutMillis: Millis): Promise<StorageResult> {
+    if (this.#agents.storage === undefined)
+      throw new BelayError('AgentNotConnected', noHostText(command, []), { retry: 'later' });
+    return this.#agents.storage(host, command, { timeoutMillis });
+  }
+
+  async #anyMayReturn(hosts: readonly string[]): Promise<boolean> {
+    const objects = await Promise.all(
+      hosts.map((name) => this.#store.get({ kind: 'Host', namespace: 'default', name })),
+    );
+    return objects.some((object) => object !== null && !isDeclaredLost(object));
+  }
+}
+
+/** A backup in a container's own filesystem would be lost with the container. */
+export function usableOn(platform: keyof typeof CAPABILITIES, storage: PbmStorage): PbmStorage {
+  if (CAPABILITIES[platform].sharedFilesystem || storage.type !== 'filesystem') return storage;
+  throw new BelayError('Unsupported', 'members on Zerops share no filesystem; use an S3 storage', {
+    retry: 'never',
+  });
+}
+
+/** Throws the error of a failed storage command. */
+export function succeeded(result: StorageResult): Extract<StorageResult, { ok: true }> {
+  if (result.ok) return result;
+  throw new BelayError(result.code, result.message, { retry: 'later' });
+}

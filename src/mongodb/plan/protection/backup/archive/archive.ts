@@ -1,0 +1,226 @@
+/** What the members are told about the oplog archive, and what they report. */
+import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
+import type { MongoDBStatus } from '../../../../../model/index.ts';
+import { editSpec } from '../../../../../model/remedies/remedy.ts';
+import { type ArchiveFacts, IDLE_INTERVALS } from '../../../../../protocol/archive.ts';
+import { lacks, supports } from '../../../../../protocol/features.ts';
+import type { CheckedRanges } from '../../../../../protocol/pbm.ts';
+import { restoreOwnsPbm } from '../../../core/activity/restore.ts';
+import { viewsOfSet } from '../../../core/cluster.ts';
+import { type MemberView, primaryOf } from '../../../core/interpret.ts';
+import { type Notice, warning } from '../../../core/notices.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { mountObstacle } from '../mounts.ts';
+import { isContinuous } from '../policy.ts';
+import { backupState } from '../state.ts';
+import type { ArchiveTarget, MemberArchives, Obstacle } from '../types.ts';
+
+export type ArchiveSummary = NonNullable<NonNullable<MongoDBStatus['backup']>['archive']>;
+
+/** Covers an election, and a secondary's wait before it takes over. */
+const LAG_MARGIN: Millis = MINUTE;
+
+/** Longer than the agent's own limit. */
+export const LAST_UPLOAD_LIMIT: Millis = 40 * SECOND;
+
+/** The age at which the end of an archive counts as late. */
+export const lagLimit = ({ desired }: PlannerInput): Millis =>
+  IDLE_INTERVALS * (desired.backup?.continuous?.interval ?? 0) + LAG_MARGIN;
+
+export const mainLocation = ({ observed, desired }: PlannerInput): string | undefined =>
+  observed.backup?.storages.get(desired.backup?.storage ?? '')?.location;
+
+/** The members archive to this directory, or will when they run and its storage works. */
+export function isArchivedTo(input: PlannerInput, location: string | undefined): boolean {
+  const { target, previous } = backupState(input.state).archive ?? {};
+  const wanted = isContinuous(input) ? mainLocation(input) : undefined;
+  return location !== undefined && [target?.location, previous?.location, wanted].includes(location);
+}
+
+/** A deletion stops all backup work, except while it waits for the archive to catch up. */
+export const stopsForDeletion = ({ desired, state }: PlannerInput): boolean =>
+  desired.deleting !== null && backupState(state).archive?.holdsDeletion !== true;
+
+/** No goal can name a storage whose Secret is gone. */
+function hasSecrets({ observed }: PlannerInput, { storage: name }: ArchiveTarget): boolean {
+  const storage = observed.backup?.storages.get(name);
+  return Boolean(storage?.passwordRevision) && storage?.problem?.reason !== 'SecretMissing';
+}
+
+/** Where the member should archive, the new storage first. An agent of Belay 0.4.0 gets only one. */
+export function archiveTargets(input: PlannerInput, view: MemberView): readonly ArchiveTarget[] {
+  const { state } = input;
+  const { target, previous, stoppingSince } = backupState(state).archive ?? {};
+  const stopped = stoppingSince !== undefined || stopsForDeletion(input) || restoreOwnsPbm(state);
+  if (stopped || !supports(view.facts, 'oplogArchive')) return [];
+  // The agent itself checks that a directory is mounted.
+  const isReachable = ({ location, storage }: ArchiveTarget): boolean =>
+    location.startsWith('/') || mountObstacle(input, storage, [view]) === null;
+  return [target, previous && hasSecrets(input, previous) ? previous : undefined]
+    .filter((each) => each !== undefined)
+    .filter(isReachable)
+    .slice(0, supports(view.facts, 'previousArchive') ? 2 : 1);
+}
+
+const archivesIn = (
+  facts: Pick<MemberArchives, 'archive' | 'previousArchive'> | undefined,
+): readonly ArchiveFacts[] => [facts?.archive, facts?.previousArchive].filter((each) => each !== undefined);
+
+export const isArchiving = ({ facts }: MemberView): boolean =>
+  archivesIn(facts?.pbm).some(({ state }) => state !== 'stopped');
+
+/** The members whose last upload is awaited. During a wait for a hung member, the primary would accept writes that nobody archives. */
+export const lastUploaders = (input: PlannerInput): readonly MemberView[] =>
+  input.all.filter(
+    ({ member, database }) => database !== null || primaryOf(viewsOfSet(input, member.replicaSet)) === null,
+  );
+
+export function agentWithoutArchive({ all }: Pick<PlannerInput, 'all'>): Obstacle | null {
+  const outdated = all.find(({ member, facts }) => member.role !== 'router' && lacks(facts, 'oplogArchive'));
+  return outdated === undefined
+    ? null
+    : {
+        reason: 'AgentUnsupported',
+        message: `the agent on ${outdated.member.host} cannot use the oplog archive; upgrade it`,
+      };
+}
+
+interface SetReport extends Partial<ArchiveFacts> {
+  readonly replicaSet: string;
+  readonly member?: string;
+}
+
+const endOf = ({ ranges }: Partial<ArchiveFacts>): Millis =>
+  ranges?.at(-1)?.writtenAt ?? ranges?.at(-1)?.end ?? 0;
+
+const archivedSets = ({ state }: PlannerInput): readonly string[] =>
+  state.replicaSets.flatMap(({ name, role, registered }) =>
+    role !== 'shardServer' || registered ? name : [],
+  );
+
+function membersOf(input: PlannerInput, set: string): readonly MemberArchives[] {
+  if (!archivedSets(input).includes(set))
+    return input.observed.backup?.removedMembers?.filter(({ replicaSet }) => replicaSet === set) ?? [];
+  return viewsOfSet(input, set).map(({ member, facts }) => ({
+    ...facts?.pbm,
+    member: member.name,
+    replicaSet: set,
+  }));
+}
+
+/** For each replica set, the report of the member that knows the most. The one that is furthest behind comes first. */
+function reportsOf(
+  input: PlannerInput,
+  location: string | undefined,
+  sets = archivedSets(input),
+): readonly SetReport[] {
+  const rank = ({ state, error }: ArchiveFacts): number =>
+    state === 'active' ? 2 : Number(error !== undefined);
+  return sets
+    .map((name) => {
+      const reports = membersOf(input, name).flatMap((reporter) => {
+        const archive = archivesIn(reporter).find((each) => each.location === location);
+        return archive ? { ...archive, member: reporter.member } : [];
+      });
+      const [best] = reports.sort(
+        (a, b) => rank(b) - rank(a) || (b.backlogShare ?? 0) - (a.backlogShare ?? 0) || endOf(b) - endOf(a),
+      );
+      return { ...best, replicaSet: name };
+    })
+    .sort((a, b) => endOf(a) - endOf(b));
+}
+
+/** The members keep their target while a new main storage fails its check. */
+const currentReports = (input: PlannerInput): readonly SetReport[] =>
+  reportsOf(input, backupState(input.state).archive?.target?.location ?? mainLocation(input));
+
+/** The ranges in this directory; undefined unless the archiver of each of these replica sets is in that state. */
+export function reportedArchive(
+  input: PlannerInput,
+  location: string | undefined,
+  wanted: ArchiveFacts['state'] = 'active',
+  sets = archivedSets(input),
+): CheckedRanges | undefined {
+  const reports = reportsOf(input, location, sets);
+  if (!reports.every(({ state }) => state === wanted)) return undefined;
+  const archiveRanges = Object.fromEntries(
+    reports.map(({ replicaSet, ranges = [] }) => [replicaSet, ranges]),
+  );
+  return { ranges: [], archiveRanges };
+}
+
+/** Every replica set has a primary, and has made its last upload to this directory without an error. */
+export const hasUploadedLastWrites = (input: PlannerInput, location: string | undefined): boolean =>
+  archivedSets(input).every((set) => {
+    const members = viewsOfSet(input, set);
+    const primary = primaryOf(members);
+    if (primary === null) return false;
+    const reportOf = ({ facts }: MemberView): readonly ArchiveFacts[] =>
+      archivesIn(facts?.pbm).filter((archive) => archive.location === location);
+    // A secondary uploads for a primary that does not see the storage.
+    const reports = reportOf(primary).length > 0 ? reportOf(primary) : members.flatMap(reportOf);
+    return (
+      reports.length > 0 && reports.every(({ state, error }) => state === 'stopped' && error === undefined)
+    );
+  });
+
+export type ArchiveProblem = NonNullable<ArchiveSummary['problem']>;
+
+/** Why the archive in this directory does not follow the writes; null if it does. */
+export function archiveLag(input: PlannerInput, location: string | undefined): ArchiveProblem | null {
+  const reports = reportsOf(input, location);
+  const isLate = (report: SetReport): boolean =>
+    endOf(report) > 0 && input.now - endOf(report) > lagLimit(input);
+  const stopped = reports.find(({ error }) => error !== undefined) ?? reports.find(isLate);
+  if (stopped === undefined)
+    return reports.every(({ state }) => state === 'active')
+      ? null
+      : { reason: 'Starting', message: 'the oplog archive is starting' };
+  const { replicaSet, member, error, state } = stopped;
+  const since = endOf(stopped) > 0 ? ` after ${formatMoment(endOf(stopped))}` : '';
+  const cause =
+    error ??
+    (state === 'active' ? 'the upload is slow or hangs, or the clock is wrong' : 'no member is uploading');
+  return {
+    reason: error === undefined ? 'UploadLate' : 'UploadFailing',
+    message: `the oplog of ${replicaSet} is not archived${since}: ${member}: ${cause}`,
+  };
+}
+
+/** Ignores an archive that is only starting. */
+export const failureIn = (lag: ArchiveProblem | null): ArchiveProblem | null =>
+  lag?.reason === 'Starting' ? null : lag;
+
+/** The lag of the archive on the main storage, with its reason for BackupReady. */
+export function archiveObstacle(input: PlannerInput): Notice | null {
+  const lag = archiveLag(input, mainLocation(input));
+  return lag && { ...lag, reason: failureIn(lag) ? 'ArchiveBehind' : 'Starting' };
+}
+
+/** Half of an oplog is taken up by entries that are not archived. */
+export function oplogRunningOut(input: PlannerInput): Notice | null {
+  const report = currentReports(input).find(({ backlogShare = 0 }) => backlogShare >= 0.5);
+  return report === undefined
+    ? null
+    : warning(
+        'ArchiveOplogRunningOut',
+        `entries that are not archived fill over half of the oplog of ${report.replicaSet}, and the restorable range ends when it is full: ${report.error ?? 'the upload is too slow'}`,
+        editSpec(
+          'repair the storage, or enlarge the oplog',
+          'spec.additionalMongodConfig.replication.oplogSizeMB',
+        ),
+      );
+}
+
+/** `known` stands in for agents that have not listed the archive since they started. */
+export function archiveSummary(input: PlannerInput, known: Millis): ArchiveSummary {
+  const until = Math.max(endOf(currentReports(input)[0] ?? {}), known);
+  const { previous } = backupState(input.state).archive ?? {};
+  return {
+    ...(previous && previous.location !== mainLocation(input) && { previousStorage: previous.storage }),
+    ...(until > 0 && { savedUntil: new Date(Math.min(until, input.now)).toISOString() }),
+    members: currentReports(input)
+      .flatMap(({ state, member }) => (state === 'active' && member) || [])
+      .sort(),
+  };
+}

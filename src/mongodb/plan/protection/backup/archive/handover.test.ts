@@ -1,0 +1,234 @@
+import { expect, test } from 'vitest';
+import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
+import { DAY, HOUR, MINUTE, SECOND } from '../../../../../base/units.ts';
+import type { ArchiveFacts } from '../../../../../protocol/archive.ts';
+import { rangeWarnings } from '../../../preview/archive.ts';
+import { restorableRanges } from '../catalog/ranges.ts';
+import { archivePruning } from '../catalog/retention.ts';
+import { backupCondition, backupStatuses } from '../status.ts';
+import { archiveTargets } from './archive.ts';
+import { archiveProblem } from './coverage.ts';
+
+const DEAD = { problem: { reason: 'StorageUnavailable', message: 'no answer' } };
+const MOVED = 'the backups moved to another storage';
+
+/** A replica set with a base snapshot on `main`, whose primary archives to the storages of its goal. */
+class Archived extends BackupFixture {
+  readonly #reports = new Map<string, ArchiveFacts>();
+  failing: readonly string[] = [];
+
+  constructor() {
+    super({ pitr: true, continuous: { window: DAY, interval: 10 * SECOND } });
+    this.storage = { encrypted: true, passwordRevision: '1' };
+    this.otherStorages = { second: {}, third: {} };
+    this.features = [...this.features, 'snapshots', 'oplogArchive', 'previousArchive'];
+    this.wait();
+    this.snapshot('main');
+  }
+
+  get targets(): readonly string[] {
+    const scene = this.scene();
+    return archiveTargets(scene, scene.all[0]!).map(({ storage }) => storage);
+  }
+
+  get endReasons(): readonly (string | undefined)[] {
+    return restorableRanges(this.scene()).map(({ endReason }) => endReason);
+  }
+
+  get problem(): string | undefined {
+    return archiveProblem(this.scene())?.reason;
+  }
+
+  /** The archivers that have left the goal make a last upload. */
+  wait(duration = 10 * SECOND): void {
+    const { targets } = this;
+    const start = this.now;
+    this.now += duration;
+    const stopping = [...this.#reports].flatMap(([name, { state }]) => (state === 'stopped' ? [] : name));
+    const [archive, previousArchive] = [...new Set([...targets, ...stopping])].map((name) => {
+      const [range = { start, end: start }] = this.#reports.get(name)?.ranges ?? [];
+      const fails = this.failing.includes(name);
+      const report: ArchiveFacts = {
+        location: `/${name}`,
+        state: targets.includes(name) ? (fails ? 'standby' : 'active') : 'stopped',
+        ...(fails ? { ranges: [range], error: 'no answer' } : { ranges: [{ ...range, end: this.now }] }),
+      };
+      this.#reports.set(name, report);
+      return report;
+    });
+    if (archive) this.pbm = { 'orders-0': { archive, ...(previousArchive && { previousArchive }) } };
+    this.backups = [...backupStatuses(this.scene(), this.plan())];
+  }
+
+  snapshot(storage: string): void {
+    this.add(`at-${this.now}`, 'Succeeded', { type: 'snapshot', schedule: '@base' });
+    const replicaSets = this.state.replicaSets.map(({ name }) => name);
+    Object.assign(this.backups.at(-1)!.status, { continuous: true, storage, replicaSets });
+    this.wait();
+  }
+
+  moveTo(storage: string): void {
+    this.desired = { ...this.desired, backup: { ...this.desired.backup!, storage } };
+  }
+}
+
+test('the old storage gets the oplog until a check has found the base on the new one', () => {
+  const db = new Archived();
+  db.moveTo('second');
+  expect(rangeWarnings(db.scene(), [])).toEqual([]);
+  db.wait(HOUR);
+  expect([db.targets, db.problem]).toEqual([['second', 'main'], undefined]);
+  db.otherStorages = { second: { checkedAt: db.now } };
+  db.snapshot('second');
+  expect(db.targets).toEqual(['second', 'main']);
+  db.otherStorages = { second: {} };
+  expect(db.targets).toEqual(['second']);
+  db.wait();
+  expect([db.endReasons, db.backups[0]?.status.rangeEndReason]).toEqual([[undefined], MOVED]);
+});
+
+test.each([
+  ['third', ['third', 'main']],
+  ['main', ['main']],
+])('a second change to %s keeps the storage that has the snapshot', (storage, targets) => {
+  const db = new Archived();
+  db.moveTo('second');
+  db.wait();
+  db.moveTo(storage);
+  db.wait();
+  expect([db.targets, db.endReasons, db.problem]).toEqual([targets, [undefined], undefined]);
+});
+
+test('a new storage that fails its check changes nothing', () => {
+  const db = new Archived();
+  db.otherStorages = { second: DEAD };
+  db.moveTo('second');
+  db.wait(HOUR);
+  expect([db.targets, db.endReasons, db.problem]).toEqual([['main'], [undefined], undefined]);
+});
+
+test('a storage that is changed during a suspension is still used after it', () => {
+  const db = new Archived();
+  db.desired = { ...db.desired, suspend: true };
+  db.wait();
+  expect(db.targets).toEqual([]);
+  db.moveTo('second');
+  db.wait();
+  db.desired = { ...db.desired, suspend: false };
+  expect(db.targets).toEqual(['second', 'main']);
+});
+
+test('a dead storage is given up at the first base on the new one', () => {
+  const db = new Archived();
+  db.failing = ['main'];
+  db.wait();
+  db.moveTo('second');
+  expect(rangeWarnings(db.scene(), [])).toMatchObject([
+    { message: expect.stringContaining('cannot be restored') },
+  ]);
+  db.wait();
+  expect(db.problem).toBe('UploadFailing');
+  db.snapshot('second');
+  expect([db.targets, db.endReasons, db.problem]).toEqual([['second'], [MOVED, undefined], undefined]);
+});
+
+test('a storage without its Secret is left out of the goal', () => {
+  const db = new Archived();
+  db.moveTo('second');
+  db.otherStorages = { second: { passwordRevision: '1' } };
+  db.storage = { ...db.storage, passwordRevision: null };
+  expect(db.targets).toEqual(['second']);
+});
+
+test('an agent of 0.4.0 moves at once, and the plan, the status and the range say so', () => {
+  const db = new Archived();
+  db.features = db.features.filter((feature) => feature !== 'previousArchive');
+  db.moveTo('second');
+  expect(rangeWarnings(db.scene(), [])).toMatchObject([
+    { message: expect.stringContaining('upgrade the agents') },
+  ]);
+  db.wait();
+  db.wait(HOUR);
+  expect([db.targets, db.problem]).toEqual([['second'], 'Starting']);
+  db.snapshot('second');
+  expect(db.endReasons).toEqual([MOVED, undefined]);
+});
+
+test('the oplog of a storage that was left is pruned, and then the storage is forgotten', () => {
+  const db = new Archived();
+  db.moveTo('second');
+  db.wait();
+  db.moveTo('main');
+  const pruned: string[] = [];
+  for (let day = 0; day < 4; day++) {
+    db.wait(DAY);
+    db.snapshot('main');
+    for (const step of db.perform(archivePruning(db.scene())))
+      if (step.kind === 'pruneOplog') pruned.push(step.storage);
+  }
+  expect(pruned).toContain('second');
+  expect(Object.keys(db.scene().state.backup?.archive?.pruned ?? {})).toEqual(['main']);
+});
+
+test('a pause does not hide an archive that is behind', () => {
+  const db = new Archived();
+  db.desired = { ...db.desired, paused: true };
+  db.now += 50 * MINUTE;
+  expect([backupCondition(db.scene()).reason, db.problem]).toEqual(['Paused', 'UploadLate']);
+});
+
+test('writes count as unprotected without a snapshot, and while its storage fails the check', () => {
+  const db = new Archived();
+  db.storage = { ...db.storage, ...DEAD };
+  expect(db.problem).toBe('StorageFailing');
+  db.backups = [];
+  expect(db.problem).toBe('NoBase');
+});
+
+test('the oplog on the new storage is not pruned before its first snapshot', () => {
+  const db = new Archived();
+  const movedAt = db.now;
+  db.moveTo('second');
+  db.wait(3 * DAY);
+  db.snapshot('second');
+  const cutoffs = archivePruning(db.scene()).map(
+    (step) => step.kind === 'pruneOplog' && step.before < movedAt,
+  );
+  expect([db.expired(), cutoffs.includes(false), db.endReasons]).toEqual([[], false, [undefined]]);
+});
+
+test('a removed window ends the range with a reason, which the plan announces', () => {
+  const db = new Archived();
+  const { continuous: _, ...backup } = db.desired.backup!;
+  const scene = db.scene();
+  db.desired = { ...db.desired, backup: { ...backup, pitr: false } };
+  expect(rangeWarnings({ ...scene, desired: db.desired }, [])).toHaveLength(1);
+  db.wait();
+  expect(db.endReasons).toEqual(['the recovery window was removed']);
+});
+
+test.each([
+  [[], undefined],
+  [['main'], 'LastUploadFailed'],
+])('after a suspension during which %j failed, the problem is %s', (failing, problem) => {
+  const db = new Archived();
+  db.failing = failing;
+  db.desired = { ...db.desired, suspend: true };
+  db.wait();
+  const scene = db.scene();
+  const suspended = { ...scene, state: { ...scene.state, suspended: true } };
+  expect(archiveProblem(suspended)?.reason).toBe(problem);
+});
+
+test('a deletion whose last upload fails waits, unless the user accepts the loss', () => {
+  const db = new Archived();
+  const deleting = { keepVolumes: false, keepBackups: true } as const;
+  db.failing = ['main'];
+  db.desired = { ...db.desired, deleting: { ...deleting, awaitsArchive: true } };
+  db.wait();
+  db.wait();
+  expect([db.targets, db.plan().blocks]).toMatchObject([['main'], [{ by: 'BackupCleanup' }]]);
+  db.desired = { ...db.desired, deleting };
+  db.wait();
+  expect([db.targets, db.plan().blocks]).toEqual([[], []]);
+});

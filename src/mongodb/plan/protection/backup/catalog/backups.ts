@@ -1,0 +1,223 @@
+/** The database's Backup objects. */
+
+import { CLOCK_TOLERANCE, type Period } from '../../../../../base/uncertainTimes.ts';
+import { type Millis, SECOND } from '../../../../../base/units.ts';
+import type { BackupStorage } from '../../../../../model/index.ts';
+import type { PbmBackup } from '../../../../../protocol/pbm.ts';
+import {
+  methodFieldsOf,
+  type SnapshotMetadata,
+  type SnapshotPart,
+} from '../../../../../protocol/snapshot.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { inventoryOf } from '../goals.ts';
+import { isContinuous, policyOf } from '../policy.ts';
+import { backupState } from '../state.ts';
+import type { BackupRequest, BackupStatus, ObservedStorage } from '../types.ts';
+
+/** `spec.schedule` of an automatic base backup. No user's schedule can have this name. */
+export const BASE_SCHEDULE = '@base';
+
+export const isUnfinished = ({ state }: Partial<BackupStatus>): boolean =>
+  state === undefined || state === 'Waiting' || state === 'Running';
+
+/** It succeeded, whether or not its files still exist. */
+export const wasCompleted = ({ state }: Partial<BackupStatus>): boolean =>
+  state === 'Succeeded' || state === 'Missing';
+
+/** The oplog archive continues it. */
+export const hasArchive = ({ status }: BackupRequest): boolean => status.continuous === true;
+
+export const timeOf = (text: string | undefined): Millis => (text === undefined ? 0 : Date.parse(text));
+export const timeText = (time: Millis): string => new Date(time).toISOString();
+
+export const storageOf = (
+  { observed }: PlannerInput,
+  name: string | undefined,
+): ObservedStorage | undefined => observed.backup?.storages.get(name ?? '');
+
+export const storageNameOf = (input: PlannerInput, { spec, status }: BackupRequest): string =>
+  status.storage ?? spec.storage ?? policyOf(input)?.storage ?? '';
+
+/** Applies the results of storage checks, drills and restores. Files can come back, as when a volume is mounted again. */
+export function withChecks(
+  {
+    uid,
+    status,
+    drillFailure,
+    restoreFailure,
+  }: Pick<BackupRequest, 'uid' | 'status' | 'drillFailure' | 'restoreFailure'>,
+  storage?: Pick<NonNullable<BackupStorage['status']>, 'missing' | 'findings'>,
+): Partial<BackupStatus> {
+  if (!wasCompleted(status)) return status;
+  const { problem: known, ...rest } = status;
+  if (storage?.missing?.includes(uid))
+    return { ...rest, state: 'Missing', message: `its files are no longer at ${status.destination}` };
+  const damage = storage?.findings?.find((finding) => finding.uid === uid)?.problem;
+  const problem =
+    (known?.reason === 'Inconsistent' && known) ||
+    (damage && { reason: 'Damaged' as const, message: damage }) ||
+    (drillFailure && { reason: 'DrillFailed' as const, message: drillFailure }) ||
+    (restoreFailure && { reason: 'RestoreFailed' as const, message: restoreFailure });
+  return {
+    ...rest,
+    state: 'Succeeded',
+    ...(problem ? { problem, message: problem.message } : { message: `stored at ${status.destination}` }),
+  };
+}
+
+function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['snapshot']> {
+  const files = (copy: SnapshotMetadata | SnapshotPart) => {
+    const { id, path, member, restoredBytes, addedBytes, lockedMillis, lastWrite } = copy;
+    return {
+      id,
+      path,
+      member,
+      term: lastWrite.term,
+      restoredBytes,
+      addedBytes,
+      lockedMillis,
+      ...methodFieldsOf(copy),
+    };
+  };
+  const parts = metadata.cluster?.parts.map((part) => ({
+    replicaSet: part.replicaSet,
+    ...files(part),
+    oplogId: part.oplogId,
+  }));
+  if (parts === undefined) return files(metadata);
+  const slowest = parts.find(({ method }) => method !== 'reflink') ?? parts[0];
+  const stalledWrites = parts.some((part) => part.stalledWrites);
+  return { ...files(metadata), ...methodFieldsOf({ ...slowest, stalledWrites }), parts };
+}
+
+/** Where the data ends in the oplog, and its time of day. `job` is when the backup ran, by the control plane's clock. */
+function dataPointOf(
+  backup: PbmBackup,
+  job: Period | undefined,
+): Pick<BackupStatus, 'restoreTo' | 'oplogPosition'> {
+  const { restoreTo, snapshot, finishedAt } = backup;
+  const reported = snapshot?.capturedAt ?? finishedAt;
+  const capturedAt = job ? Math.min(Math.max(reported, job.from), job.to) : reported;
+  const isAhead = restoreTo > capturedAt + CLOCK_TOLERANCE;
+  const increment = snapshot === undefined || snapshot.cluster ? 0 : snapshot.lastWrite.increment + 1;
+  return {
+    restoreTo: timeText(isAhead ? capturedAt - (capturedAt % SECOND) : restoreTo),
+    ...((snapshot || isAhead) && { oplogPosition: `${Math.floor(restoreTo / SECOND)}:${increment}` }),
+  };
+}
+
+export const succeededStatus = (backup: PbmBackup, job?: Period): Partial<BackupStatus> => ({
+  state: 'Succeeded',
+  pbmName: backup.name,
+  sizeBytes: backup.sizeBytes,
+  ...dataPointOf(backup, job),
+  mongodbVersion: backup.mongodbVersion,
+  featureCompatibilityVersion: backup.fcv,
+  replicaSets: backup.replicaSets.map(({ name }) => name),
+  ...(backup.settings && { settings: backup.settings }),
+  ...(backup.snapshot && { snapshot: snapshotStatus(backup.snapshot) }),
+  ...(backup.snapshot?.source.continuous && { continuous: true }),
+  ...(backup.problem && { problem: { reason: 'Inconsistent', message: backup.problem } }),
+});
+
+/** The result of a backup that only a storage check has seen finish. */
+export const foundInStorage = (
+  input: PlannerInput,
+  storage: string | undefined,
+  uid: string,
+): PbmBackup | undefined =>
+  storageOf(input, storage)?.unreported?.find((backup) => backup.uid === uid)?.metadata;
+
+/** A pbm-agent that was given up on can still finish its backup. The next storage check confirms the files. */
+function withLateSuccess(
+  input: PlannerInput,
+  uid: string,
+  status: Partial<BackupStatus>,
+): Partial<BackupStatus> {
+  if (status.state !== 'Failed') return status;
+  const inventory = inventoryOf(input);
+  const listed = inventory?.operations.length === 0 ? inventory.backups : [];
+  const backup =
+    listed.find(({ name, state }) => name === status.pbmName && state === 'succeeded') ??
+    foundInStorage(input, status.storage, uid);
+  return backup === undefined
+    ? status
+    : { ...status, ...succeededStatus(backup), finishedAt: timeText(input.now) };
+}
+
+const cache = new WeakMap<PlannerInput, readonly BackupRequest[]>();
+
+/** Oldest first, with the results and storage checks that the objects do not show yet. */
+export function backupsOf(input: PlannerInput): readonly BackupRequest[] {
+  const backups =
+    cache.get(input) ??
+    (input.observed.backup?.backups ?? []).map((backup) => {
+      const status =
+        backupState(input.state).ended.find(({ uid }) => uid === backup.uid)?.status ?? backup.status;
+      return {
+        ...backup,
+        status: withChecks(
+          { ...backup, status: withLateSuccess(input, backup.uid, status) },
+          storageOf(input, status.storage),
+        ),
+      };
+    });
+  cache.set(input, backups);
+  return backups;
+}
+
+export const unfinishedBackups = (input: PlannerInput): readonly BackupRequest[] =>
+  backupsOf(input).filter(({ status }) => isUnfinished(status));
+
+/** It belongs to an earlier history: the database has since continued with other data. */
+export const isEarlier = ({ state }: PlannerInput, { status }: BackupRequest): boolean =>
+  (status.prefix ?? state.backupPrefix) !== state.backupPrefix;
+
+/** Successful backups whose files exist, oldest data first. */
+export const allStoredBackups = (input: PlannerInput): readonly BackupRequest[] =>
+  backupsOf(input)
+    .filter(({ status, deleting }) => status.state === 'Succeeded' && !deleting)
+    .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo));
+
+/** Those of the current history. */
+export const storedBackups = (input: PlannerInput): readonly BackupRequest[] =>
+  allStoredBackups(input).filter((backup) => !isEarlier(input, backup));
+
+/** Those without a known problem. */
+export const goodBackups = (input: PlannerInput): readonly BackupRequest[] =>
+  storedBackups(input).filter(({ status }) => status.problem === undefined);
+
+/** Oplog is saved only to the main storage. */
+export const mainBackups = (input: PlannerInput): readonly BackupRequest[] =>
+  storedBackups(input).filter(({ status }) => status.storage === input.desired.backup?.storage);
+
+/** A storage check has looked for the backup's files since it ended. */
+export function wasChecked(input: PlannerInput, { uid, status }: BackupRequest): boolean {
+  const storage = storageOf(input, status.storage);
+  if (storage?.unchecked?.includes(uid)) return false;
+  return storage?.problem === null && (storage.checkedAt ?? 0) >= timeOf(status.finishedAt);
+}
+
+/** The backups that the saved oplog can continue. */
+export function baseBackups(input: PlannerInput): readonly BackupRequest[] {
+  const { base } = backupState(input.state);
+  return base === null
+    ? []
+    : mainBackups(input).filter(
+        (backup) =>
+          timeOf(backup.status.startedAt) >= base.since && hasArchive(backup) === isContinuous(input),
+      );
+}
+
+export const hasBase = (input: PlannerInput): boolean => baseBackups(input).length > 0;
+
+/** A restore has found damaged files since the last snapshot on this storage began. The next one must not reuse them unread. */
+export function hasUnrepairedDamage(input: PlannerInput, storage: string): boolean {
+  const snapshots = storedBackups(input).filter(
+    ({ status }) => status.snapshot && status.storage === storage,
+  );
+  const lastStart = timeOf(snapshots.at(-1)?.status.startedAt);
+  // A time in the future comes from a clock that was ahead, and no snapshot would ever follow it.
+  return snapshots.some(({ damageFoundAt = 0 }) => lastStart < damageFoundAt && damageFoundAt <= input.now);
+}

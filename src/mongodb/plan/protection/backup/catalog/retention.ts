@@ -1,0 +1,184 @@
+/** Which backups and how much oplog are no longer kept. */
+
+import { DAY, MINUTE, type Millis } from '../../../../../base/units.ts';
+import { parseDuration } from '../../../../../model/index.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { recoveryWindow } from '../archive/window.ts';
+import { DAILY_SCHEDULE } from '../desired.ts';
+import { inventoryOf } from '../goals.ts';
+import { isContinuous } from '../policy.ts';
+import { isSnapshot, outdatedAgent } from '../snapshots/snapshots.ts';
+import { backupState } from '../state.ts';
+import type { BackupRequest, BackupStep, PbmTask } from '../types.ts';
+import {
+  BASE_SCHEDULE,
+  backupsOf,
+  goodBackups,
+  hasArchive,
+  isEarlier,
+  mainBackups,
+  storageOf,
+  storedBackups,
+  timeOf,
+  wasChecked,
+} from './backups.ts';
+import { rangeEndOf } from './ranges.ts';
+import { failedRuns } from './scheduleResults.ts';
+
+/** Failed and cancelled runs of schedules stay for diagnosis, up to this age and number. */
+const FAILED_AGE: Millis = 7 * DAY;
+const FAILED_KEPT = 10;
+const AUTOMATIC: readonly unknown[] = [BASE_SCHEDULE, DAILY_SCHEDULE];
+
+/** When `spec.expireAfter` ends; infinite if it is not set or the backup is unfinished. */
+export function expiryOf({ spec, status }: Pick<BackupRequest, 'spec' | 'status'>): Millis {
+  const lifetime = parseDuration(spec.expireAfter ?? '');
+  return lifetime.ok && status.finishedAt !== undefined
+    ? timeOf(status.finishedAt) + lifetime.value
+    : Number.POSITIVE_INFINITY;
+}
+
+/** The reasons for which retention waits. */
+export interface Safeguards {
+  /** Only these backups count for `keep`. */
+  readonly confirmed: readonly BackupRequest[];
+  /** These stay with their oplog, also if they have expired. */
+  readonly held: readonly (BackupRequest | undefined)[];
+}
+
+const seedSources = (input: PlannerInput): readonly (BackupRequest | undefined)[] =>
+  input.state.members
+    .filter(({ seed }) => seed?.phase === 'downloading')
+    .map(({ initialSync }) => backupsOf(input).find(({ name }) => name === initialSync?.backup));
+
+/** A backup replaces an older one only after a storage check has found its files. */
+const safeguardsOf = (input: PlannerInput): Safeguards => ({
+  confirmed: goodBackups(input).filter((backup) => wasChecked(input, backup)),
+  held: [
+    ...pitrBases(input),
+    ...seedSources(input),
+    ...backupsOf(input).filter(
+      (backup) => backup.neededBy !== null || (input.state.earlierData && isEarlier(input, backup)),
+    ),
+  ],
+});
+
+export function expiredBackups(
+  input: PlannerInput,
+  { confirmed, held }: Safeguards = safeguardsOf(input),
+): readonly BackupRequest[] {
+  const live = backupsOf(input).filter(({ deleting }) => !deleting);
+  const failed = live.filter(
+    ({ spec, status }) =>
+      spec.schedule !== undefined && (status.state === 'Failed' || status.state === 'Cancelled'),
+  );
+  const start = windowStart(input, confirmed);
+  const window = recoveryWindow(input, confirmed);
+  const expired = new Set([
+    ...live.filter((backup) => expiryOf(backup) <= input.now),
+    ...live.filter(({ name }) =>
+      input.state.restore?.kept?.some((kept) => kept.expired && kept.backup === name),
+    ),
+    ...failed.slice(0, -FAILED_KEPT),
+    ...failed.filter(({ status }) => input.now - timeOf(status.finishedAt) > FAILED_AGE),
+    ...scheduleRuns(input, confirmed).flatMap(({ name, runs, keep }) => [
+      ...runs.slice(0, -keep),
+      ...storedBackups(input).filter(
+        ({ spec, status }) =>
+          spec.schedule === name &&
+          status.problem !== undefined &&
+          timeOf(status.restoreTo) < timeOf(runs.at(-keep)?.status.restoreTo),
+      ),
+    ]),
+    ...storedBackups(input).filter(
+      (backup) =>
+        AUTOMATIC.includes(backup.spec.schedule) &&
+        timeOf(backup.status.restoreTo) < (window && hasArchive(backup) ? window.start : start),
+    ),
+  ]);
+  const kept = new Set([...held, ...failedRuns(input), ...(window?.needed ?? [])]);
+  return [...expired].filter((backup) => !kept.has(backup));
+}
+
+function scheduleRuns(
+  input: PlannerInput,
+  confirmed: readonly BackupRequest[],
+): readonly { readonly name: string; readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
+  return (input.desired.backup?.schedules ?? []).map(({ name, keep }) => ({
+    name,
+    keep,
+    runs: confirmed.filter(({ spec }) => spec.schedule === name),
+  }));
+}
+
+/** The oldest backup that the schedules keep on the main storage; 0 until one of them has its full count. */
+function windowStart(input: PlannerInput, confirmed: readonly BackupRequest[]): Millis {
+  const kept = scheduleRuns(input, confirmed).map(({ runs, keep }) => ({
+    keep,
+    runs: runs.slice(-keep).filter(({ status }) => status.storage === input.desired.backup?.storage),
+  }));
+  if (!kept.some(({ runs, keep }) => runs.length === keep)) return 0;
+  return Math.min(
+    ...kept.flatMap(({ runs }) => runs.slice(0, 1)).map(({ status }) => timeOf(status.restoreTo)),
+  );
+}
+
+/** The newest backup, and the one before it until oplog follows the newest. */
+function pitrBases(input: PlannerInput): readonly (BackupRequest | undefined)[] {
+  if (input.desired.backup?.pitr !== true) return [];
+  const backups = mainBackups(input).filter(({ status }) => status.problem === undefined);
+  return [
+    mainBackups(input).at(-1),
+    backups.at(-1),
+    backups.findLast((backup) => rangeEndOf(input, backup).restorableUntil),
+  ];
+}
+
+/** The backup from which the oplog is kept. An older on-demand backup stays restorable, but loses its oplog. */
+export function oldestBase(input: PlannerInput, { confirmed, held }: Safeguards): BackupRequest | undefined {
+  const start = windowStart(input, confirmed);
+  return mainBackups(input).find(
+    (backup) => timeOf(backup.status.restoreTo) >= start || held.includes(backup),
+  );
+}
+
+export function oplogPruning(input: PlannerInput): PbmTask | null {
+  if (isContinuous(input)) return null;
+  const oldest = oldestBase(input, safeguardsOf(input));
+  const olderThan = timeOf(oldest?.status.restoreTo);
+  const first = inventoryOf(input)?.pitr.ranges[0];
+  if (first === undefined || olderThan <= backupState(input.state).oplogPrunedTo) return null;
+  // The oplog begins with the writes made during its base backup.
+  if (first.start >= timeOf(oldest?.status.startedAt) - 1000) return null;
+  if (backupsOf(input).some(({ deleting, neededBy }) => deleting && neededBy !== null)) return null;
+  if (oldest === undefined || !isSnapshot(oldest)) return { kind: 'deletePitr', olderThan };
+  return outdatedAgent(input) === null ? { kind: 'deletePitr', olderThan, snapshot: true } : null;
+}
+
+/** The time from which the archive is kept. An older snapshot stays restorable, but loses its oplog. */
+export const archiveStart = (input: PlannerInput, { confirmed, held }: Safeguards): Millis =>
+  Math.min(
+    recoveryWindow(input, confirmed)?.start ?? 0,
+    ...held.flatMap((backup) =>
+      backup && hasArchive(backup) && !isEarlier(input, backup) ? timeOf(backup.status.restoreTo) : [],
+    ),
+  );
+
+/** PBM's chunks from before the archive stay as long as a backup that they continue. */
+export function archivePruning(input: PlannerInput): readonly BackupStep[] {
+  const { archive } = backupState(input.state);
+  if (archive === undefined || input.desired.backup === undefined) return [];
+  const before = archiveStart(input, safeguardsOf(input));
+  const ofPbm = backupsOf(input).flatMap((backup) =>
+    backup.status.restorableUntil && !hasArchive(backup) && !isEarlier(input, backup)
+      ? timeOf(backup.status.startedAt) - MINUTE
+      : [],
+  );
+  const chunksBefore = isContinuous(input) ? Math.min(before, ...ofPbm) : 0;
+  return Object.entries(archive.pruned).flatMap(([storage, pruned]) =>
+    storageOf(input, storage)?.problem === null &&
+    (before > pruned.before || (before === pruned.before && !pruned.done))
+      ? { kind: 'pruneOplog', storage, before, chunksBefore }
+      : [],
+  );
+}

@@ -1,0 +1,75 @@
+/** The parts of the saved oplog that a search reads: those that a snapshot can be restored into. */
+
+import { joinPeriods, type Period } from '../../../../../base/uncertainTimes.ts';
+import { formatMoment, type Millis } from '../../../../../base/units.ts';
+import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
+import { timeOf } from './backups.ts';
+import { endPointOf, startPointOf, uncertainPeriodsOf } from './restorePoints.ts';
+import { type Candidate, hasOplog } from './selection.ts';
+
+/** One history in one directory and format, by the seconds of its timestamps. */
+export interface SearchRange<T> {
+  readonly from: Millis;
+  readonly to: Millis;
+  readonly snapshots: readonly [T, ...T[]];
+}
+
+const oplogOf = ({ status: { storage, prefix, continuous, source } }: Candidate): string =>
+  JSON.stringify([storage, prefix, continuous, source?.replicaSets.map(({ name }) => name)]);
+
+/** Oldest first. `uid` is absent if the database no longer exists. */
+export function searchRanges<T extends Candidate>(
+  all: readonly T[],
+  database: string,
+  uid?: string,
+): readonly SearchRange<T>[] {
+  const named = all
+    .filter(
+      ({ status }) => status.state === 'Succeeded' && status.snapshot && status.source?.name === database,
+    )
+    .filter(hasOplog)
+    .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo));
+  const first = named.find(({ status }) => status.source?.uid === uid);
+  const ranges: SearchRange<T>[] = [];
+  for (const snapshot of named) {
+    const [from, to] = [startPointOf(snapshot.status).time, endPointOf(snapshot.status).time];
+    // Another database of this name counts only as a predecessor.
+    if (first && snapshot.status.source?.uid !== uid && to > startPointOf(first.status).time) continue;
+    const index = ranges.findLastIndex(
+      (range) => from <= range.to && oplogOf(range.snapshots[0]) === oplogOf(snapshot),
+    );
+    const range = ranges[index];
+    if (range === undefined) ranges.push({ from, to, snapshots: [snapshot] });
+    else ranges[index] = { ...range, to: Math.max(range.to, to), snapshots: [...range.snapshots, snapshot] };
+  }
+  return ranges;
+}
+
+/** Names the parts of a period that are in no range. */
+export function gapWarnings(
+  ranges: readonly SearchRange<unknown>[],
+  since: Millis,
+  until: Millis,
+): readonly string[] {
+  let covered = since;
+  return ranges.flatMap(({ from, to }) => {
+    const [start, end] = [covered, Math.min(from, until)];
+    covered = Math.max(covered, to);
+    return start < end
+      ? `${formatMoment(start)} to ${formatMoment(end)} is not searched, because no snapshot restores to that period`
+      : [];
+  });
+}
+
+/** The periods of a wrong clock that overlap the searched one. */
+export const uncertainPeriodsIn = (
+  ranges: readonly SearchRange<Candidate>[],
+  since: Millis,
+  until: Millis,
+): readonly Period[] =>
+  joinPeriods(
+    ranges.flatMap(({ snapshots }) => snapshots.flatMap(({ status }) => uncertainPeriodsOf(status))),
+  ).filter(({ from, to }) => from < until && since < to);
+
+export const uncertainPeriodWarning = ({ from, to }: Period): string =>
+  `between ${formatMoment(from)} and ${formatMoment(to)}, ${WRONG_CLOCK}; all of that period is searched, its times are approximate, and its deletes or updates of one collection may count as one`;

@@ -1,0 +1,139 @@
+/** Keeps PBM's config equal to the spec: one main storage with the oplog, and a profile for each other storage. */
+import { equalValues } from '../../../../../base/equal.ts';
+import { MINUTE } from '../../../../../base/units.ts';
+import { withoutPbmText } from '../../../../../model/kinds/storageTypes.ts';
+import { profileName, storageOfProfile } from '../../../../../model/mongodb/pbmSupport.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { retryOf } from '../../../core/state.ts';
+import { backupsOf, hasBase, mainBackups, storageOf } from '../catalog/backups.ts';
+import { inventoryOf, usesPbm } from '../goals.ts';
+import { isContinuous, policyOf } from '../policy.ts';
+import { isSnapshot, savesOplogOnly } from '../snapshots/snapshots.ts';
+import { backupState, FAILED_JOB, taskTarget } from '../state.ts';
+import type { BackupRequest, Obstacle, PbmConfig, PbmTask } from '../types.ts';
+
+/** The least time between two repairs of an unchanged config. */
+const REPAIR_INTERVAL = MINUTE;
+
+export function storageObstacle(input: PlannerInput, name: string): Obstacle | null {
+  const storage = storageOf(input, name);
+  if (storage === undefined)
+    return { reason: 'StorageNotFound', message: `BackupStorage ${name} does not exist; apply it` };
+  if (storage.checkedAt === null)
+    return { reason: 'Starting', message: `BackupStorage ${name} is being checked` };
+  return (
+    storage.problem && { ...storage.problem, message: `BackupStorage ${name}: ${storage.problem.message}` }
+  );
+}
+
+/** Why PBM cannot write to a storage until a spec changes. */
+export function pbmStorageRefusal(input: PlannerInput, name?: string): Obstacle | null {
+  const refused = [name, policyOf(input)?.storage].find((each) => storageOf(input, each)?.withoutPbm);
+  return refused === undefined ? null : { reason: 'ConfigurationFailed', message: withoutPbmText(refused) };
+}
+
+/** The job that corrects PBM's main config; null if it is right. */
+export function configTask(input: PlannerInput): PbmTask | null {
+  const policy = policyOf(input);
+  const storage = storageOf(input, policy?.storage);
+  const inventory = inventoryOf(input);
+  if (policy === undefined || storage === undefined || inventory === null || !usesPbm(input)) return null;
+  if (storage.withoutPbm) return null;
+  const { applied } = backupState(input.state);
+  // PBM saves the oplog until the archive has its first snapshot.
+  const kept = isContinuous(input) && !hasBase(input) && applied?.config.pitr.enabled ? applied.config : null;
+  if (kept !== null && kept.storage !== policy.storage) return null;
+  const profile = inventory.profiles.find((name) => storageOfProfile(name) === policy.storage);
+  if (profile !== undefined) return { kind: 'removeProfile', name: profile };
+  const oplogOnly = kept?.oplogOnly ?? savesOplogOnly(input);
+  const shards = input.state.replicaSets.filter((set) => set.role === 'shardServer' && set.registered).length;
+  const config: PbmConfig = {
+    storage: policy.storage,
+    revision: storage.revision,
+    pitr: kept?.pitr ?? {
+      enabled: oplogOnly || (policy.pitr && !isContinuous(input) && hasBase(input)),
+      oplogSpanMin: policy.oplogSpan / MINUTE,
+      compression: policy.compression,
+    },
+    ...(oplogOnly && { oplogOnly }),
+    ...(oplogOnly && shards > 0 && { shards }),
+  };
+  const emptied = wasEmptied(input, policy.storage);
+  // PBM keeps a copy of the keys in each backup's record, which only a resync replaces.
+  const resync =
+    applied?.config.revision !== config.revision || inventory.storage !== storage.location || emptied;
+  const { enabled, running, needsBase } = inventory.pitr;
+  const drifted = resync || enabled !== config.pitr.enabled || (oplogOnly && needsBase && !running);
+  if (!drifted && equalValues(applied?.config, config)) return null;
+  return { kind: 'configure', config, resync, ...(oplogOnly && { oplogOnly: oplogStart(input) }) };
+}
+
+function oplogStart(input: PlannerInput): { readonly restart: boolean; readonly base?: string } {
+  const { coveredRestore } = backupState(input.state);
+  const last = hasBase(input) ? mainBackups(input).at(-1) : undefined;
+  const base = last && !isSnapshot(last) ? last.status.pbmName : undefined;
+  return { restart: (input.state.restore?.restoredAt ?? null) !== coveredRestore, ...(base && { base }) };
+}
+
+function wasEmptied(input: PlannerInput, storage: string): boolean {
+  const inventory = inventoryOf(input);
+  const since = backupState(input.state).applied?.at ?? 0;
+  // pbm-agents keep reporting the error for a while after a resync.
+  if (input.now - since > REPAIR_INTERVAL && inventory?.nodes.some(({ storageEmptied }) => storageEmptied))
+    return true;
+  if ((storageOf(input, storage)?.checkedAt ?? 0) < since) return false;
+  return backupsOf(input).some(
+    ({ status }) =>
+      status.state === 'Missing' &&
+      status.storage === storage &&
+      inventory?.backups.some(({ name, state }) => name === status.pbmName && state === 'succeeded'),
+  );
+}
+
+/** The same config was applied a moment ago, and PBM does not show it. */
+export function isRepeatedRepair({ state, now }: PlannerInput, task: PbmTask): boolean {
+  const { applied } = backupState(state);
+  return (
+    task.kind === 'configure' &&
+    applied !== null &&
+    equalValues(applied.config, task.config) &&
+    Math.abs(now - applied.at) < REPAIR_INTERVAL
+  );
+}
+
+export function profileTask(input: PlannerInput, name: string): PbmTask | null {
+  const revision = storageOf(input, name)?.revision;
+  if (revision === undefined || name === policyOf(input)?.storage || !usesPbm(input)) return null;
+  const current =
+    backupState(input.state).profiles[name] === revision &&
+    inventoryOf(input)?.profiles.includes(profileName(name));
+  return current ? null : { kind: 'addProfile', name, revision };
+}
+
+export function failureOf({ state }: PlannerInput, task: PbmTask): string | undefined {
+  const target = taskTarget(task);
+  return (retryOf(state, 'pbmJob', target) ?? retryOf(state, FAILED_JOB, target))?.message;
+}
+
+/** Why PBM is not set up to use a storage. It needs a working main storage even to write to another. */
+export function configObstacle(input: PlannerInput, name: string): Obstacle | null {
+  const obstacle =
+    (isContinuous(input) ? null : pbmStorageRefusal(input, name)) ??
+    storageObstacle(input, name) ??
+    storageObstacle(input, policyOf(input)?.storage ?? name);
+  const task = configTask(input) ?? profileTask(input, name);
+  if (obstacle !== null || task === null) return obstacle;
+  const failure = failureOf(input, task);
+  return failure === undefined
+    ? { reason: 'Starting', message: 'PBM is being configured' }
+    : { reason: 'ConfigurationFailed', message: `PBM could not be configured: ${failure}` };
+}
+
+/** PBM is not given work while a storage fails its check. A full one must still be freed, so the files are deleted directly. */
+export const bypassesPbm = (input: PlannerInput, { deleting, neededBy, status }: BackupRequest): boolean =>
+  deleting &&
+  neededBy === null &&
+  status.finishedAt !== undefined &&
+  [status.storage, input.desired.backup?.storage].some(
+    (name) => storageOf(input, name)?.problem?.reason === 'StorageUnavailable',
+  );

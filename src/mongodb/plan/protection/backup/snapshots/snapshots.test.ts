@@ -1,0 +1,338 @@
+import { describe, expect, test } from 'vitest';
+import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
+import { GIB, MINUTE } from '../../../../../base/units.ts';
+import type { SnapshotProgress } from '../../../../../protocol/snapshot.ts';
+import type { DesiredMember } from '../../../core/types.ts';
+import { cancelStep, disruptionsOf, guard, startStep, underWay } from '../../../steps.ts';
+import { oplogPruning } from '../catalog/retention.ts';
+import { configTask } from '../pbm/config.ts';
+import { withoutBackupSteps } from '../plan.ts';
+import { withBackup } from '../state.ts';
+import { backupCondition, backupStatuses, backupSummary, backupWarnings } from '../status.ts';
+import type { BackupStatus, DesiredBackup } from '../types.ts';
+import { snapshotRefusal } from './snapshots.ts';
+
+const SNAPSHOT = { type: 'snapshot' } as const;
+const SCHEDULED: Partial<DesiredBackup> = {
+  pitr: true,
+  schedules: [{ name: 'nightly', cron: '0 2 1 1 *', keep: 1, ...SNAPSHOT }],
+};
+
+const nameOf = (f: BackupFixture, index: number): string => f.state.members[index]?.name ?? '';
+const statusOf = (f: BackupFixture, name: string): Partial<BackupStatus> | undefined =>
+  backupStatuses(f.scene(), f.plan()).find((backup) => backup.name === name)?.status;
+
+function changeMember(f: BackupFixture, index: number, change: Partial<DesiredMember>): void {
+  f.desired = {
+    ...f.desired,
+    members: f.desired.members.map((m, i) => (i === index ? { ...m, ...change } : m)),
+  };
+}
+
+function disconnect(f: BackupFixture, index: number): void {
+  f.observed = {};
+  f.observed = { members: f.scene().observed.members.map((m, i) => ({ ...m, connected: i !== index })) };
+}
+
+function report(
+  f: BackupFixture,
+  stage: SnapshotProgress['stage'],
+  method?: SnapshotProgress['method'],
+): void {
+  const progress = { stage, ...(method && { method }), doneBytes: 1, totalBytes: 2 };
+  const id = f.state.backup?.job?.requestId ?? '';
+  f.requests = [{ id, state: 'running', startedAt: f.now, message: stage, progress }];
+}
+
+function addTaken(f: BackupFixture, name: string, index: number, spec = {}, lockedMillis = 0): void {
+  f.add(name, 'Succeeded', { ...SNAPSHOT, ...spec });
+  const snapshot = {
+    id: '',
+    path: '',
+    member: nameOf(f, index),
+    restoredBytes: 0,
+    addedBytes: 0,
+    lockedMillis,
+  };
+  f.backups = f.backups.map((b) => (b.name === name ? { ...b, status: { ...b.status, snapshot } } : b));
+}
+
+function started(f = new BackupFixture()): BackupFixture {
+  f.add('s', 'Waiting', SNAPSHOT);
+  f.perform(f.steps().filter(({ kind }) => kind === 'pbmJob'));
+  return f;
+}
+
+test('backups are not ready while the running snapshot cannot use its storage', () => {
+  const f = started();
+  const progress = { stage: 'copying', doneBytes: 1, totalBytes: 2, storageError: 'refused' } as const;
+  report(f, 'copying');
+  expect(backupCondition(f.scene()).status).toBe('True');
+  f.requests = f.requests.map((request) => ({ ...request, progress }));
+  expect(backupCondition(f.scene())).toMatchObject({ status: 'False', reason: 'StorageUnavailable' });
+});
+
+describe('the member', () => {
+  test('is a secondary, and the one of the previous snapshot unless that is primary now', () => {
+    for (const [previous, chosen] of [
+      [2, 2],
+      [0, 1],
+    ] as const) {
+      const f = new BackupFixture();
+      addTaken(f, 'earlier', previous);
+      expect(started(f).state.backup?.job?.via).toBe(nameOf(f, chosen));
+    }
+  });
+
+  test.each([
+    [undefined, 2],
+    [MINUTE, 1],
+    [20 * MINUTE, 2],
+  ])('saves the oplog only if its last lock was short: %s ms', (locked, chosen) => {
+    const f = new BackupFixture();
+    if (locked !== undefined) addTaken(f, 'earlier', 1, {}, locked);
+    f.inventory = { ...f.inventory, pitr: { ...f.inventory.pitr, hosts: ['db2:27017'] } };
+    expect(started(f).state.backup?.job?.via).toBe(nameOf(f, chosen));
+  });
+
+  test('is a hidden one first, but never a delayed one', () => {
+    const hidden = { hidden: true, priority: 0 };
+    const f = new BackupFixture();
+    addTaken(f, 'earlier', 1);
+    changeMember(f, 2, hidden);
+    expect(started(f).state.backup?.job?.via).toBe(nameOf(f, 2));
+    const delayed = new BackupFixture();
+    changeMember(delayed, 2, { ...hidden, secondaryDelaySecs: 60 });
+    expect(started(delayed).state.backup?.job).toBeNull();
+    expect(statusOf(delayed, 's')?.message).toContain('is delayed');
+  });
+
+  test('is not one that majority writes need', () => {
+    const f = new BackupFixture();
+    disconnect(f, 2);
+    expect(started(f).state.backup?.job).toBeNull();
+    expect(statusOf(f, 's')?.message).toContain(`writes would stall without ${nameOf(f, 1)}`);
+  });
+
+  test('cannot be found: the database warns, and suggests a logical backup', () => {
+    const f = new BackupFixture();
+    addTaken(f, 'earlier', 1);
+    f.add('s', 'Waiting', SNAPSHOT);
+    expect(backupWarnings(f.scene())).toEqual([]);
+    disconnect(f, 2);
+    expect(backupWarnings(f.scene())).toMatchObject([
+      {
+        message: expect.stringMatching(/^snapshot s /),
+        remedies: [{ action: 'CreateBackup', backupType: 'logical' }],
+      },
+    ]);
+  });
+
+  test('cannot be found for five minutes: BackupReady is False until another backup has succeeded', () => {
+    const f = new BackupFixture();
+    addTaken(f, 'earlier', 1);
+    f.add('s', 'Waiting', SNAPSHOT);
+    disconnect(f, 2);
+    expect(backupCondition(f.scene()).status).toBe('True');
+    f.now += 6 * MINUTE;
+    expect(backupCondition(f.scene())).toMatchObject({
+      status: 'False',
+      reason: 'SnapshotWaiting',
+      message: expect.stringContaining('a logical backup needs no lock'),
+    });
+    f.add('logical', 'Succeeded');
+    expect(backupCondition(f.scene()).status).toBe('True');
+  });
+
+  test('of two voters needs the permission to interrupt', () => {
+    const scene = new BackupFixture().scene();
+    const desired = { ...scene.desired, members: scene.desired.members.slice(1) };
+    expect(snapshotRefusal({ ...scene, desired }, 'main')?.message).toContain('interruption: Allowed');
+    expect(snapshotRefusal({ ...scene, desired: { ...desired, interruption: true } }, 'main')).toBeNull();
+  });
+
+  test('of two voters may have a bounded stall, but not the only member', () => {
+    const scene = new BackupFixture({ maxWriteStall: '3s' }).scene();
+    const refusal = (count: number) =>
+      snapshotRefusal(
+        { ...scene, desired: { ...scene.desired, members: scene.desired.members.slice(-count) } },
+        'main',
+      );
+    expect(refusal(2)).toBeNull();
+    expect(refusal(1)?.message).toContain('cannot be kept on the only member');
+  });
+});
+
+describe('with a member down', () => {
+  const XFS = { id: 'v', totalBytes: 80 * GIB, freeBytes: 12 * GIB, usedBytes: 10 * GIB, reflinks: true };
+
+  function degraded(policy: Partial<DesiredBackup>, volume = {}, interruption = false): BackupFixture {
+    const f = new BackupFixture(policy);
+    f.desired = { ...f.desired, interruption };
+    f.volume = { ...XFS, ...volume };
+    disconnect(f, 2);
+    return started(f);
+  }
+
+  test.each([
+    [{ maxWriteStall: '3s' }, false, 3000, '3s'],
+    [{ maxWriteStall: '3s' }, true, 3000, '3s'],
+    [{}, true, 10_000, '10s'],
+  ])(
+    '%o and interruption %s permit a bounded stall, and the status says so',
+    (policy, allowed, stallLimit, text) => {
+      const f = degraded(policy, {}, allowed);
+      expect(f.state.backup?.job?.task).toMatchObject({
+        snapshot: { member: nameOf(f, 1), interrupts: false, stallLimit },
+      });
+      expect(backupSummary(f.scene(), f.plan()).backup?.maxWriteStall).toBe(text);
+      expect(backupWarnings(f.scene())).toContainEqual(expect.stringContaining('writes stall for up to'));
+    },
+  );
+
+  test.each([
+    [{}, true],
+    [{ reflinks: false }, false],
+    [{ reflinks: undefined }, false],
+    [{ freeBytes: 10.5 * GIB }, false],
+  ])('the setting is advised only if it helps: volume %o', (volume, helps) => {
+    const waiting = degraded({}, volume);
+    expect(waiting.state.backup?.job).toBeNull();
+    expect(statusOf(waiting, 's')?.message?.includes('maxWriteStall')).toBe(helps);
+    expect(degraded({ maxWriteStall: '3s' }, volume).state.backup?.job !== null).toBe(helps);
+  });
+
+  test('only a clone gets the lock, and only while the spec still accepts its limit', () => {
+    const f = degraded({ maxWriteStall: '3s' });
+    const ask = (method: SnapshotProgress['method']) => {
+      report(f, 'awaitingLock', method);
+      disconnect(f, 2);
+      return f.steps().flatMap((step) => disruptionsOf(step, f.state, f.scene().observed, f.desired));
+    };
+    expect(ask('twoPass')).toEqual([]);
+    expect(ask('reflink')).toMatchObject([{ member: nameOf(f, 1), mode: 'weak', stallsWrites: true }]);
+    f.desired = {
+      ...f.desired,
+      backup: { ...(f.desired.backup ?? expect.unreachable()), maxWriteStall: '1s' },
+    };
+    expect(ask('reflink')).toEqual([]);
+  });
+});
+
+describe('the maintenance lock', () => {
+  test('is requested after the first pass, and held until the member is unlocked', () => {
+    const f = started();
+    const held = (): readonly string[] => underWay(f.scene().state, f.desired);
+    report(f, 'copying');
+    expect([f.steps(), held()]).toEqual([[], []]);
+    expect(statusOf(f, 's')?.progress).toEqual({ doneBytes: 1, totalBytes: 2 });
+    report(f, 'awaitingLock');
+    const disruptions = f
+      .perform()
+      .flatMap((step) => disruptionsOf(step, f.state, f.scene().observed, f.desired));
+    expect(disruptions).toMatchObject([{ member: nameOf(f, 1) }]);
+    report(f, 'locked');
+    expect(held()).toEqual([nameOf(f, 1)]);
+    expect(withoutBackupSteps(f.plan()).converged).toBe(true);
+    report(f, 'confirming');
+    expect(held()).toEqual([]);
+  });
+
+  test('stays when a repeated permission is refused', () => {
+    const f = started();
+    report(f, 'awaitingLock');
+    f.perform();
+    const [again = expect.unreachable()] = f.steps();
+    const state = cancelStep(startStep(f.state, again, 'id', f.now), again, 'id');
+    expect(underWay(state, f.desired)).toEqual([nameOf(f, 1)]);
+  });
+
+  test('is refused if another member failed during the first pass', () => {
+    const f = started();
+    report(f, 'awaitingLock');
+    const [lock = expect.unreachable()] = f.steps();
+    disconnect(f, 2);
+    expect(guard(lock, f.scene().observed, f.desired, f.state, f.now)?.reason).toBe('WouldInterrupt');
+    expect(f.steps()).toEqual([]);
+    expect(statusOf(f, 's')?.message).toContain('writes would stall');
+  });
+});
+
+describe('the oplog', () => {
+  test('is saved before the first snapshot, which is the base', () => {
+    const f = new BackupFixture(SCHEDULED);
+    expect(f.state.backup?.applied?.config).toMatchObject({ oplogOnly: true, pitr: { enabled: true } });
+    expect(f.steps()).toMatchObject([{ kind: 'createBackup', ...SNAPSHOT }]);
+  });
+
+  test('is configured as before for a database without snapshots, until one is requested', () => {
+    const f = new BackupFixture({ pitr: true });
+    f.add('base', 'Succeeded');
+    f.configure();
+    expect(f.state.backup?.applied?.config).not.toHaveProperty('oplogOnly');
+    f.add('s', 'Waiting', SNAPSHOT);
+    const base = f.backups[0]?.status.pbmName;
+    expect(f.steps()).toMatchObject([{ task: { kind: 'configure', oplogOnly: { restart: false, base } } }]);
+  });
+
+  test('starts again after a gap', () => {
+    const f = new BackupFixture(SCHEDULED);
+    expect(configTask(f.scene())).toBeNull();
+    f.inventory = { ...f.inventory, pitr: { ...f.inventory.pitr, needsBase: true } };
+    expect(configTask(f.scene())).toMatchObject({ kind: 'configure', oplogOnly: {} });
+  });
+
+  test('gets a logical base while no member can be locked, even behind a waiting snapshot', () => {
+    const f = new BackupFixture(SCHEDULED);
+    disconnect(f, 2);
+    f.add('s', 'Waiting', SNAPSHOT);
+    expect(f.steps()).toEqual([]);
+    f.now += MINUTE / 2;
+    expect(f.steps()).toMatchObject([{ kind: 'createBackup', type: 'logical' }]);
+  });
+
+  test('is pruned up to the oldest kept snapshot, but not by an agent that does not know snapshots', () => {
+    const f = new BackupFixture(SCHEDULED);
+    f.inventory = {
+      ...f.inventory,
+      pitr: { enabled: true, running: true, ranges: [{ start: 0, end: f.now + MINUTE }] },
+    };
+    addTaken(f, 'kept', 1, { schedule: 'nightly' });
+    const scene = f.scene();
+    expect(oplogPruning(scene)).toEqual({ kind: 'deletePitr', olderThan: f.now, snapshot: true });
+    const backup = { ...(scene.observed.backup ?? expect.unreachable()), hostsWithoutSnapshots: ['old'] };
+    const outdated = { ...scene, observed: { ...scene.observed, backup } };
+    expect(oplogPruning(outdated)).toBeNull();
+    expect(backupCondition(outdated).reason).toBe('AgentUnsupported');
+  });
+
+  test('gets a logical base if the storage has no password', () => {
+    const f = new BackupFixture(SCHEDULED);
+    f.storage = { encrypted: false };
+    f.state = withBackup(f.state, { applied: null });
+    f.configure();
+    expect(f.steps()).toMatchObject([{ kind: 'createBackup', type: 'logical' }]);
+    expect(backupCondition(f.scene()).reason).toBe('SnapshotRefused');
+  });
+});
+
+test.each([
+  ['resizeOplog', { replication: { oplogSizeMB: 2000 } }],
+  ['applySettings', { operationProfiling: { mode: 'all' } }],
+])('%s skips the member that a snapshot locks, until it is unlocked', (kind, mongodConfig) => {
+  const f = new BackupFixture();
+  f.add('s', 'Waiting', SNAPSHOT);
+  f.perform();
+  const locked = f.state.backup?.job?.via;
+  report(f, 'awaitingLock');
+  f.desired = { ...f.desired, mongodConfig };
+  const changed = (): readonly string[] =>
+    f.perform().flatMap((step) => (step.kind === kind && 'member' in step ? step.member : []));
+  const others = [...changed()];
+  report(f, 'locked');
+  others.push(...changed(), ...changed());
+  expect(others.toSorted()).toEqual(f.state.members.flatMap(({ name }) => (name === locked ? [] : name)));
+  expect(f.plan()).toMatchObject({ converged: false, waits: [{ on: 'BackupRunning' }] });
+  report(f, 'confirming');
+  expect(changed()).toEqual([locked]);
+});

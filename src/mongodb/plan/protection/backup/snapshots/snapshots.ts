@@ -1,0 +1,271 @@
+/** Chooses the member of a snapshot. */
+
+import { formatDuration, formatMoment, MINUTE, type Millis } from '../../../../../base/units.ts';
+import { noPasswordText, shardedSnapshotProblem } from '../../../../../model/kinds/snapshotRules.ts';
+import { lacks } from '../../../../../protocol/features.ts';
+import { sentJobs } from '../../../core/activity/backup.ts';
+import { viewsOfSet } from '../../../core/cluster.ts';
+import { configRowOf, type MemberView, primaryOf } from '../../../core/interpret.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import type { ReplicaSetState } from '../../../core/replicaSetState.ts';
+import { componentOf, memberHost } from '../../../core/topology.ts';
+import type { Desired } from '../../../core/types.ts';
+import {
+  backupsOf,
+  hasUnrepairedDamage,
+  isUnfinished,
+  mainBackups,
+  storageNameOf,
+  storageOf,
+  storedBackups,
+} from '../catalog/backups.ts';
+import { fileLayoutOf } from '../fileLayout.ts';
+import { inventoryOf } from '../goals.ts';
+import { mountObstacle } from '../mounts.ts';
+import { isContinuous } from '../policy.ts';
+import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from '../types.ts';
+import { plannedLock, stallLimitOf } from './snapshotLock.ts';
+
+/** A member that is only restarting is back within this time. */
+export const SNAPSHOT_PATIENCE: Millis = 5 * MINUTE;
+
+export const isSnapshot = ({ spec }: BackupRequest): boolean => spec.type === 'snapshot';
+
+/** With a recovery window, a snapshot does not depend on PBM, even while other backups use it. */
+export const needsPbm = (input: PlannerInput, backup: BackupRequest): boolean =>
+  !(isSnapshot(backup) && isContinuous(input));
+
+/** The replica set, or the config servers and then the shards that have been added. */
+const setsToCopy = ({ state }: PlannerInput): readonly ReplicaSetState[] =>
+  state.replicaSets.filter(({ role, registered }) => role !== 'shardServer' || registered);
+
+/** The files are those of the binaries that run now, and the metadata is that of the feature compatibility version. */
+function seriesRefusal({ desired, state }: PlannerInput): string | null {
+  const versions = [
+    desired.version,
+    ...state.members.flatMap(({ deployedVersion }) => deployedVersion ?? []),
+  ];
+  const binary = versions.map((version) => shardedSnapshotProblem(version)).find(Boolean);
+  if (binary) return `${binary}; use type logical`;
+  const fcv = state.replicaSets.find(({ role }) => role === 'configServer')?.fcv;
+  const metadata = fcv && shardedSnapshotProblem(fcv, 'feature compatibility version');
+  return metadata ? `${metadata}; raise it, or use type logical` : null;
+}
+
+type SetIdentity = Pick<ReplicaSetState, 'name'> & Parameters<typeof componentOf>[1];
+
+const stallingSet = (desired: Desired, sets: readonly SetIdentity[], most = 2): SetIdentity | undefined =>
+  sets.find((set) => {
+    const members = componentOf(desired, set)?.members ?? [];
+    return members.length > 0 && members.length <= most && members.every(({ votes }) => votes > 0);
+  });
+
+/** A replica set whose writes need every member. */
+export const alwaysStalling = (input: PlannerInput): SetIdentity | undefined =>
+  stallingSet(input.desired, setsToCopy(input));
+
+/** Why the spec lets no member of one of these replica sets be locked. */
+export function stallRefusal(desired: Desired, sets: readonly SetIdentity[]): string | null {
+  const [stalling, alone] = [stallingSet(desired, sets), stallingSet(desired, sets, 1)];
+  if (alone !== undefined && desired.backup?.maxWriteStall !== undefined)
+    return `spec.backup.maxWriteStall cannot be kept on the only member of ${alone.name}; remove it and set spec.maintenance.interruption: Allowed, or add members`;
+  return stalling === undefined || stallLimitOf(desired) !== null
+    ? null
+    : `writes to ${desired.sharded === null ? desired.name : stalling.name} would stall while a snapshot locks one of its members; set spec.maintenance.interruption: Allowed, or use three members`;
+}
+
+/** Why no snapshot can be taken to this storage until a spec changes. */
+export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle | null {
+  const message =
+    (input.desired.sharded && seriesRefusal(input)) ??
+    (storageOf(input, storage)?.encrypted === false ? noPasswordText(storage) : null) ??
+    stallRefusal(input.desired, setsToCopy(input));
+  return message === null ? null : { reason: 'SnapshotRefused', message };
+}
+
+/** The error that a running snapshot keeps getting from its storage. */
+export function failingUpload({ state, all }: PlannerInput): Obstacle | null {
+  const [error] = sentJobs(state).flatMap(({ via, requestId }) => {
+    const requests = all.find(({ member }) => member.name === via)?.facts?.pbm?.requests;
+    return requests?.find(({ id }) => id === requestId)?.progress?.storageError ?? [];
+  });
+  return error === undefined
+    ? null
+    : { reason: 'StorageUnavailable', message: `the running snapshot cannot use its storage: ${error}` };
+}
+
+/** An older agent would overlook the snapshots when it configures PBM or deletes oplog. */
+export function outdatedAgent({ observed, desired, all }: PlannerInput): Obstacle | null {
+  const outdated = desired.sharded && all.find(({ facts }) => lacks(facts, 'shardedSnapshots'));
+  const host = observed.backup?.hostsWithoutSnapshots?.[0] ?? outdated?.member.host ?? undefined;
+  return host === undefined
+    ? null
+    : { reason: 'AgentUnsupported', message: `the agent on ${host} cannot take snapshots; upgrade it` };
+}
+
+/**
+ * Members that writes do not need come first. The files of two members have little in common, so within a class the member
+ * of the last snapshot comes first. A locked member saves no oplog, which outweighs both if the last lock was long.
+ */
+function candidates(input: PlannerInput, storage: string, set: string): readonly MemberView[] {
+  const all = viewsOfSet(input, set);
+  const taken = storedBackups(input).flatMap(
+    ({ status }) => (status.storage === storage && status.snapshot) || [],
+  );
+  const used = taken.flatMap(({ parts, member }) => parts?.map((part) => part.member) ?? member);
+  const locksLong =
+    (taken.at(-1)?.lockedMillis ?? 0) > Math.max(MINUTE, input.desired.backup?.oplogSpan ?? 0);
+  const saving = inventoryOf(input)?.pitr.hosts ?? [];
+  const savesOplog = ({ member }: MemberView): number => Number(saving.includes(memberHost(member) ?? ''));
+  const classOf = (view: MemberView): number => {
+    const row = configRowOf(view, all);
+    if (primaryOf(all) === view) return 3;
+    return locksLong && savesOplog(view) ? 2 : row?.hidden || row?.votes === 0 ? 0 : 1;
+  };
+  const priorityOf = (view: MemberView): number => configRowOf(view, all)?.priority ?? 0;
+  const stalls = (view: MemberView): number => Number(plannedLock(input, view).stall !== undefined);
+  return all.toSorted(
+    (a, b) =>
+      stalls(a) - stalls(b) ||
+      classOf(a) - classOf(b) ||
+      used.lastIndexOf(b.member.name) - used.lastIndexOf(a.member.name) ||
+      priorityOf(a) - priorityOf(b) ||
+      savesOplog(a) - savesOplog(b),
+  );
+}
+
+const memberObstacle = (input: PlannerInput, view: MemberView, storage: string): string | null =>
+  plannedLock(input, view).obstacle ??
+  mountObstacle(input, storage, [view])?.message ??
+  (view.facts?.pbm === undefined ? `${view.member.name} is starting` : null);
+
+/** Why a snapshot cannot start now; null if it can. */
+export function snapshotWait(input: PlannerInput, storage: string): string | null {
+  const obstacle = snapshotRefusal(input, storage) ?? outdatedAgent(input);
+  if (obstacle !== null) return obstacle.message;
+  const waits = setsToCopy(input).map(({ name }) => memberWait(input, storage, name));
+  const wait = waits.find((reason) => reason !== null);
+  if (wait === undefined) return null;
+  const advice = stallAdvice(input, storage);
+  return `${advice === null ? wait : `${advice}; now ${wait}`}; a logical backup needs no lock`;
+}
+
+const chosenMember = (input: PlannerInput, storage: string, set: string): MemberView | undefined =>
+  candidates(input, storage, set).find((view) => memberObstacle(input, view, storage) === null);
+
+/** The change of `maxWriteStall` with which a waiting snapshot would start; null if there is none. */
+export function stallAdvice(input: PlannerInput, storage: string): string | null {
+  const { desired } = input;
+  if (desired.backup === undefined) return null;
+  const { maxWriteStall, ...rest } = desired.backup;
+  const backup = maxWriteStall === undefined ? { ...rest, maxWriteStall: '10s' } : rest;
+  const changed = { ...input, desired: { ...desired, backup } };
+  if ((snapshotRefusal(changed, storage) ?? outdatedAgent(changed)) !== null) return null;
+  if (!setsToCopy(input).every(({ name }) => chosenMember(changed, storage, name))) return null;
+  return maxWriteStall === undefined
+    ? 'set spec.backup.maxWriteStall, such as 10s, to accept a short stall of writes'
+    : 'remove spec.backup.maxWriteStall to accept a longer stall of writes';
+}
+
+/** The bounded stall that a snapshot would cause now; null if it would cause none. */
+export function plannedStall(input: PlannerInput, storage: string): string | null {
+  const limit = stallLimitOf(input.desired);
+  if (limit === null) return null;
+  const members = setsToCopy(input).flatMap(({ name }) => {
+    const view = chosenMember(input, storage, name);
+    return view && plannedLock(input, view).stall === 'bounded' ? view.member.name : [];
+  });
+  return members.length === 0
+    ? null
+    : `writes stall for up to ${formatDuration(limit)}, because they need ${members.join(', ')}`;
+}
+
+function memberWait(input: PlannerInput, storage: string, set: string): string | null {
+  // A reason that applies to several members is given once.
+  const reasons = new Map<string, string>();
+  for (const view of candidates(input, storage, set)) {
+    const { name } = view.member;
+    const reason = memberObstacle(input, view, storage);
+    if (reason === null) return null;
+    const key = reason.replace(name, '');
+    const known = reasons.get(key);
+    reasons.set(key, known === undefined ? reason : `${known}, also ${name}`);
+  }
+  const member = input.desired.sharded === null ? 'member' : `member of ${set}`;
+  return `no ${member} can be locked (${[...reasons.values()].join('; ')})`;
+}
+
+const snapshotName = (uid: string, now: Millis): string =>
+  `snapshot-${formatMoment(now).replace(/[-:]/g, '')}-${uid.replace(/\W/g, '').slice(-6)}`;
+
+/** Requires that `snapshotWait` is null. */
+export function snapshotTask(
+  input: PlannerInput,
+  backup: BackupRequest,
+  balancer: boolean,
+): Pick<BackupTask, 'snapshot' | 'cluster'> {
+  const tasks = isSnapshot(backup)
+    ? setsToCopy(input).flatMap((set) => memberTask(input, backup, set) ?? [])
+    : [];
+  const [first, ...others] = tasks;
+  if (first === undefined) return {};
+  if (input.desired.sharded === null) return { snapshot: first };
+  const shards = others.map((task): SnapshotTask => ({ ...task, part: 'later' }));
+  return { snapshot: { ...first, part: 'first' }, cluster: { shards, balancer, taken: [] } };
+}
+
+function memberTask(input: PlannerInput, backup: BackupRequest, set: ReplicaSetState): SnapshotTask | null {
+  const { desired } = input;
+  const storage = storageNameOf(input, backup);
+  const view = chosenMember(input, storage, set.name);
+  if (view === undefined) return null;
+  const interrupts = plannedLock(input, view).stall === 'unbounded';
+  // Another member can fail at any time, so the limit also applies while writes do not need this one.
+  const stallLimit = interrupts ? null : stallLimitOf(desired);
+  const last = storedBackups(input).findLast((one) => isSnapshot(one) && one.status.storage === storage);
+  return {
+    name: snapshotName(backup.uid, backup.createdAt),
+    member: view.member.name,
+    source: {
+      uid: desired.uid,
+      name: desired.name,
+      type: desired.type,
+      fileLayout: fileLayoutOf(componentOf(desired, set)?.mongodConfig),
+      ...(isContinuous(input) && storage === desired.backup?.storage && { continuous: true }),
+    },
+    interrupts,
+    ...(stallLimit !== null && { stallLimit }),
+    readData: last?.status.problem !== undefined || hasUnrepairedDamage(input, storage),
+  };
+}
+
+function canSnapshotToMain(input: PlannerInput): boolean {
+  return (snapshotRefusal(input, input.desired.backup?.storage ?? '') ?? outdatedAgent(input)) === null;
+}
+
+function schedulesSnapshots({ desired: { backup } }: PlannerInput): boolean {
+  return (backup?.schedules ?? []).some(
+    ({ type, storage = backup?.storage }) => type === 'snapshot' && storage === backup?.storage,
+  );
+}
+
+/** The oplog may have to follow a snapshot, which PBM does not know as a base backup. */
+export function savesOplogOnly(input: PlannerInput): boolean {
+  const policy = input.desired.backup;
+  if (policy?.pitr !== true || isContinuous(input)) return false;
+  if (mainBackups(input).some(isSnapshot)) return true;
+  const requested = backupsOf(input).some(
+    (backup) =>
+      isSnapshot(backup) && isUnfinished(backup.status) && storageNameOf(input, backup) === policy.storage,
+  );
+  return (requested || schedulesSnapshots(input)) && canSnapshotToMain(input);
+}
+
+/**
+ * Whether automatic and advised backups should be snapshots. Only they are encrypted with the storage's password. A sharded
+ * cluster keeps its logical ones until a schedule asks for snapshots.
+ */
+export const prefersSnapshots = (input: PlannerInput): boolean =>
+  storageOf(input, input.desired.backup?.storage)?.encrypted === true &&
+  (input.desired.sharded === null || schedulesSnapshots(input)) &&
+  canSnapshotToMain(input);
