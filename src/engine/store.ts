@@ -49,6 +49,8 @@ export interface NewObject<Kind extends string = string> {
   readonly finalizers?: readonly string[];
   readonly spec: unknown;
   readonly status?: unknown;
+  /** The earliest creation time, which applies if the clock is behind it. */
+  readonly notBefore?: Millis;
   /** For an object that is recovered from another store. */
   readonly original?: Pick<ObjectMetadata, 'uid' | 'generation' | 'creationTimestamp'>;
 }

@@ -47,7 +47,7 @@ export function draftOf(input: NewObject, uid: string, now: number, limit: numbe
       generation: 1,
       labels: { ...input.labels },
       annotations: { ...input.annotations },
-      creationTimestamp: new Date(now).toISOString(),
+      creationTimestamp: new Date(Math.max(now, input.notBefore ?? now)).toISOString(),
       deletionTimestamp: null,
       finalizers: [...new Set(input.finalizers)],
       ...input.original,

@@ -14,6 +14,7 @@ import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission
 import { oplogWindowWarnings, refuseStrandingDeletion } from './adoption.ts';
 import { backupDeletion, backupProblems, backupWarnings } from './backups.ts';
 import { reservedDomainProblems } from './certificateDomains.ts';
+import { earliestCreation } from './creationOrder.ts';
 import { diskWarnings } from './disks.ts';
 import { existingNames } from './existingNames.ts';
 import { heldNodeProblems } from './heldNodes.ts';
@@ -383,7 +384,8 @@ async function write(
   const { key, labels, annotations, finalizers, warnings } = admitted;
   const { spec } = admitted.object;
   if (current === null) {
-    const object = await deps.store.create({ ...key, spec, labels, annotations, finalizers });
+    const notBefore = await earliestCreation(deps, key, spec);
+    const object = await deps.store.create({ ...key, spec, labels, annotations, finalizers, notBefore });
     return { outcome: 'created', object, name: key, warnings };
   }
   const version = current.metadata.resourceVersion;

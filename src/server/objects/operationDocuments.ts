@@ -111,6 +111,7 @@ export function newOperation({ operation, cluster }: AdmittedOperation, who: str
     labels: { ...metadata.labels, [OPERATION_TARGET_LABEL]: cluster.metadata.name },
     annotations: { ...annotations, [REQUESTED_BY_ANNOTATION]: who },
     finalizers: [OPERATION_FINALIZER],
+    notBefore: Date.parse(cluster.metadata.creationTimestamp),
     status,
   };
 }

@@ -250,9 +250,9 @@ async function queueClone({ object, state, store, informer }: Work): Promise<Eff
   const dataSource = object.spec.dataSource ?? state.restore?.dataSource;
   check(dataSource !== undefined, 'restore', 'a clone needs spec.dataSource');
   const key = { kind: 'Restore', namespace, name: `${name}-clone-${suffix}` };
-  informer.upsert(
-    (await store.get(key)) ?? (await store.create({ ...key, spec: cloneSpec(name, dataSource) })),
-  );
+  const notBefore = Date.parse(object.metadata.creationTimestamp);
+  const restore = { ...key, spec: cloneSpec(name, dataSource), notBefore };
+  informer.upsert((await store.get(key)) ?? (await store.create(restore)));
   return done({});
 }
 
