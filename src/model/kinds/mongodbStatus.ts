@@ -1,10 +1,10 @@
 import { z } from 'zod';
-import { DATA_RISK } from '../remedies/remedy.ts';
 import { type DeepReadonly, timestampText } from '../schema/fields.ts';
 import { commonStatus } from '../schema/meta.ts';
 import { adoptionStatusSchema } from './adoption.ts';
 import { drillSummarySchema } from './drill.ts';
 import { blockSchema, healthSchema, lockSchema } from './health.ts';
+import { remedySchema, statusProblemSchema } from './statusProblem.ts';
 
 /** Where a member stands in its life. */
 export const MEMBER_STAGES = [
@@ -265,34 +265,18 @@ const backupSummarySchema = z.strictObject({
     .describe('The active schedules.'),
 });
 
-const remedySchema = z.strictObject({
-  reason: z.string().describe('Reason of the block, condition or warning that the remedy addresses.'),
-  source: z
-    .string()
-    .optional()
-    .describe('Type of the condition that the remedy addresses, or Warning. Absent for a block or a fault.'),
-  action: z.string().describe(`What to do: ${Object.keys(DATA_RISK).join(', ')}. More actions may be added.`),
-  description: z.string().describe('The remedy and when to use it, for people.'),
-  command: z.string().optional().describe('Shell command for the remedy, if there is one.'),
-  losesData: z.boolean().describe('Whether the remedy can discard acknowledged writes.'),
-  member: z.string().optional().describe('Member to act on.'),
-  host: z.string().optional().describe('Host to act on.'),
-  field: z.string().optional().describe('Field of the spec to change.'),
-  version: z.string().optional().describe('MongoDB version to install.'),
-  backup: z.string().optional().describe('Backup to restore or cancel.'),
-  backupType: z.string().optional().describe('Type of the backup to create.'),
-  time: timestampText().optional().describe('Point in time to restore to.'),
-  restore: z.string().optional().describe('Restore to act on.'),
-  operation: z.string().optional().describe('Operation to cancel.'),
-  keepBackups: z.boolean().optional().describe('Whether the deletion keeps the backups.'),
-});
-
 /** Status of a MongoDB. */
 export const mongodbStatusSchema = z.strictObject({
   ...commonStatus,
   health: healthSchema
     .optional()
     .describe('Whether the database serves applications, whatever change is in progress.'),
+  problems: z
+    .array(statusProblemSchema)
+    .optional()
+    .describe(
+      'Everything that is wrong, with at most 20 entries for each code. Health, blocks, conditions and warnings show parts of it.',
+    ),
   blocks: z
     .array(blockSchema)
     .optional()

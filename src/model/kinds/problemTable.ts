@@ -1,0 +1,308 @@
+/** The codes of `status.problems`, and the condition, warning, event and alert that each one causes. */
+import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { AlertType } from './alertTypes.ts';
+
+/** The part of the status that also shows a problem: `health`, `warnings` or a condition. `List` is none of them. */
+export type ProblemSource =
+  | 'Health'
+  | 'Warning'
+  | 'List'
+  | 'Blocked'
+  | 'ManagedSystemUsers'
+  | 'TLSCertificate'
+  | 'DiskSpace'
+  | 'BackupReady'
+  | 'Exposed'
+  | 'DataMissing';
+
+export interface ProblemInfo {
+  readonly meaning: string;
+  /** `info` is planned or ends by itself. `none` is a feature that is not in use, which only its condition shows. */
+  readonly severity: 'critical' | 'warning' | 'info' | 'none';
+  readonly category:
+    | 'Availability'
+    | 'Changes'
+    | 'Backup'
+    | 'Disk'
+    | 'Security'
+    | 'Placement'
+    | 'Configuration';
+  readonly source: ProblemSource;
+  /** The name in its source, which several codes can share. It defaults to the code. */
+  readonly reason: string;
+  /** Its start causes a Warning event, with `reason` or with the reason given here. */
+  readonly event?: true | string;
+  readonly alert?: AlertType;
+  /** How long it lasts before the alert fires. */
+  readonly delay?: Millis;
+  /** Precedes the message in `status.warnings`. */
+  readonly prefix?: string;
+}
+
+type Traits = Omit<ProblemInfo, 'meaning' | 'reason'>;
+
+/** A code's meaning, and the traits in which it differs from its group. */
+type Row = string | readonly [meaning: string, traits: Partial<ProblemInfo>];
+
+function group<Code extends string>(shared: Traits, rows: Record<Code, Row>): Record<Code, ProblemInfo> {
+  const entries = Object.entries<Row>(rows).map(([code, row]) => {
+    const [meaning, traits] = typeof row === 'string' ? [row, {}] : row;
+    return [code, { ...shared, reason: code, meaning, ...traits }];
+  });
+  return Object.fromEntries(entries);
+}
+
+const OUTAGE = { severity: 'critical', alert: 'NotWritable' } as const;
+/** The agent may restart the process before any delay has passed. */
+const CRASH = { delay: 0 } as const;
+
+// biome-ignore format: one row for each code
+const HEALTH = group({ source: 'Health', category: 'Availability', severity: 'warning', alert: 'Degraded', delay: MINUTE }, {
+  MajorityLost: ['Too few voters are up to elect a primary.', OUTAGE],
+  NoPrimary: ['Enough voters are up, but they have not elected a primary.', OUTAGE],
+  WriteConcernUnsatisfiable: ['Writes with the majority or default write concern are not acknowledged.', OUTAGE],
+  NoRouter: ['No router runs.', OUTAGE],
+  NotObserved: ['No member or router reports.', OUTAGE],
+  Restoring: ['A restore is replacing the data.', { severity: 'info' }],
+  DataIncomplete: ['A failed restore has left the data incomplete.', { reason: 'RestoreFailed', severity: 'critical' }],
+  VolumeMissing: ['A member is down because its volume is gone.', { reason: 'VolumeLost' }],
+  OutOfMemory: ['A process was killed for lack of memory.', CRASH],
+  DataDamaged: ['A process found damaged files.', CRASH],
+  OutOfDisk: ['A process stopped on a full disk.', { ...CRASH, reason: 'DiskFull' }],
+  ProcessExited: ['A process is down.', CRASH],
+  HostUnreachable: 'Neither an agent nor its member can be reached.',
+  Unresponsive: 'A process runs, but does not answer.',
+  Partitioned: 'A member cannot reach its peers.',
+  ConfigServersUnreachable: 'A router cannot reach the config servers.',
+  NotReplicating: 'A member is neither a primary nor a working secondary.',
+  Lagging: 'A secondary has not caught up.',
+  AgentNotConnected: 'An agent does not report, but other members still reach its member.',
+  InitialSync: 'A member is copying the data.',
+  Starting: 'A member is starting.',
+  Restarting: ['Belay is restarting a member.', { severity: 'info' }],
+  Snapshot: ['A snapshot has locked a member.', { severity: 'info' }],
+  Maintenance: ['A member is down under a maintenance lock.', { severity: 'info' }],
+});
+
+// biome-ignore format: one row for each code
+const BLOCKS = group({ source: 'Blocked', category: 'Changes', severity: 'warning', event: true, alert: 'Blocked', delay: MINUTE }, {
+  AdoptionAborted: 'The replica set has its original members again.',
+  BackupCleanup: 'A deletion cannot remove the backups, or archive the last writes.',
+  CannotAbort: 'Too few original members respond to abort the adoption.',
+  CannotAdopt: 'The spec or key does not match the adopted replica set.',
+  CannotRemoveShard: 'Data cannot leave a shard.',
+  ConfigurationConflict: 'Another tool changed the members during an adoption.',
+  CredentialRepairRequired: 'The password of userAdmin was changed outside Belay.',
+  DiskFull: 'A full disk holds up a member or a step.',
+  ExposureUnavailable: 'A public route or horizon cannot be set up.',
+  FcvTooOld: 'An upgrade needs a higher feature compatibility version.',
+  ForeignData: "A volume holds another replica set's data, or all volumes are empty.",
+  HostLost: 'A host was declared lost, and there is no primary.',
+  IncompatibleCollation: 'The new build cannot open some collections or indexes.',
+  InvalidCertificate: 'A member needs a supplied certificate that is missing or unusable.',
+  KeepsFailing: 'A step has failed ten times and is still retried.',
+  LegacyRestoreUnproven: 'There is no record that spec.dataSource was restored.',
+  MembersUnreachable: "An adoption's old and new members cannot connect.",
+  MemberUnresponsive: 'A process has not answered for a long time.',
+  NoExecutables: 'No host has the version.',
+  NoHosts: 'No host qualifies for a member.',
+  OplogTooSmall: 'The oplog cannot hold the window that an adoption requires.',
+  OwnershipConflict: 'A service or volume has a foreign or missing owner marker.',
+  OwnershipUnreadable: "A service's owner cannot be read.",
+  Paused: 'spec.paused holds up a change.',
+  PortTaken: "A member's port is in use.",
+  ProcessFailing: 'A process found damaged files, or failed three starts.',
+  QuorumLost: 'Fewer than a majority of the voting members remain.',
+  Refused: 'MongoDB or an agent rejected a step permanently.',
+  RestoreFailed: 'A restore changed data and could not roll back.',
+  RestoreOutcomeUnknown: 'It is unknown whether a restore finished.',
+  ShutdownTimedOut: 'A rollout killed a member.',
+  SnapshotRejected: "The server rejects an option of a member's configuration.",
+  SplitIdentity: 'A member has a different replica set id.',
+  Stalled: 'A wait makes no progress.',
+  StoreRolledBack: "The control plane's store went back in time.",
+  TooStale: 'A secondary has fallen off the oplog.',
+  VersionStep: 'The version skips or downgrades a release series.',
+  VolumeLost: 'A volume is missing or empty. It is never recreated under the same name.',
+  WatchFailed: 'No watched member can be read.',
+  WouldInterrupt: 'A restart would stop writes.',
+  X509Unavailable: 'The members cannot use X.509.',
+});
+
+const FAULT = { severity: 'warning', event: true, alert: 'BackupFailing', delay: 5 * MINUTE } as const;
+const FAILED_BACKUP = { ...FAULT, delay: 0 } as const;
+const PENDING = { alert: 'BackupFailing', delay: 30 * MINUTE } as const;
+const STARTING = { ...PENDING, reason: 'Starting' } as const;
+const ARCHIVE_BEHIND = { ...FAULT, reason: 'ArchiveBehind', alert: 'ArchiveBehind' } as const;
+
+/** BackupReady shows the first of these that holds. */
+// biome-ignore format: one row for each code
+const BACKUP_READY = group({ source: 'BackupReady', category: 'Backup', severity: 'info' }, {
+  ArchiveOplogRunningOut: ['Unarchived entries fill over half of an oplog.', { severity: 'critical', event: true, alert: 'ArchiveOplogRunningOut', delay: 0 }],
+  StorageNotMounted: ["No host sees the main storage's marker file.", FAULT],
+  BackupsNotConfigured: ['Backups are not enabled.', { reason: 'NotConfigured', severity: 'none' }],
+  BackupsEnded: ['No backups are taken, because the database is being deleted.', { reason: 'Deleting' }],
+  BackupsPaused: ['No backups are taken, because the database is paused.', { ...PENDING, reason: 'Paused' }],
+  BackupsSuspended: ['No backups are taken, because the database is suspended.', { reason: 'Suspended' }],
+  BackupsAwaitRestore: ['No backups are taken during a restore.', { reason: 'Restoring' }],
+  BackupsAwaitPrimary: ['No backups are taken without a primary.', { reason: 'NoPrimary' }],
+  PbmConfigExists: ['An adopted replica set has its own PBM configuration.', FAULT],
+  AgentFailed: ["The primary's pbm-agent has failed.", FAULT],
+  BackupsStarting: ['The database or its agents are not ready for backups yet.', STARTING],
+  AgentUnsupported: ['An agent is too old for these backups.', FAULT],
+  PbmAgentsForeign: ['pbm-agents that Belay does not run are connected.', FAULT],
+  StorageMarkerMissing: ["Some hosts do not see a storage's marker file.", { ...FAULT, reason: 'StorageNotMounted' }],
+  StorageNotFound: ['A BackupStorage does not exist.', FAULT],
+  SecretMissing: ['A Secret of a storage does not exist or lacks the key.', FAULT],
+  StorageAccessDenied: ['A storage refuses the credentials.', FAULT],
+  StorageUnavailable: ['A storage cannot be reached or written.', FAULT],
+  PasswordUnsuitable: ["restic and age would read a storage's password differently.", FAULT],
+  SnapshotsUnsupported: ['restic fails on a bucket that Belay can use.', FAULT],
+  StorageCheckFailed: ["A storage's check failed with another error, whose code is details.reason.", FAULT],
+  ConfigurationFailed: ['PBM cannot be configured for a storage.', FAULT],
+  StorageUnchecked: ['A storage is being checked.', STARTING],
+  PbmConfiguring: ['PBM is being configured.', STARTING],
+  SnapshotRefused: ['The storage has no password, or a snapshot would stall writes.', FAULT],
+  PbmTooOld: ['PBM cannot restore these backups.', FAULT],
+  BaseBackupFailed: ['Several base backups in a row have failed.', FAULT],
+  ArchiveUploadFailing: ['Uploads to the oplog archive fail.', { ...ARCHIVE_BEHIND, delay: MINUTE }],
+  ArchiveUploadLate: ['The oplog archive has not advanced for six intervals and a minute.', { ...ARCHIVE_BEHIND, delay: 30 * SECOND }],
+  ArchiveStarting: ['The oplog archive is starting.', STARTING],
+  BaseSnapshotWaiting: ['The snapshot that would begin a restorable range cannot start.', { ...FAULT, reason: 'SnapshotWaiting' }],
+  PbmStopping: ['PBM is being stopped in favor of the oplog archive.', STARTING],
+  SnapshotUploadFailing: ['The running snapshot cannot use its storage.', { ...FAULT, reason: 'StorageUnavailable' }],
+  LastBackupFailed: ['The newest backup failed.', FAILED_BACKUP],
+  LastBackupMissing: ['The files of the newest backup are gone.', FAILED_BACKUP],
+  LastBackupDamaged: ['The files of the newest backup are damaged.', FAILED_BACKUP],
+  LastBackupInconsistent: ['The newest backup is inconsistent.', FAILED_BACKUP],
+  LastBackupDrillFailed: ['A drill could not restore the newest backup.', FAILED_BACKUP],
+  LastBackupRestoreFailed: ['A restore of the newest backup failed.', FAILED_BACKUP],
+  WaitingForBase: ['A base backup is pending.', PENDING],
+  PitrRangeEnded: ['Later writes cannot be restored until the next backup.', { ...FAULT, ...PENDING }],
+  PitrStarting: ['PBM is starting to save the oplog.', STARTING],
+  PitrStopped: ['PBM is not saving the oplog.', FAULT],
+  SnapshotWaiting: ['No member could be locked for a snapshot for five minutes.', FAULT],
+  ScheduledBackupUnusable: ['The last run of a schedule is unusable, for the cause in details.reason.', FAILED_BACKUP],
+});
+
+/** Why the latest writes of a recovery window cannot be restored. BackupReady has the underlying cause. */
+// biome-ignore format: one row for each code
+const UNPROTECTED = group({ source: 'List', category: 'Backup', severity: 'warning', alert: 'ArchiveBehind', delay: 2 * MINUTE }, {
+  ArchiveWithoutBase: 'The oplog archive continues no snapshot.',
+  ArchiveStorageFailing: 'The storage of the oplog archive fails its check.',
+  ArchiveIncomplete: 'Not every replica set is uploading its oplog.',
+  LastUploadFailed: ['The last writes before a suspension or deletion are not archived.', { delay: 0 }],
+});
+
+const CERTIFICATE = { source: 'TLSCertificate', alert: 'CertificateExpiring', delay: HOUR } as const;
+
+// biome-ignore format: one row for each code
+const OTHER_FAULTS = group({ source: 'List', category: 'Security', severity: 'warning' }, {
+  AgentSilent: ["A member's agent is not connected while the database needs it.", { category: 'Availability', reason: 'AgentNotConnected' }],
+  NoSpaceLeft: ["A member's disk is full.", { category: 'Disk', severity: 'critical', reason: 'DiskFull' }],
+  DiskSpaceLow: ['A volume or disk has little free space.', { source: 'DiskSpace', category: 'Disk', reason: 'Low', event: 'DiskSpaceLow', alert: 'DiskSpaceLow', delay: MINUTE }],
+  CertificateExpired: ['A certificate has expired.', { ...CERTIFICATE, reason: 'Expired', severity: 'critical', delay: MINUTE }],
+  CertificateExpiring: ['A certificate or its CA is due for renewal.', { ...CERTIFICATE, reason: 'ExpiresSoon' }],
+  CertificateInvalid: ['A supplied certificate is unusable.', { ...CERTIFICATE, reason: 'InvalidCertificate' }],
+  CertificateMissing: ['The Secret of a supplied certificate does not exist.', { ...CERTIFICATE, reason: 'SecretMissing' }],
+  SharedCa: ["The database uses the control plane's CA.", { source: 'TLSCertificate', reason: 'Valid', severity: 'info' }],
+  SystemUserLockedOut: ['Belay cannot log in to repair the system users.', { source: 'ManagedSystemUsers', reason: 'CredentialRepairRequired' }],
+  SystemUsersFailing: ['The creation or repair of the system users is retried.', { source: 'ManagedSystemUsers', reason: 'RepairRetrying' }],
+  ListensPublicly: ['A member without a public route still listens on a public address.', { source: 'Exposed' }],
+  RouteUnavailable: ['A public route cannot be opened.', { source: 'Exposed', reason: 'ExposureUnavailable' }],
+  ExposureDeferred: ['A change of spec.exposure waits for a maintenance window.', { source: 'Exposed', reason: 'MaintenanceWindow', severity: 'info' }],
+});
+
+// biome-ignore format: one row for each code
+const DATA_MISSING = group({ source: 'DataMissing', category: 'Backup', severity: 'critical', event: true, alert: 'DataMissing', delay: 0 }, {
+  StartedEmpty: 'The database started empty, although its earlier data is backed up.',
+  StartedFromOtherData: 'The database started from spec.dataSource, although its earlier data is backed up.',
+});
+
+const WARNING = { source: 'Warning', severity: 'warning' } as const;
+
+// biome-ignore format: one row for each code
+const WARNINGS = {
+  ...group({ ...WARNING, category: 'Backup' }, {
+    NoBackup: 'The database has no usable backup.',
+    SnapshotQueued: ['A snapshot cannot start.', { reason: 'SnapshotWaiting' }],
+    SnapshotStallsWrites: 'The next snapshot will stall writes.',
+    ClockSkew: ['Recent writes cannot be restored by their time, because a clock was wrong.', { alert: 'ClockSkew', delay: 0 }],
+    ReplacedDataKept: 'Many backups of replaced data do not expire.',
+    EarlierDataUnknown: 'The search for backups of earlier data failed.',
+    StorageSearchFailed: "The search for backups that are newer than the control plane's restored state failed.",
+    DataSourceIgnored: 'spec.dataSource was not restored, because the volumes have data.',
+    BackupsUnencrypted: 'Some backups are not encrypted, although their storage has a password.',
+    PbmUnconfined: 'A host cannot confine pbm-agent to the directories of its database.',
+    PbmReleaseFlawed: 'The PBM release in use has a known defect.',
+    KeptData: 'The members keep the data from before an unrecorded restore.',
+    RestartApplications: 'Applications that were connected before a recovery must restart.',
+    ExpiryPaused: 'TTL indexes delete no documents since a restore.',
+  }),
+  ...group({ ...WARNING, category: 'Disk' }, {
+    DataAtRisk: ['A deletion in Kubernetes loses data when a pod ends.', { severity: 'critical', prefix: 'data is at risk: ', alert: 'DataAtRisk', delay: 10 * SECOND }],
+    DiskFilling: ['At its growth, a volume will be full within a week.', { alert: 'DiskFilling', delay: MINUTE }],
+    DiskUsage: ['What takes the space on a volume that is nearly full.', { severity: 'info' }],
+    VolumeOvercommitted: "A volume requests more than its disk's capacity.",
+  }),
+  ...group({ ...WARNING, category: 'Placement' }, {
+    Placement: ['The loss of one Kubernetes node would stop writes.', { prefix: 'placement: ' }],
+    SharedHost: 'Members of a replica set share a host.',
+    SharedFailureDomain: 'The loss of one failure domain would stop writes.',
+    FailureDomainUnknown: 'Members may share a failure domain.',
+    PlacementMismatch: "A member's host no longer matches spec.placement.",
+    CleanupPending: 'The host of a removed member is not connected.',
+    ForeignVolume: ['The volume of a removed member has another owner.', { reason: 'OwnershipConflict' }],
+  }),
+  ...group({ ...WARNING, category: 'Security' }, {
+    UserNotReady: 'A MongoDBUser, or a user of spec.dataAccess, is not up to date.',
+    X509Impostor: ["A client's certificate would pass as a member's.", { reason: 'X509Unavailable' }],
+    X509WithoutUnit: "The members' certificates have no OU of their own.",
+    CriticalAdvisory: 'The MongoDB version is under a critical advisory.',
+  }),
+  ...group({ ...WARNING, category: 'Configuration' }, {
+    SpecWarning: 'A field of the spec has no effect, or a risky one.',
+    NotEnforced: 'A field of the spec is not in effect on the running members.',
+    MemorySize: 'spec.resources.memory does not suit the hosts.',
+    UnmanagedMember: 'A replica set has a member that Belay does not manage.',
+    SettingsChanged: 'Replica set settings were changed outside Belay.',
+    WriteConcernTooStrict: 'The default write concern stalls writes while a member is down, or always.',
+    FsyncLocked: 'A member is under an fsyncLock that Belay did not take.',
+    MixedCollationVersions: "The members' builds have different ICU versions.",
+    CollationsUnchecked: 'Agents are too old to check the collations before a change of the version.',
+    DebugBuild: 'Members run a debug build.',
+    WatchedSpecDiffers: 'A watched replica set differs from its spec.',
+  }),
+  ...group({ ...WARNING, category: 'Changes' }, {
+    ShardRemoval: ['A shard is being drained, with effects on backups or on the spec.', { severity: 'info' }],
+    OplogHistory: 'After the takeover, change streams cannot resume from an earlier time.',
+    DirectClients: 'Clients connect directly to members that an adoption removes.',
+    AdoptionFinding: 'An adoption changes something for the users of the replica set, as named in details.reason.',
+    SettingsDiffer: 'The new members of an adoption differ from the old primary.',
+    FinishInterrupts: 'The adoption cannot be finished with this spec.',
+    AwaitingFinish: ['The adoption is not finished, and can still be aborted.', { severity: 'info' }],
+  }),
+};
+
+export const PROBLEMS = {
+  ...HEALTH,
+  ...BLOCKS,
+  ...BACKUP_READY,
+  ...UNPROTECTED,
+  ...OTHER_FAULTS,
+  ...DATA_MISSING,
+  ...WARNINGS,
+};
+
+export type ProblemCode = keyof typeof PROBLEMS;
+export type HealthCode = keyof typeof HEALTH;
+export type BlockCode = keyof typeof BLOCKS;
+
+export const PROBLEM_CODES = Object.keys(PROBLEMS) as readonly ProblemCode[];
+
+/** Undefined for a code of a newer release. */
+export const problemInfo = (code: string): ProblemInfo | undefined => PROBLEMS[code as ProblemCode];
+
+/** The first code that has this reason in this part of the status. */
+export const codeFor = (source: ProblemSource, reason: string): ProblemCode | undefined =>
+  PROBLEM_CODES.find((code) => PROBLEMS[code].source === source && PROBLEMS[code].reason === reason);

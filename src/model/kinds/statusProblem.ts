@@ -1,0 +1,59 @@
+/** The entries of `status.problems`, and their remedies. */
+import { z } from 'zod';
+import { DATA_RISK } from '../remedies/remedy.ts';
+import { type DeepReadonly, timestampText } from '../schema/fields.ts';
+import { lockSchema } from './health.ts';
+import { problemInfo } from './problemTable.ts';
+
+export const remedySchema = z.strictObject({
+  reason: z.string().describe('Reason of the block, condition or warning that the remedy addresses.'),
+  source: z
+    .string()
+    .optional()
+    .describe('Type of the condition that the remedy addresses, or Warning. Absent for a block or a fault.'),
+  action: z.string().describe(`What to do: ${Object.keys(DATA_RISK).join(', ')}. More actions may be added.`),
+  description: z.string().describe('The remedy and when to use it, for people.'),
+  command: z.string().optional().describe('Shell command for the remedy, if there is one.'),
+  losesData: z.boolean().describe('Whether the remedy can discard acknowledged writes.'),
+  member: z.string().optional().describe('Member to act on.'),
+  host: z.string().optional().describe('Host to act on.'),
+  field: z.string().optional().describe('Field of the spec to change.'),
+  version: z.string().optional().describe('MongoDB version to install.'),
+  backup: z.string().optional().describe('Backup to restore or cancel.'),
+  backupType: z.string().optional().describe('Type of the backup to create.'),
+  storage: z.string().optional().describe('BackupStorage for the backup to create, if not the main one.'),
+  time: timestampText().optional().describe('Point in time to restore to.'),
+  position: z.string().optional().describe('Oplog position to restore to.'),
+  restore: z.string().optional().describe('Restore to act on.'),
+  operation: z.string().optional().describe('Operation to cancel.'),
+  keepBackups: z.boolean().optional().describe('Whether the deletion keeps the backups.'),
+});
+export type RemedyStatus = DeepReadonly<z.output<typeof remedySchema>>;
+
+const detailsSchema = z.strictObject({
+  reason: z.string().optional().describe('Reason in the condition or remedy, if the code has several.'),
+  replicaSet: z.string().optional().describe('Replica set that an outage or a block concerns as a whole.'),
+  members: z.array(z.string()).optional().describe('Members that a fault or a block concerns.'),
+  expected: z.boolean().optional().describe('A planned change or a maintenance lock explains the fault.'),
+  lock: lockSchema.optional().describe('Maintenance lock that explains the fault.'),
+});
+export type ProblemDetails = DeepReadonly<z.output<typeof detailsSchema>>;
+
+export const statusProblemSchema = z.strictObject({
+  code: z.string().describe('Kind of the problem. More codes may be added.'),
+  subject: z
+    .string()
+    .optional()
+    .describe('Members, replica set, storage or other object concerned. Absent for the whole database.'),
+  since: timestampText().describe('When the problem was first seen.'),
+  message: z.string().describe('The problem, for people.'),
+  remedies: z
+    .array(remedySchema.omit({ reason: true, source: true }))
+    .describe('What to do. Remedies that lose no data come first.'),
+  details: detailsSchema.optional().describe('Facts for programs, depending on the code.'),
+});
+export type StatusProblem = DeepReadonly<z.output<typeof statusProblemSchema>>;
+
+/** The name under which conditions, events and `status.remedies` show a problem. */
+export const reasonOf = ({ code, details }: Pick<StatusProblem, 'code' | 'details'>): string =>
+  details?.reason ?? problemInfo(code)?.reason ?? code;
