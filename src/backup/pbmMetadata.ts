@@ -2,7 +2,8 @@
 import { Timestamp } from 'mongodb';
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { CheckedRanges, PbmBackup, PbmRange } from '../protocol/pbm.ts';
+import type { BackupInfo } from '../protocol/backupInfo.ts';
+import type { CheckedRanges, OplogRange } from '../protocol/oplogRanges.ts';
 import type { Redactor } from './redact.ts';
 
 /** PBM's own limit for a heartbeat, in seconds of cluster time. */
@@ -38,14 +39,14 @@ export const backupMetadata = z.object({
 });
 export type BackupMetadata = z.output<typeof backupMetadata>;
 
-export function stateOf(status: string): PbmBackup['state'] {
+export function stateOf(status: string): BackupInfo['state'] {
   if (status === 'done') return 'succeeded';
   if (status === 'canceled') return 'cancelled';
   return status === 'error' || status === 'partlyDone' ? 'failed' : 'running';
 }
 
 /** `now` is the cluster time in seconds. */
-export function backupOf(meta: BackupMetadata, now: number, redactor: Redactor): PbmBackup {
+export function backupOf(meta: BackupMetadata, now: number, redactor: Redactor): BackupInfo {
   const stuck = stateOf(meta.status) === 'running' && isStale(meta.hb, now);
   const error = stuck ? `pbm-agent stopped responding at stage ${meta.status}` : meta.error;
   return {
@@ -91,9 +92,9 @@ const JOIN_MARGIN: Millis = 2 * SECOND;
  */
 export function rangesOf(
   chunks: readonly Chunk[],
-  base?: Pick<PbmBackup, 'replicaSets'>,
+  base?: Pick<BackupInfo, 'replicaSets'>,
   joined: ReadonlyMap<string, Millis> = new Map(),
-): readonly PbmRange[] {
+): readonly OplogRange[] {
   const bySet = Map.groupBy(mergeChunks(chunks), ({ rs }) => rs);
   const names = base?.replicaSets.map(({ name }) => name) ?? new Set([...bySet.keys(), ...joined.keys()]);
   const [first = [], ...others] = [...names].map((name) => {
@@ -120,7 +121,7 @@ export function removedShardRanges(
   return entries.length === 0 ? {} : { removedShards: Object.fromEntries(entries) };
 }
 
-const intersect = (left: PbmRange[], right: PbmRange[]): PbmRange[] =>
+const intersect = (left: OplogRange[], right: OplogRange[]): OplogRange[] =>
   left.flatMap((a) =>
     right
       .map((b) => ({ start: Math.max(a.start, b.start), end: Math.min(a.end, b.end) }))

@@ -11,7 +11,7 @@ import type {
 } from '../protocol/goalConfig.ts';
 import type { HostOperation, Precondition } from '../protocol/hostOperation.ts';
 import type { MonitorQuery } from '../protocol/monitor.ts';
-import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
+import type { StorageCommand, StorageResult } from '../protocol/storageCommands.ts';
 import type { TunnelReply, TunnelRequest } from '../protocol/tunnel.ts';
 
 export type { HostOperation, Precondition };

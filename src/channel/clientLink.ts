@@ -5,7 +5,9 @@ import { backoff } from '../base/backoff.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import { object, text } from '../protocol/schema.ts';
+import { factsToWire } from '../protocol/wireNames.ts';
 import type { AgentIdentity, ConnectOptions } from './clientOptions.ts';
+import type { MemberItem } from './facts.ts';
 import {
   BACKPRESSURE,
   BACKPRESSURE_RETRY,
@@ -132,7 +134,7 @@ export class ControlPlaneLink {
       v: PROTOCOL_VERSION,
       session: this.#session,
       host: state.host(),
-      members: state.members(),
+      members: state.members().map(itemToWire),
       ...(fences.mark !== null && { mark: fences.mark }),
     });
     this.#watch();
@@ -237,7 +239,7 @@ export class ControlPlaneLink {
         const facts = await handlers.observe(ask.serviceId);
         // The report goes first, so that a guard that runs after the reply sees what was observed.
         this.#flushMember(ask.serviceId);
-        return facts;
+        return factsToWire(facts);
       }
       case 'inspectExternal':
         return handlers.inspectExternal?.(ask.request);
@@ -280,7 +282,7 @@ export class ControlPlaneLink {
     }
     const { state } = this.#options;
     const items = [...this.#dirty].map((id) => [id, state.member(id)] as const);
-    const members = items.flatMap(([, item]) => (item ? [item] : []));
+    const members = items.flatMap(([, item]) => (item ? [itemToWire(item)] : []));
     const gone = items.flatMap(([id, item]) => (item ? [] : [id]));
     const host = this.#hostDirty ? { host: state.host() } : {};
     this.#dirty.clear();
@@ -304,6 +306,8 @@ export function isRejected(url: string, identity: AgentIdentity): Promise<boolea
     });
   });
 }
+
+const itemToWire = (item: MemberItem): MemberItem => ({ ...item, facts: factsToWire(item.facts) });
 
 const isUnauthorized = (error: Error): boolean => error.message === 'Unexpected server response: 401';
 

@@ -12,7 +12,7 @@ import type {
   MemberGoalConfig,
 } from '../protocol/goalConfig.ts';
 import type { MonitorQuery, MonitorResult } from '../protocol/monitor.ts';
-import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
+import type { StorageCommand, StorageResult } from '../protocol/storageCommands.ts';
 import type { TunnelReply, TunnelRequest } from '../protocol/tunnel.ts';
 import type { HostOperation, Precondition } from './agents.ts';
 import type { MemberItem } from './facts.ts';

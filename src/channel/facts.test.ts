@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { memberFacts } from '../../test/support/channel/facts.ts';
 import { BackupFixture } from '../../test/support/plan/backups.ts';
+import { factsToWire } from '../protocol/wireNames.ts';
 import { readMemberFacts, readMemberItem } from './facts.ts';
 
 test('the PBM errors that Belay repairs are classified in reports and in replies', () => {
@@ -15,9 +16,9 @@ test('the PBM errors that Belay repairs are classified in reports and in replies
       error: 'streaming oplog: oplog has insufficient range',
     },
   };
-  const facts = f.scene().all[0]?.facts;
+  const facts = factsToWire(f.scene().all[0]!.facts!);
   for (const read of [readMemberFacts(facts), readMemberItem({ clusterUid: null, facts }).facts])
-    expect(read.pbm?.inventory).toMatchObject({
+    expect(read.backup?.inventory).toMatchObject({
       nodes: [{ storageEmptied: true }],
       pitr: { needsBase: true },
     });
@@ -30,4 +31,12 @@ test("a newer agent's fields, and its values of unchecked fields, are passed on 
   expect(() => readMemberFacts({ ...facts, process: { ...process, pid: '1' } })).toThrow(
     'member.process.pid',
   );
+});
+
+test('backup facts travel under their released name', () => {
+  const facts = new BackupFixture().scene().all[0]!.facts!;
+  const { backup, ...others } = facts;
+  expect(backup).toBeDefined();
+  expect(factsToWire(facts)).toEqual({ ...others, pbm: backup });
+  expect(readMemberFacts({ ...others, pbm: backup })).toEqual(facts);
 });

@@ -19,9 +19,10 @@ import {
 } from '../protocol/goalConfig.ts';
 import { hostOperation, preconditionFields } from '../protocol/hostOperation.ts';
 import { monitorQuery } from '../protocol/monitor.ts';
-import { storageCommand } from '../protocol/pbm.ts';
 import { list, number, object, opaque, text, type UnionOf, union } from '../protocol/schema.ts';
+import { storageCommand } from '../protocol/storageCommands.ts';
 import { tunnelRequest } from '../protocol/tunnel.ts';
+import { commandFromWire, commandToWire } from '../protocol/wireNames.ts';
 import type { MemberItem } from './facts.ts';
 import { decode, protocolError, reveal } from './wire.ts';
 
@@ -100,16 +101,20 @@ export const encodeGoalConfig = (value: MemberGoalConfig): Readonly<Record<strin
 export const decodeGoalConfig = (value: unknown): MemberGoalConfig =>
   decode(memberGoalConfig, value, 'config');
 
-export function encodeAsk({ method, ...params }: AgentAsk): {
+export function encodeAsk(request: AgentAsk): {
   readonly method: string;
   readonly params: unknown;
 } {
-  return { method, params: reveal(params) };
+  const { method, ...params } = request;
+  const renamed = request.method === 'run' && { command: commandToWire(request.command) };
+  return { method, params: reveal({ ...params, ...renamed }) };
 }
 
 /** Throws `ProtocolError` for an unknown method or invalid parameters. */
 export function decodeAsk(method: string, params: unknown): AgentAsk {
-  return decode(ask, { ...(params as object), method }, 'request');
+  const request: Record<string, unknown> = { ...(params as object), method };
+  if (method === 'run') request['command'] = commandFromWire(request['command']);
+  return decode(ask, request, 'request');
 }
 
 export function encodeError(error: BelayError): WireError {

@@ -22,9 +22,9 @@ import type {
   MemberGoalConfig,
 } from '../protocol/goalConfig.ts';
 import type { MonitorQuery } from '../protocol/monitor.ts';
-import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
-import { storageResult } from '../protocol/pbm.ts';
 import { list, secretText } from '../protocol/schema.ts';
+import type { StorageCommand, StorageResult } from '../protocol/storageCommands.ts';
+import { storageResult } from '../protocol/storageCommands.ts';
 import { TUNNEL_POLL, type TunnelReply, type TunnelRequest, tunnelReply } from '../protocol/tunnel.ts';
 import type {
   AgentChange,

@@ -1,29 +1,12 @@
-/** The contract for the oplog archive, which the agents write without PBM. */
+/** The contract for the oplog archive, which the agents write themselves. */
+
 import { z } from 'zod';
+import { oplogRange } from './oplogRanges.ts';
 import { list, number, object, secretText, text } from './schema.ts';
 import { storage } from './storage.ts';
 
 /** An idle replica set uploads a segment only after this many intervals. */
 export const IDLE_INTERVALS = 6;
-
-/** The position of an oplog entry: the two parts of its `ts`, and its `t`. */
-export const opTime = object({ seconds: z.uint32(), increment: z.uint32(), term: z.int() });
-
-/** Oplog without a gap, by the seconds of its timestamps. A time is restorable if `start <= base.restoreTo < time <= end`. */
-export const oplogRange = object({
-  start: number,
-  end: number,
-  /** Why later oplog does not extend the range. */
-  endReason: text.exactOptional(),
-  /** The entry after which the archive has no gap. PBM and older agents report none of the following fields. */
-  first: opTime.exactOptional(),
-  /** The writes before this position can be restored. It is in the second `end`. */
-  limit: opTime.exactOptional(),
-  /** While the timestamps are ahead of the primary's clock: its reading at the last entry. */
-  writtenAt: number.exactOptional(),
-  /** The periods in which timestamps were not the time of day. */
-  uncertain: list(object({ from: number, to: number })).exactOptional(),
-});
 
 /** Every member gets it. They agree through the storage and the oplog on which of them uploads. */
 export const archiveGoal = object({

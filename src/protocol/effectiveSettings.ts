@@ -1,7 +1,5 @@
-/** The settings in effect on a member of an adopted replica set, and the commands that take over its PBM. No value is a secret. */
+/** The settings in effect on a member of an adopted replica set. No value is a secret. */
 import type { Bytes } from '../base/units.ts';
-import { login } from './login.ts';
-import { flag, text } from './schema.ts';
 
 export type OptionValue = string | number | boolean | readonly string[];
 
@@ -29,16 +27,3 @@ export interface ExistingPbm {
   /** `host:port` of the members that have a pbm-agent. */
   readonly agents: readonly string[];
 }
-
-/** Both run on the primary, and are idempotent. `owner` is the uid of the database. */
-export const existingPbmCommands = {
-  /** Saves PBM's configuration and catalog in the replica set, and clears them. */
-  claimPbm: { owner: text, replace: flag },
-  /** Puts back what `claimPbm` has saved. */
-  returnPbm: { as: login, owner: text },
-};
-
-/** `claimPbm` found a configuration, and `replace` is false. */
-export const PBM_CONFIG_EXISTS = 'PbmConfigExists';
-/** `claimPbm` found pbm-agents that would take Belay's jobs. */
-export const PBM_AGENTS_FOREIGN = 'PbmAgentsForeign';

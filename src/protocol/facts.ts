@@ -5,10 +5,10 @@
 
 import { z } from 'zod';
 import { TLS_MODES } from '../model/kinds/security.ts';
+import { backupFacts } from './backups.ts';
 import { dataFacts } from './dataDirectory.ts';
 import { expiryFacts } from './expiry.ts';
 import { exposureFacts, type Horizons } from './exposure.ts';
-import { pbmFacts } from './pbm.ts';
 import { recoveryReport } from './recovery.ts';
 import {
   flag,
@@ -292,7 +292,7 @@ export const memberFacts = object({
   killed: killFacts.exactOptional(),
   /** Present while a mongod that does not serve clients is making progress. Absent for older agents. */
   work: workFacts.exactOptional(),
-  pbm: pbmFacts.exactOptional(),
+  backup: backupFacts.exactOptional(),
   /** Absent for older agents, which cannot restore snapshots. */
   recoveries: list(recoveryReport).exactOptional(),
   /** Absent for older agents, which cannot switch data directories. */
@@ -381,7 +381,7 @@ export const hostFacts = object({
   fingerprint: text.nullable(),
   /** Executables found: product to versions, `mongod: ['8.0.32-14']`. */
   executables: record(list(text)),
-  /** Absent for older agents, which know no PBM or storage commands. */
+  /** Absent for older agents, which know no backup or storage commands. */
   backups: z.enum(['supported', 'simulated']).exactOptional(),
   /** By installed version of mongod: the major version of its ICU library, or 0. Absent for older agents. */
   icu: record(number).exactOptional(),
@@ -389,7 +389,7 @@ export const hostFacts = object({
   conda: list(text).exactOptional(),
   /** Versions that were downloaded and do not run here. */
   unusable: list(text).exactOptional(),
-  /** The agent knows `PbmGoal.storagePaths`. */
+  /** The agent knows `BackupGoal.storagePaths`. */
   confinesPbm: flag.exactOptional(),
   /** The agent takes, lists and deletes snapshots. */
   snapshots: flag.exactOptional(),

@@ -26,7 +26,7 @@ export const FEATURES = [
   'backups',
   /** Takes, lists and deletes snapshots. An agent that runs the simulator lacks it. */
   'snapshots',
-  /** Confines pbm-agent to `PbmGoal.storagePaths`. */
+  /** Confines pbm-agent to `BackupGoal.storagePaths`. */
   'confinePbm',
   /** Starts a member on another data directory, and keeps the previous one. */
   'dataDirectories',

@@ -6,14 +6,13 @@
 import { z } from 'zod';
 import { TLS_MODES } from '../model/kinds/security.ts';
 import { CLUSTER_AUTH_MODES } from '../model/mongodb/clusterAuth.ts';
+import { backupCommands, backupDatabaseCommands } from './backups.ts';
 import { databaseSettingsCommands } from './databaseSettings.ts';
 import { dataCheckCommands } from './dataCheck.ts';
 import { dataDirectoryCommands, dataGoal } from './dataDirectory.ts';
-import { existingPbmCommands } from './effectiveSettings.ts';
 import { expiryCommands, expiryGoal } from './expiry.ts';
 import { type ConfigMember, ownerMarker, type ReplSetConfig } from './facts.ts';
 import { type Login, login } from './login.ts';
-import { pbmCommands } from './pbm.ts';
 import { recoveryCommands } from './recovery.ts';
 import {
   flag,
@@ -90,7 +89,7 @@ export const memberGoalConfig = object({
   ...inputFields,
   port,
   ...certificateFields,
-  /** The agent and PBM present the member's certificate, because some member requires one from clients. */
+  /** The agent and its sidecars present the member's certificate, because some member requires one from clients. */
   mutualTls: flag.exactOptional(),
   keyFile: secretText,
   /** The clusterMonitor credentials with which the agent reads the status. */
@@ -144,7 +143,7 @@ const config: z.ZodType<ReplSetConfig> = object({
 const databaseCommands = {
   ...databaseSettingsCommands,
   ...dataCheckCommands,
-  ...existingPbmCommands,
+  ...backupDatabaseCommands,
   changeShard: shardRemovalCommands.changeShard,
   initiate: { config },
   createFirstUser: { user: managedUser },
@@ -168,7 +167,6 @@ const databaseCommands = {
   /** Like `reconcileUsers`, but logs in as a member. */
   resetUsers: { roles: list(managedRole), users: list(managedUser), drop: userRefs },
   setDefaultConcerns: { as: login, concerns: record(z.unknown()) },
-  clearPbmConfig: { sameData: flag.exactOptional() },
   /** Removes these hosts, and raises the term and the config version to `epoch`. */
   reopenReplicaSet: { remove: list(text), epoch: z.int() },
   /** Reports as `conflict` why restoring only these collections would damage others. Changes nothing. */
@@ -224,7 +222,7 @@ export type RepairCommand = UnionOf<typeof repairCommands>;
 export const memberCommand = union('kind', {
   ...databaseCommands,
   ...repairCommands,
-  ...pbmCommands,
+  ...backupCommands,
   ...settingsCommands,
   ...expiryCommands,
   startMove: shardRemovalCommands.startMove,

@@ -22,6 +22,8 @@ export const text = z.string();
 export const number = z.number();
 export const flag = z.boolean();
 export const secretText = text.transform(secret<string>);
+/** A name that is safe as a command-line argument and as a file name. */
+export const identifier = text.regex(/^\w[\w:.-]*$/);
 export const port = z.int().min(1).max(65_535);
 /** Milliseconds since the epoch, within the range of `Date`. */
 export const time = number.min(0).max(8e15);

@@ -5,8 +5,8 @@
 
 import { z } from 'zod';
 import { type Bytes, formatBytes, GIB, HOUR, type Millis } from '../base/units.ts';
-import { opTime } from './archive.ts';
 import { backupOrigin } from './backupOrigin.ts';
+import { opTime } from './oplogRanges.ts';
 import { databaseSettings } from './recordedSettings.ts';
 import { flag, list, number, object, record, secretText, text, time, type UnionOf } from './schema.ts';
 import { storage } from './storage.ts';
@@ -174,7 +174,7 @@ export const clusterSnapshotJobs = {
 export type ClusterSnapshotJob = UnionOf<typeof clusterSnapshotJobs>;
 
 export const snapshotProgress = object({
-  /** `awaitingLock` ends with the command `pbmLock`. The member is under `fsyncLock` only during `locked`, and a clone is read during `confirming`. */
+  /** `awaitingLock` ends with the command `allowSnapshotLock`. The member is under `fsyncLock` only during `locked`, and a clone is read during `confirming`. */
   stage: z.enum(['copying', 'awaitingLock', 'locked', 'confirming']),
   /** A snapshot that gives up its clone continues with two passes, and asks for another lock. */
   method: snapshotMethod.exactOptional(),

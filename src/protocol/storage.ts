@@ -37,9 +37,38 @@ export const storage = union('type', {
     maxConnections: number.exactOptional(),
   },
 });
-export type PbmStorage = z.output<typeof storage>;
+export type StorageTarget = z.output<typeof storage>;
 
-/** PBM does not use these. */
-export type RcloneStorage = Exclude<PbmStorage, { type: 'filesystem' | 's3' }>;
-export const usesRclone = (one: PbmStorage): one is RcloneStorage =>
+/** The types that Belay reaches through rclone. */
+export type RcloneStorage = Exclude<StorageTarget, { type: 'filesystem' | 's3' }>;
+export const usesRclone = (one: StorageTarget): one is RcloneStorage =>
   one.type !== 'filesystem' && one.type !== 's3';
+
+export const storageMarker = object({
+  /** The database's directory in the storage. */
+  path: text,
+  file: text.startsWith('/'),
+  /** The storage is the main one. A sidecar that writes to it runs only while the file exists. */
+  main: flag,
+});
+export type StorageMarker = z.output<typeof storageMarker>;
+
+/** Identifies a storage without its credentials. */
+export function storageLocation(
+  storage:
+    | StorageTarget
+    | { readonly path: string }
+    | {
+        readonly type?: 's3';
+        readonly endpointUrl?: string;
+        readonly bucket: string;
+        readonly prefix?: string;
+      },
+): string {
+  if ('path' in storage) return storage.path;
+  if (storage.type === 'sftp') return `sftp://${storage.host}:${storage.port}/${storage.prefix}`;
+  const { endpointUrl, bucket, prefix } = storage;
+  const service =
+    storage.type === 'azure' ? `azure://${storage.account}` : storage.type === 'gcs' ? 'gs:/' : 's3:/';
+  return [endpointUrl ? endpointUrl.replace(/\/+$/, '') : service, bucket, prefix].filter(Boolean).join('/');
+}

@@ -27,8 +27,8 @@ import type {
   OperationFacts,
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
+import { type BackupCommand, isBackupCommand } from '../../src/protocol/backups.ts';
 import type { ExternalCommand } from '../../src/protocol/external.ts';
-import { isPbmCommand, type PbmCommand } from '../../src/protocol/pbm.ts';
 import { OBSERVE_TIMEOUT } from '../../src/system/clock.ts';
 import { quiet as log } from '../support/channel/facts.ts';
 import { runExternal } from './adoption/inspection.ts';
@@ -444,7 +444,7 @@ export class Agent {
       const member = this.#member(serviceId);
       const seeding = member.seeds.run(command);
       if (seeding !== null) return Promise.resolve(seeding);
-      if (isPbmCommand(command) && member.backups)
+      if (isBackupCommand(command) && member.backups)
         return this.#runBackup(serviceId, member.backups, command, options);
       if (isRepairCommand(command)) {
         const { disk, runs } = this.#machine;
@@ -473,7 +473,7 @@ export class Agent {
   async #runBackup(
     serviceId: string,
     backups: MemberBackups,
-    command: PbmCommand,
+    command: BackupCommand,
     { stepId, fence }: RunOptions,
   ): Promise<CommandOutcome> {
     this.#hooks.onEffect(this.#machine, { kind: 'run', serviceId, command, stepId, fence });

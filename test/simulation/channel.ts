@@ -28,7 +28,7 @@ import type {
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
 import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../../src/protocol/external.ts';
-import type { StorageCommand, StorageResult } from '../../src/protocol/pbm.ts';
+import type { StorageCommand, StorageResult } from '../../src/protocol/storageCommands.ts';
 import { inspect } from './adoption/inspection.ts';
 import type { Agent, MemberItem } from './agent.ts';
 import type { Machine } from './machine.ts';

@@ -9,7 +9,7 @@ import { MissingFile } from '../../src/backup/storage/documents.ts';
 import { listFiles } from '../../src/backup/storage/layout.ts';
 import { withStorage } from '../../src/backup/stored/run.ts';
 import { secret } from '../../src/base/secret.ts';
-import type { PbmStorage } from '../../src/protocol/pbm.ts';
+import type { StorageTarget } from '../../src/protocol/storage.ts';
 import { documentOf } from './backups.ts';
 import type { Fields } from './database.ts';
 import { resticEnvironment } from './restic.ts';
@@ -30,13 +30,13 @@ export async function startWithoutPbm(agents: readonly string[] = ['local']): Pr
   return stack;
 }
 
-export const segmentsIn = (storage: PbmStorage, set: string): Promise<readonly Segment[]> =>
+export const segmentsIn = (storage: StorageTarget, set: string): Promise<readonly Segment[]> =>
   withStorage(storage, AbortSignal.timeout(60_000), async (files) =>
     segmentsAmong(await listFiles(files, directoryOf(set))),
   );
 
 /** The ids of the documents that the archive's last chain inserts into `live.writes`. */
-export async function archivedWrites(storage: PbmStorage, set: string): Promise<readonly string[]> {
+export async function archivedWrites(storage: StorageTarget, set: string): Promise<readonly string[]> {
   const chain = chainsOf(await segmentsIn(storage, set)).at(-1) ?? [];
   const [keys, cursor] = [new ArchiveKeys(set, secret(PASSWORD)), { ...chain[0]!.start }];
   return withStorage(storage, AbortSignal.timeout(600_000), async (files) => {
@@ -50,7 +50,7 @@ export async function archivedWrites(storage: PbmStorage, set: string): Promise<
 
 /** Compares the last chain of the archive with the same part of a server's oplog. */
 export async function compareWithOplog(
-  storage: PbmStorage,
+  storage: StorageTarget,
   set: string,
   client: MongoClient,
 ): Promise<{ chains: number; entries: number; differing: number }> {

@@ -13,12 +13,12 @@ import { secret } from '../../src/base/secret.ts';
 import { condaSource } from '../../src/install/conda.ts';
 import { Installer } from '../../src/install/installer.ts';
 import { cacheDirectory } from '../../src/install/settings.ts';
-import type { PbmStorage } from '../../src/protocol/pbm.ts';
+import type { StorageTarget } from '../../src/protocol/storage.ts';
 import { readTail } from '../../src/system/files.ts';
 import { makeTestCa } from './channel/pki.ts';
 import { freePort } from './engine/freePort.ts';
 
-type S3Storage = Extract<PbmStorage, { type: 's3' }>;
+type S3Storage = Extract<StorageTarget, { type: 's3' }>;
 
 export interface TestS3 {
   readonly endpointUrl: string;

@@ -6,7 +6,7 @@ import { runRestic } from '../../src/backup/restic/cli.ts';
 import { secret } from '../../src/base/secret.ts';
 import { MIB } from '../../src/base/units.ts';
 import type { MemberStatus } from '../../src/model/kinds/mongodbStatus.ts';
-import type { PbmStorage } from '../../src/protocol/pbm.ts';
+import type { StorageTarget } from '../../src/protocol/storage.ts';
 import type { Database, Fields } from './database.ts';
 import { resticBuild } from './restic.ts';
 import { commandOf, kill, type Stack } from './stack.ts';
@@ -94,7 +94,7 @@ export const fillOplog = (database: Database, done: () => Promise<boolean>): Pro
   });
 
 /** Reads a whole repository. Throws unless it is intact. */
-export async function checkRepository(stack: Stack, storage: PbmStorage): Promise<void> {
+export async function checkRepository(stack: Stack, storage: StorageTarget): Promise<void> {
   const restic = {
     build: await resticBuild(),
     storage,

@@ -1,15 +1,15 @@
 /** The records of a member's snapshots and PBM jobs. */
 import { decode, reveal } from '../../channel/wire.ts';
-import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
-import { pbmJob } from '../../protocol/pbm.ts';
+import type { BackupJob, BackupJobReport } from '../../protocol/backups.ts';
+import { backupJob } from '../../protocol/backups.ts';
 import { digestOf, type JobStore, jobStore } from './store.ts';
 
 export interface JournalEntry {
   readonly sequence: number;
-  readonly kind: PbmJob['kind'] | null;
-  readonly request: PbmRequest;
+  readonly kind: BackupJob['kind'] | null;
+  readonly request: BackupJobReport;
   /** Null once the request is final, because it can hold storage keys. */
-  readonly job: PbmJob | null;
+  readonly job: BackupJob | null;
   /** Written before pbm is called: the id of the last command in PBM's queue at that time, or empty. */
   readonly sentAfter?: string;
   /** PBM's id of the backup or restore operation. */
@@ -34,7 +34,7 @@ export const backupJournal = (directory: string): JobStore<JournalEntry> =>
     parse: (stored, path) => {
       // Skipping the file could start a restore a second time.
       if (stored === null) throw new Error(`${path} is damaged`);
-      return { ...stored, job: stored.job && decode(pbmJob, stored.job, 'job') };
+      return { ...stored, job: stored.job && decode(backupJob, stored.job, 'job') };
     },
     serialize: reveal,
   });

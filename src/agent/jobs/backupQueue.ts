@@ -1,7 +1,7 @@
 /** Runs a member's snapshots and PBM jobs one after the other. Each saves its steps, so that the next agent can resume it. */
 import { Redactor } from '../../backup/redact.ts';
 import { asBelayError } from '../../base/error.ts';
-import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
+import type { BackupJob, BackupJobReport } from '../../protocol/backups.ts';
 import type { SnapshotProgress } from '../../protocol/snapshot.ts';
 import { backupJournal, type JournalEntry } from './backupJournal.ts';
 import { JobRunner } from './runner.ts';
@@ -24,11 +24,11 @@ export interface QueuedJob {
   progress(message: string, progress?: SnapshotProgress): void;
 }
 
-export type JobResult = Pick<PbmRequest, 'state' | 'message' | 'backup' | 'settings' | 'cause'>;
+export type JobResult = Pick<BackupJobReport, 'state' | 'message' | 'backup' | 'settings' | 'cause'>;
 
 interface Options {
   readonly directory: string;
-  readonly execute: (context: QueuedJob, job: PbmJob) => Promise<JobResult>;
+  readonly execute: (context: QueuedJob, job: BackupJob) => Promise<JobResult>;
   readonly changed: () => void;
 }
 
@@ -57,7 +57,7 @@ export class BackupQueue {
     return [...this.#journal.entries.values()].sort((a, b) => a.sequence - b.sequence);
   }
 
-  get requests(): readonly PbmRequest[] {
+  get requests(): readonly BackupJobReport[] {
     return this.#oldestFirst
       .filter(({ job }, index, all) => job !== null || index >= all.length - REPORTED)
       .map(({ request }) => request);
@@ -68,7 +68,7 @@ export class BackupQueue {
   }
 
   /** A finished job that is too old to be reported moves to the end, so that its result is reported again. */
-  add(id: string, job: PbmJob): void {
+  add(id: string, job: BackupJob): void {
     const request = { id, state: 'running', startedAt: Date.now(), message: 'queued' } as const;
     if (this.#runner.accepts(id)) this.#append({ kind: job.kind, job, request });
     else if (!this.requests.some((each) => each.id === id)) this.#append(this.#journal.entries.get(id)!);
@@ -113,7 +113,7 @@ export class BackupQueue {
     }
   }
 
-  async #execute(context: QueuedJob, job: PbmJob): Promise<JournalEntry> {
+  async #execute(context: QueuedJob, job: BackupJob): Promise<JournalEntry> {
     this.redactor.add(job);
     const result = await this.#options
       .execute(context, job)

@@ -3,9 +3,9 @@ import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { asBelayError } from '../../base/error.ts';
 import { decode, reveal } from '../../channel/wire.ts';
+import type { BackupCommand, BackupFacts, BackupGoal, BackupJob } from '../../protocol/backups.ts';
+import { backupGoal } from '../../protocol/backups.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
-import type { PbmCommand, PbmFacts, PbmGoal, PbmJob } from '../../protocol/pbm.ts';
-import { pbmGoal } from '../../protocol/pbm.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../core/database/commandContext.ts';
 import type { MemberStop } from '../features/archive/lastWrites.ts';
@@ -41,7 +41,7 @@ export class MemberBackups {
   readonly #archive: MemberArchive;
   readonly #keptConfig: KeptConfig;
   #puttingBack: { readonly abort: AbortController; readonly ended: Promise<void> } | null = null;
-  #goal: PbmGoal | null = null;
+  #goal: BackupGoal | null = null;
   #sidecar: Sidecar | null = null;
   #closed = false;
   #resetting = false;
@@ -61,7 +61,7 @@ export class MemberBackups {
     void this.#discardClone();
     if (!existsSync(this.#path)) return;
     try {
-      this.#follow(decode(pbmGoal, readJson(this.#path), 'goal'));
+      this.#follow(decode(backupGoal, readJson(this.#path), 'goal'));
     } catch (error) {
       this.#options.log.error('cannot load the PBM state', {
         directory: this.#options.directory,
@@ -70,8 +70,8 @@ export class MemberBackups {
     }
   }
 
-  get facts(): { readonly pbm?: PbmFacts } {
-    return this.#sidecar === null ? {} : { pbm: { ...this.#sidecar.facts, ...this.#archive.facts } };
+  get facts(): { readonly backup?: BackupFacts } {
+    return this.#sidecar === null ? {} : { backup: { ...this.#sidecar.facts, ...this.#archive.facts } };
   }
 
   redact(text: string): string {
@@ -82,19 +82,21 @@ export class MemberBackups {
     return this.#goal?.physicalRestore === true || this.#puttingBack !== null;
   }
 
-  run(command: PbmCommand): CommandOutcome {
+  run(command: BackupCommand): CommandOutcome {
     if (this.#closed) return refuse('ServiceNotFound', 'the member is being removed');
     if (this.#resetting) return refuse('PbmNotEnabled', 'the member is switching its data directory');
-    if (command.kind === 'pbmGoal') {
+    if (command.kind === 'setBackupGoal') {
       const { goal } = command;
       if (this.#goal !== null && goal.version < this.#goal.version)
         return refuse('StalePbmGoal', `PBM goal ${goal.version} is older than ${this.#goal.version}`);
       makeFolder(this.#options.directory);
       writeJson(this.#path, reveal(goal), PRIVATE);
       this.#follow(goal);
-    } else if (this.#sidecar && command.kind === 'pbmCancel') this.#sidecar.queue.cancel(command.requestId);
-    else if (this.#sidecar && command.kind === 'pbmLock') this.#sidecar.queue.allowLock(command.requestId);
-    else if (this.#sidecar && command.kind === 'pbmStart' && this.#goal?.run)
+    } else if (this.#sidecar && command.kind === 'cancelBackupJob')
+      this.#sidecar.queue.cancel(command.requestId);
+    else if (this.#sidecar && command.kind === 'allowSnapshotLock')
+      this.#sidecar.queue.allowLock(command.requestId);
+    else if (this.#sidecar && command.kind === 'startBackupJob' && this.#goal?.run)
       this.#sidecar.queue.add(command.requestId, command.job);
     else return refuse('PbmNotEnabled', 'PBM is not enabled on this member');
     this.#sidecar?.wake();
@@ -106,7 +108,7 @@ export class MemberBackups {
     this.#sidecar?.wake();
   }
 
-  #follow(goal: PbmGoal): void {
+  #follow(goal: BackupGoal): void {
     const owned = this.ownsMongod;
     this.#goal = goal;
     if (!this.ownsMongod && this.#keptConfig.exists) {
@@ -119,7 +121,7 @@ export class MemberBackups {
     this.#archive.follow(goal);
   }
 
-  #openSidecar(goal: PbmGoal): Sidecar {
+  #openSidecar(goal: BackupGoal): Sidecar {
     const queue = new BackupQueue({
       directory: join(this.#options.directory, 'requests'),
       // The inventory is read first, so that it is reported together with the result.
@@ -130,7 +132,7 @@ export class MemberBackups {
     return sidecar;
   }
 
-  #execute(context: QueuedJob, job: PbmJob, { tools }: Sidecar): Promise<JobResult> {
+  #execute(context: QueuedJob, job: BackupJob, { tools }: Sidecar): Promise<JobResult> {
     const workDirectory = join(this.#options.directory, 'restic');
     const member = { ...this.#options, lock: this.#lock, clone: this.#clone, workDirectory };
     if (job.kind === 'snapshot') return takeSnapshot({ ...context, member }, job);

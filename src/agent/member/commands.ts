@@ -1,6 +1,7 @@
 /** Passes each command for a member to the part that runs it. */
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
+import { isBackupCommand } from '../../protocol/backups.ts';
 import type { SetExpiryCommand } from '../../protocol/expiry.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type {
@@ -10,7 +11,6 @@ import type {
   MemberGoalConfig,
   RepairCommand,
 } from '../../protocol/goalConfig.ts';
-import { isPbmCommand } from '../../protocol/pbm.ts';
 import { isRecoveryCommand } from '../../protocol/recovery.ts';
 import { done } from '../core/database/commandContext.ts';
 import type { ClientPool } from '../core/database/mongo.ts';
@@ -64,7 +64,7 @@ export class MemberCommands {
   /** Database commands run one after the other. A repeated step runs again only if it did not succeed. */
   run(command: MemberCommand, options: RunOptions): Promise<CommandOutcome> {
     const { pbm, recoveries, data, settings, observer, config, changed } = this.#parts;
-    if (isPbmCommand(command)) return Promise.resolve(pbm.run(command));
+    if (isBackupCommand(command)) return Promise.resolve(pbm.run(command));
     if (isRecoveryCommand(command)) return recoveries.run(command);
     if (isRepairCommand(command)) return this.#repair(command, options);
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);

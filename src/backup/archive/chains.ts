@@ -2,7 +2,7 @@
 
 import { SECOND } from '../../base/units.ts';
 import { SEGMENT_LOST } from '../../protocol/archive.ts';
-import { OPLOG_NOT_SAVED, type PbmRange } from '../../protocol/pbm.ts';
+import { OPLOG_NOT_SAVED, type OplogRange } from '../../protocol/oplogRanges.ts';
 import { splitRanges, UNCHECKED } from '../oplog/breaks.ts';
 import { FCV_CHANGED, RESTORED } from '../oplog/operation.ts';
 import { timestampAt } from '../oplog/space.ts';
@@ -44,7 +44,7 @@ export function chainsOf(segments: readonly Segment[]): readonly Chain[] {
   return chains;
 }
 
-const opTimeOf = ({ ts, term }: Position): NonNullable<PbmRange['first']> => ({
+const opTimeOf = ({ ts, term }: Position): NonNullable<OplogRange['first']> => ({
   seconds: Number(ts >> 32n),
   increment: Number(ts & 0xffff_ffffn),
   term: Number(term),
@@ -58,7 +58,7 @@ function limitOf(chain: Chain): bigint {
   return afterSettled > beforeOpen ? afterSettled : beforeOpen;
 }
 
-function rangesOfChain(chain: Chain, endReason: string | undefined): readonly PbmRange[] {
+function rangesOfChain(chain: Chain, endReason: string | undefined): readonly OplogRange[] {
   const [first, last, limit] = [chain[0]!.start, chain.at(-1)!, limitOf(chain)];
   const breaks = chain
     .flatMap((segment) => (clockMarkOf(segment) ? [] : (segment.break ?? [])))
@@ -81,7 +81,7 @@ function rangesOfChain(chain: Chain, endReason: string | undefined): readonly Pb
   );
 }
 
-export const archiveRanges = (segments: readonly Segment[]): readonly PbmRange[] =>
+export const archiveRanges = (segments: readonly Segment[]): readonly OplogRange[] =>
   chainsOf(segments).flatMap((chain, index, all) => {
     const next = all[index + 1]?.[0];
     return rangesOfChain(

@@ -3,7 +3,7 @@
  * and its cost does not depend on the number of stored files.
  */
 import { type Bytes, MINUTE, type Millis } from '../../base/units.ts';
-import type { PbmRange } from '../../protocol/pbm.ts';
+import type { OplogRange } from '../../protocol/oplogRanges.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { whileProgressing } from '../../system/progress.ts';
 import { type StorageFiles, type StoredFile, withReadProgress } from '../storage/files.ts';
@@ -50,7 +50,7 @@ export class ArchiveWriter {
   tip: Segment | undefined;
   /** Whether `ranges` describes the whole archive. Otherwise it has only the newest part. */
   isComplete = false;
-  ranges: readonly PbmRange[] = [];
+  ranges: readonly OplogRange[] = [];
   readonly #keys: ArchiveKeys;
   readonly #merger: Merger;
   readonly #checksumsWrites: boolean;

@@ -2,7 +2,8 @@
 
 import { z } from 'zod';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import { type CheckedRanges, OPLOG_NOT_SAVED, type PbmBackup, type PbmRange } from '../../protocol/pbm.ts';
+import type { BackupInfo } from '../../protocol/backupInfo.ts';
+import { type CheckedRanges, OPLOG_NOT_SAVED, type OplogRange } from '../../protocol/oplogRanges.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles, readParsed, timeOf } from '../storage/layout.ts';
@@ -68,7 +69,7 @@ export async function withReturnedChunks(
 }
 
 /** Whether the oplog at `time` may continue a physical backup. */
-const continuesPhysical = (backups: readonly PbmBackup[], breaks: readonly Break[], time: number): boolean =>
+const continuesPhysical = (backups: readonly BackupInfo[], breaks: readonly Break[], time: number): boolean =>
   backups.some(({ type, state, restoreTo }) => {
     // The time of a running backup is not known yet.
     const since = state === 'running' ? time : restoreTo;
@@ -80,7 +81,7 @@ export async function checkChunk(
   files: StorageFiles,
   check: OplogCheck,
   chunk: OplogFile,
-  backups: readonly PbmBackup[] = [],
+  backups: readonly BackupInfo[] = [],
 ): Promise<OplogCheck> {
   const [start, end] = [chunk.start_ts.toBigInt(), chunk.end_ts.toBigInt()];
   const known = check.checked[chunk.rs];
@@ -192,9 +193,9 @@ export function checkedClusterRanges(
 
 /** Removes the breaks from the ranges, and the time since a transaction was prepared whose outcome is not saved. Every range that can no longer grow gets a reason. */
 export function splitRanges(
-  ranges: readonly PbmRange[],
+  ranges: readonly OplogRange[],
   { breaks, checked }: OplogCheck,
-): readonly PbmRange[] {
+): readonly OplogRange[] {
   // A gap that was not there when the chunks were read has come about since.
   const gapAfter = (time: number): string =>
     Object.values(checked).some(({ end }) => timeOf(BigInt(end)) > time) ? CHUNKS_LOST : OPLOG_NOT_SAVED;
@@ -205,7 +206,7 @@ export function splitRanges(
     );
   return ranges.flatMap(({ start, end: saved }, index) => {
     const end = Math.max(start, Math.min(saved, ...undecided(start)));
-    const parts: PbmRange[] = [];
+    const parts: OplogRange[] = [];
     let next = start;
     for (const { from, to, reason } of sorted) {
       if (from > end || (to <= next && from < next)) continue;
@@ -219,7 +220,7 @@ export function splitRanges(
 }
 
 /** The ranges of logical backups and, where they differ, those of the other types. */
-export function checkedRanges(ranges: readonly PbmRange[], check: OplogCheck): CheckedRanges {
+export function checkedRanges(ranges: readonly OplogRange[], check: OplogCheck): CheckedRanges {
   const breaks = check.breaks.filter(({ pbmOnly }) => !pbmOnly);
   return {
     ranges: splitRanges(ranges, check),

@@ -11,7 +11,7 @@ import type { Secret } from '../../base/secret.ts';
 import { type Bytes, MIB, type Millis, SECOND } from '../../base/units.ts';
 import { rcloneExecutable } from '../../install/rclone.ts';
 import type { ResticBuild } from '../../install/restic.ts';
-import type { PbmStorage } from '../../protocol/pbm.ts';
+import type { StorageTarget } from '../../protocol/storage.ts';
 import { usesRclone } from '../../protocol/storage.ts';
 import { abortable } from '../../system/clock.ts';
 import { endingWithParent, processEnvironment } from '../../system/environment.ts';
@@ -34,7 +34,7 @@ const MAX_CONNECTIONS = 8;
 
 export interface Restic {
   readonly build: ResticBuild;
-  readonly storage: PbmStorage;
+  readonly storage: StorageTarget;
   readonly password: Secret<string>;
   /** A private directory for restic's cache and temporary files. */
   readonly workDirectory: string;
@@ -78,7 +78,7 @@ export class ResticOutOfMemory extends ResticError {}
 
 /** restic's manual recommends these settings to save memory. A filesystem gets two connections by default. */
 function limitsOf(
-  storage: PbmStorage,
+  storage: StorageTarget,
   budget: Bytes,
 ): { readonly option: string; readonly env: Record<string, string> } {
   // rclone inherits the limits.

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { join, posix } from 'node:path';
 import { MINUTE, type Millis } from '../../base/units.ts';
-import { type PbmStorage, storageLocation } from '../../protocol/pbm.ts';
+import { type StorageTarget, storageLocation } from '../../protocol/storage.ts';
 import { inBatches, type StorageFiles } from '../storage/files.ts';
 import { mountOf } from '../storage/mount.ts';
 import { REPOSITORY } from './cli.ts';
@@ -45,7 +45,7 @@ async function inspect(
 }
 
 /** Only a filesystem tells the age of a file. */
-async function isStale(storage: PbmStorage, key: string): Promise<boolean> {
+async function isStale(storage: StorageTarget, key: string): Promise<boolean> {
   if (storage.type !== 'filesystem') return false;
   const [info] = await mountOf(storage).calls.infos([join(storage.path, key)]);
   return Date.now() - (info?.mtimeMs ?? 0) > STALE_LOCK_AGE;
@@ -54,7 +54,7 @@ async function isStale(storage: PbmStorage, key: string): Promise<boolean> {
 /** Removes the locks that restic cannot read and that no process can hold. Returns the keys of the other unreadable ones. */
 export async function removeUnreadableLocks(
   files: StorageFiles,
-  storage: PbmStorage,
+  storage: StorageTarget,
 ): Promise<readonly string[]> {
   const location = storageLocation(storage);
   const remaining = new Map<string, Millis>();

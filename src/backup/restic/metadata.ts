@@ -1,7 +1,7 @@
 /** The file `NAME.snapshot.json`, beside the repository. */
 
 import { SECOND } from '../../base/units.ts';
-import type { PbmBackup } from '../../protocol/pbm.ts';
+import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
 import { snapshotMetadata } from '../../protocol/snapshot.ts';
 import type { StorageFiles } from '../storage/files.ts';
@@ -24,7 +24,7 @@ export const resticIdsOf = ({ id, cluster }: SnapshotMetadata): readonly string[
   cluster?.parts.flatMap((part) => [part.id, part.oplogId]) ?? [id];
 
 /** A snapshot in the form in which all backups are listed. */
-export const snapshotBackup = ({ settings, ...snapshot }: SnapshotMetadata): PbmBackup => ({
+export const snapshotBackup = ({ settings, ...snapshot }: SnapshotMetadata): BackupInfo => ({
   name: snapshot.name,
   type: 'snapshot',
   state: 'succeeded',

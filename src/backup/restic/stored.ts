@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import { LINE_BREAK_HINT } from '../../model/kinds/storagePassword.ts';
-import { type PbmBackup, storageLocation } from '../../protocol/pbm.ts';
+import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import type { SnapshotRepository } from '../../protocol/snapshot.ts';
+import { storageLocation } from '../../protocol/storage.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
 import type { StorageFiles } from '../storage/files.ts';
@@ -54,7 +55,7 @@ export async function describeSnapshot(
   files: StorageFiles,
   key: string,
   sizes: Sizes,
-): Promise<PbmBackup | null> {
+): Promise<BackupInfo | null> {
   const [, prefix, name = ''] = SNAPSHOT_FILE.exec(key) ?? [];
   const directory = prefix === undefined ? '' : `${prefix}/`;
   const metadata = await readSnapshotMetadata(files, directory + name);

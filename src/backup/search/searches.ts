@@ -2,7 +2,8 @@
 import { hash } from 'node:crypto';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { SearchResult } from '../../protocol/oplogSearch.ts';
-import { type StorageCommand, storageLocation } from '../../protocol/pbm.ts';
+import { storageLocation } from '../../protocol/storage.ts';
+import type { StorageCommand } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { whileProgressing } from '../../system/progress.ts';
 import { type StorageFiles, withReadProgress } from '../storage/files.ts';

@@ -3,8 +3,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { secret } from '../../base/secret.ts';
-import type { PbmStorage } from '../../protocol/pbm.ts';
 import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
+import type { StorageTarget } from '../../protocol/storage.ts';
 import { snapshotFile, writeSnapshotMetadata } from '../restic/metadata.ts';
 import { listBackups } from '../stored/backups.ts';
 import { runStorageCommand } from '../stored/run.ts';
@@ -25,7 +25,7 @@ const META = {
 const ARCHIVED = expect.stringContaining('archive storage class');
 
 /** SeaweedFS archives nothing. All objects here have the class GLACIER, and those in `archived` have no restored copy. */
-async function bucket(archived: ReadonlySet<string>): Promise<PbmStorage> {
+async function bucket(archived: ReadonlySet<string>): Promise<StorageTarget> {
   const server = createServer(({ url = '', method }, response) => {
     const { pathname, searchParams } = new URL(url, 'http://s3');
     const key = decodeURIComponent(pathname.slice('/b/'.length));

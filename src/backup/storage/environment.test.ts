@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { secret } from '../../base/secret.ts';
 import type { ResticBuild } from '../../install/restic.ts';
-import type { PbmStorage } from '../../protocol/pbm.ts';
+import type { StorageTarget } from '../../protocol/storage.ts';
 import { runRestic } from '../restic/cli.ts';
 
 const BUCKET = { type: 's3', bucket: 'b', region: 'r', prefix: '', forcePathStyle: true } as const;
@@ -17,7 +17,7 @@ const IDENTITY = {
 };
 
 /** Runs a program that prints its environment in restic's place. */
-async function environmentOfRestic(storage: PbmStorage): Promise<unknown> {
+async function environmentOfRestic(storage: StorageTarget): Promise<unknown> {
   for (const [name, value] of Object.entries({ ...IDENTITY, NO_PROXY: '.internal', BELAY_TOKEN: 'ours' }))
     vi.stubEnv(name, value);
   const workDirectory = mkdtempSync(join(tmpdir(), 'belay-environment-'));

@@ -1,5 +1,6 @@
 /** Turns an error of a storage into a result that names the field, region or permission to correct. */
-import { type PbmStorage, type StorageResult, storageLocation } from '../../protocol/pbm.ts';
+import { type StorageTarget, storageLocation } from '../../protocol/storage.ts';
+import type { StorageResult } from '../../protocol/storageCommands.ts';
 import { Redactor } from '../redact.ts';
 import { MarkerMissing } from './marker.ts';
 import { mountOf } from './mount.ts';
@@ -35,7 +36,7 @@ const UNREACHABLE: readonly unknown[] = ['ENOTFOUND', 'ECONNREFUSED', 'EHOSTUNRE
 const UNTRUSTED = /CERT|UNABLE_TO_VERIFY/;
 
 function s3Advice(
-  { region, endpointUrl, forcePathStyle, credentials }: Extract<PbmStorage, { type: 's3' }>,
+  { region, endpointUrl, forcePathStyle, credentials }: Extract<StorageTarget, { type: 's3' }>,
   { name, code = '', $metadata, $response }: StorageError,
   operation: Operation | undefined,
 ): string | undefined {
@@ -74,7 +75,7 @@ function sftpAdvice(user: string, { code, message }: StorageError): string | und
   return code === 'EACCES' ? `check the permissions of user ${user} in spec.path` : undefined;
 }
 
-function adviceFor(storage: PbmStorage, error: StorageError, operation?: Operation): string | undefined {
+function adviceFor(storage: StorageTarget, error: StorageError, operation?: Operation): string | undefined {
   if (storage.type === 's3') return s3Advice(storage, error, operation);
   if (storage.type === 'sftp') return sftpAdvice(storage.user, error);
   if (storage.type !== 'filesystem')
@@ -88,7 +89,7 @@ function adviceFor(storage: PbmStorage, error: StorageError, operation?: Operati
     : undefined;
 }
 
-export function storageFailure(storage: PbmStorage, thrown: unknown): StorageResult {
+export function storageFailure(storage: StorageTarget, thrown: unknown): StorageResult {
   const failed = thrown instanceof OperationFailed ? thrown : undefined;
   const error = (failed?.cause ?? thrown) as StorageError;
   if (error instanceof MarkerMissing) return { ok: false, code: 'StorageNotMounted', message: error.message };

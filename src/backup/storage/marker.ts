@@ -2,7 +2,8 @@
 import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { MarkerCommand, PbmStorage, StorageMarker, StorageResult } from '../../protocol/pbm.ts';
+import type { StorageMarker, StorageTarget } from '../../protocol/storage.ts';
+import type { MarkerCommand, StorageResult } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import type { StorageFiles } from './files.ts';
 import { mountAt, mountOf } from './mount.ts';
@@ -26,7 +27,7 @@ const exists = (file: string): Promise<boolean> =>
     );
 
 /** Throws `MarkerMissing` unless this host sees the marker that the storage names. */
-export async function requireMarker(storage: PbmStorage): Promise<void> {
+export async function requireMarker(storage: StorageTarget): Promise<void> {
   if (storage.type !== 'filesystem' || storage.marker === undefined) return;
   if (!(await bounded(systemClock, exists(storage.marker), MINUTE))) throw new MarkerMissing(storage.marker);
 }

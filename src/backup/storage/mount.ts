@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { dirname, extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { PbmStorage } from '../../protocol/pbm.ts';
+import type { StorageTarget } from '../../protocol/storage.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { processEnvironment } from '../../system/environment.ts';
 import { readKernelFile } from '../../system/procfs.ts';
@@ -189,7 +189,7 @@ export function mountAt(directory: string): Mount {
 }
 
 /** The folders of one BackupStorage share a process. Its marker is at its top. */
-export const mountOf = ({ path, marker }: Extract<PbmStorage, { type: 'filesystem' }>): Mount =>
+export const mountOf = ({ path, marker }: Extract<StorageTarget, { type: 'filesystem' }>): Mount =>
   mountAt(marker === undefined ? path : dirname(marker));
 
 /** For a folder whose BackupStorage is unknown: the innermost known directory that contains it, or else one of its own. */

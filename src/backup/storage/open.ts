@@ -1,7 +1,7 @@
 /** Opens a storage of any type. The clients of buckets and servers are imported on demand. */
 
 import { MINUTE, type Millis } from '../../base/units.ts';
-import type { PbmStorage } from '../../protocol/pbm.ts';
+import type { StorageTarget } from '../../protocol/storage.ts';
 import { whileProgressing } from '../../system/progress.ts';
 import { directoryFiles, type StorageFiles, withReadProgress } from './files.ts';
 import { requireMarker } from './marker.ts';
@@ -9,7 +9,7 @@ import { mountOf } from './mount.ts';
 
 /** An SFTP server limits the connections of an account, so only short work should ask for more than one. */
 export async function openStorage(
-  storage: PbmStorage,
+  storage: StorageTarget,
   signal: AbortSignal,
   sftpConnections = 1,
 ): Promise<StorageFiles> {
@@ -24,7 +24,7 @@ export async function openStorage(
  * Checks the marker after each write and listing. If the mount is lost meanwhile, both succeed on the local directory beneath it,
  * which would count a file as stored, or the storage as empty.
  */
-const whileMounted = (storage: PbmStorage, files: StorageFiles): StorageFiles => ({
+const whileMounted = (storage: StorageTarget, files: StorageFiles): StorageFiles => ({
   ...files,
   async *list(directory, options) {
     yield* files.list(directory, options);
@@ -37,7 +37,7 @@ const whileMounted = (storage: PbmStorage, files: StorageFiles): StorageFiles =>
 });
 
 export async function withStorage<T>(
-  storage: PbmStorage,
+  storage: StorageTarget,
   signal: AbortSignal,
   work: (files: StorageFiles) => Promise<T>,
 ): Promise<T> {
@@ -47,7 +47,7 @@ export async function withStorage<T>(
 
 /** Fails once the work has neither read anything nor called `advance` for the time `limit`. */
 export const withStorageProgress = <T>(
-  storage: PbmStorage,
+  storage: StorageTarget,
   outer: AbortSignal,
   work: (files: StorageFiles, advance: () => void) => Promise<T>,
   limit: Millis = 10 * MINUTE,

@@ -1,13 +1,9 @@
 /** Lists and deletes the backups on a storage. */
 
 import { type Bytes, MIB, SECOND } from '../../base/units.ts';
-import {
-  type CheckedRanges,
-  type PbmBackup,
-  type PbmRange,
-  type StoredBackups,
-  topologyOf,
-} from '../../protocol/pbm.ts';
+import { type BackupInfo, topologyOf } from '../../protocol/backupInfo.ts';
+import type { CheckedRanges, OplogRange } from '../../protocol/oplogRanges.ts';
+import type { StoredBackups } from '../../protocol/storageCommands.ts';
 import { archiveRanges } from '../archive/chains.ts';
 import { ARCHIVE_FILE, segmentsAmong } from '../archive/layout.ts';
 import {
@@ -46,7 +42,7 @@ const LISTED_WHOLE = /(?:^|\/)(?:pbmPitr|restic|oplog)\/$|^(?:[^/]*\/){4}/;
 /** A listing reads no more oplog than this. A restore checks its own in any case. */
 const UNREAD_LIMIT: Bytes = 256 * MIB;
 
-export const storedBackup = (meta: BackupMetadata): PbmBackup =>
+export const storedBackup = (meta: BackupMetadata): BackupInfo =>
   backupOf({ ...meta, store: undefined }, Number.POSITIVE_INFINITY, new Redactor());
 
 /** The non-empty files, except those in the directories of PBM's backups. */
@@ -132,7 +128,7 @@ function highestTermOf(archive: readonly StoredFile[], { checked }: OplogCheck):
 async function rangesOfArchive(
   files: StorageFiles,
   listed: readonly StoredFile[],
-): Promise<Readonly<Record<string, readonly PbmRange[]>>> {
+): Promise<Readonly<Record<string, readonly OplogRange[]>>> {
   const unreadable = await sampleArchived(
     files,
     listed.filter(({ cold }) => cold),
@@ -177,12 +173,12 @@ async function withLastChunks(
 
 /** A backup needs the oplog of its own replica sets only. `backups` are newest first. */
 function rangesOfChunks(
-  backups: readonly PbmBackup[],
+  backups: readonly BackupInfo[],
   chunks: readonly OplogFile[],
   check: OplogCheck,
 ): Omit<StoredBackups, 'prefix' | 'backups'> {
   const merged = mergeChunks(chunks);
-  const rangesAfter = (base: PbmBackup | undefined): CheckedRanges =>
+  const rangesAfter = (base: BackupInfo | undefined): CheckedRanges =>
     checkedRanges(
       rangesOf(merged, base),
       base ? checkOfSets(check, (set) => base.replicaSets.some(({ name }) => name === set)) : check,
@@ -201,7 +197,7 @@ async function describeBackup(
   files: StorageFiles,
   key: string,
   sizes: ReadonlyMap<string, number>,
-): Promise<PbmBackup | null> {
+): Promise<BackupInfo | null> {
   const directory = key.replace(/\.pbm\.json$/, '');
   const [meta, manifest] = await Promise.all([readMetadata(files, key), readManifest(files, directory)]);
   const [changed] = changedFiles(manifest, directory, sizes);

@@ -5,7 +5,8 @@ import { posix } from 'node:path';
 import { asBelayError } from '../../base/error.ts';
 import { secret } from '../../base/secret.ts';
 import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { type PbmStorage, type ResticTrial, storageLocation } from '../../protocol/pbm.ts';
+import { type StorageTarget, storageLocation } from '../../protocol/storage.ts';
+import type { ResticTrial } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { Redactor } from '../redact.ts';
 import { type Restic, runRestic } from '../restic/cli.ts';
@@ -15,7 +16,7 @@ import type { StorageFiles } from '../storage/files.ts';
 import { listFiles } from '../storage/layout.ts';
 import { withStorage } from '../storage/open.ts';
 
-type S3Storage = Extract<PbmStorage, { type: 's3' }>;
+type S3Storage = Extract<StorageTarget, { type: 's3' }>;
 
 /** A check waits this long for restic. A later check collects the result. */
 const TRIAL_WAIT: Millis = 10 * SECOND;
@@ -37,7 +38,7 @@ const trials = new Map<string, Promise<ResticTrial>>();
 const attempt = <T>(operation: Operation, work: Promise<T>): Promise<T> =>
   work.catch((error: unknown) => Promise.reject(new OperationFailed(operation, error)));
 
-export async function checkFiles(files: StorageFiles, storage: PbmStorage): Promise<void> {
+export async function checkFiles(files: StorageFiles, storage: StorageTarget): Promise<void> {
   const location = storageLocation(storage);
   const key = undeleted.get(location) ?? `.belay-check-${randomUUID()}`;
   // Listing comes first, because some services create a missing bucket on the first write.

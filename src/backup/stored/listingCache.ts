@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { DAY, type Millis } from '../../base/units.ts';
-import type { PbmBackup } from '../../protocol/pbm.ts';
+import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import { archivedText, firstArchived, isArchiveError } from '../storage/coldStorage.ts';
 import type { StorageFiles, StoredFile } from '../storage/files.ts';
 import { listFiles, sizesByKey } from '../storage/layout.ts';
@@ -22,11 +22,11 @@ interface KnownBackup {
   readonly requests: number;
   /** The number of the listing that last checked its files. */
   readonly listing: number;
-  readonly backup: PbmBackup;
+  readonly backup: BackupInfo;
   readonly archived: string | undefined;
 }
 
-type Describe = (sizes: ReadonlyMap<string, number>) => Promise<PbmBackup | null>;
+type Describe = (sizes: ReadonlyMap<string, number>) => Promise<BackupInfo | null>;
 
 /** It is filled as a listing proceeds, so the next one continues where an interrupted one ended. */
 export class ListingCache {
@@ -65,7 +65,7 @@ export class ListingCache {
     metadata: StoredFile,
     due: boolean,
     describe: Describe,
-  ): Promise<PbmBackup | null> {
+  ): Promise<BackupInfo | null> {
     const known = (!due && this.#backups.get(metadata.key)) || (await this.#check(files, metadata, describe));
     return known && { ...known.backup, ...(known.archived && { problem: archivedText(known.archived) }) };
   }
@@ -105,7 +105,7 @@ export class ListingCache {
 /** An error handler. Only the name is known of a backup whose metadata is archived, but it is not missing. */
 export const archivedBackup =
   (key: string) =>
-  (error: unknown): PbmBackup => {
+  (error: unknown): BackupInfo => {
     if (!isArchiveError(error)) throw error;
     const name = key.replace(/^.*\/|\.\w+\.json$/g, '');
     return {

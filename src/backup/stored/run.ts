@@ -3,8 +3,9 @@
 import { tmpdir } from 'node:os';
 import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import { obtainRestic, resticInstaller } from '../../install/restic.ts';
-import { type StorageCommand, type StorageResult, storageLocation } from '../../protocol/pbm.ts';
 import { isSnapshotName } from '../../protocol/snapshot.ts';
+import { storageLocation } from '../../protocol/storage.ts';
+import type { StorageCommand, StorageResult } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
 import { pruneOplog, savedSpace } from '../archive/saved.ts';

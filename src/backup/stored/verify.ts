@@ -2,8 +2,8 @@
 import { posix } from 'node:path';
 import { BSON } from 'mongodb';
 import { type Bytes, formatMoment, MIB, SECOND } from '../../base/units.ts';
-import type { StorageCommand, StorageResult } from '../../protocol/pbm.ts';
 import { BACKUP_UNUSABLE, UNRELATED } from '../../protocol/restoreCause.ts';
+import type { StorageCommand, StorageResult } from '../../protocol/storageCommands.ts';
 import { isBuckets, publicName } from '../oplog/operation.ts';
 import { rangesOf } from '../pbmMetadata.ts';
 import {

@@ -544,3 +544,12 @@ const restoreStatus = z.strictObject({
 /** Replacing the data of a database by a backup. */
 export const restoreSchema = envelope('Restore', restoreSpec, restoreStatus);
 export type Restore = DeepReadonly<z.output<typeof restoreSchema>>;
+
+/** The part of a Backup's status that names its files on the storage. Every type of backup uses the released field `pbmName`. */
+export interface StoredName {
+  readonly pbmName?: string | undefined;
+}
+
+export const storedNameOf = (status: StoredName | undefined): string | undefined => status?.pbmName;
+
+export const withStoredName = (name: string): { readonly pbmName: string } => ({ pbmName: name });

@@ -18,7 +18,7 @@ test('an upgrade that PBM cannot restore to a point in time names the field to t
     spec: spec('8.0.32-14'),
     status: { conditions: [], members: [{}] },
   };
-  const agents = { member: () => ({ facts: { pbm: { agent: 'running', version: '2.9.1' } } }) };
+  const agents = { member: () => ({ facts: { backup: { agent: 'running', version: '2.9.1' } } }) };
   const upgraded = { kind: 'MongoDB', spec: spec('8.3.7') } as MongoDB;
   expect(await pbmProblems({ agents } as never, key, upgraded, current as never)).toMatchObject([
     { message: expect.stringContaining('or set spec.backup.pitr.enabled to false') },

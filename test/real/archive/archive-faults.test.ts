@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { listFiles, timeOf } from '../../../src/backup/storage/layout.ts';
 import { withStorage } from '../../../src/backup/stored/run.ts';
 import { MIB, SECOND } from '../../../src/base/units.ts';
-import type { PbmStorage } from '../../../src/protocol/pbm.ts';
+import type { StorageTarget } from '../../../src/protocol/storage.ts';
 import { compareWithOplog, segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -25,7 +25,7 @@ let s3: TestS3;
 let stack: Stack;
 let db: Database;
 let backups: Backups;
-let storage: PbmStorage;
+let storage: StorageTarget;
 
 async function untilArchived(time = Date.now()): Promise<void> {
   const reached = async () => (await segmentsIn(storage, 'shop')).some(({ end }) => timeOf(end.ts) > time);

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { SECOND } from '../../../src/base/units.ts';
-import type { PbmStorage } from '../../../src/protocol/pbm.ts';
+import type { StorageTarget } from '../../../src/protocol/storage.ts';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import {
   archivedWrites,
@@ -28,7 +28,7 @@ let proxy: CountingProxy;
 let stack: Stack;
 let db: Database;
 let backups: Backups;
-let storage: PbmStorage;
+let storage: StorageTarget;
 let writer: MajorityWriter;
 
 const listsAll = (line: string): boolean => /prefix=[^&]*oplog\/shop\/(&|$)/.test(line);

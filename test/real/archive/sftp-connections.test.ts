@@ -13,7 +13,7 @@ import { listFiles } from '../../../src/backup/storage/layout.ts';
 import { runStorageCommand, withStorage } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { GIB, MIB, MINUTE } from '../../../src/base/units.ts';
-import type { PbmStorage } from '../../../src/protocol/pbm.ts';
+import type { StorageTarget } from '../../../src/protocol/storage.ts';
 import { installRclone, startRemote, type TestRemote } from '../../support/remoteStorages.ts';
 import { resticBuild } from '../../support/restic.ts';
 
@@ -33,8 +33,8 @@ const proxy = createServer({ noDelay: true }, (client) => {
   });
 });
 
-const storageAt = (folder: string, changes: object = {}): PbmStorage =>
-  ({ ...sftp.storage(folder), port: (proxy.address() as AddressInfo).port, ...changes }) as PbmStorage;
+const storageAt = (folder: string, changes: object = {}): StorageTarget =>
+  ({ ...sftp.storage(folder), port: (proxy.address() as AddressInfo).port, ...changes }) as StorageTarget;
 
 beforeAll(async () => {
   await Promise.all([installRclone(), once(proxy.listen(0, '127.0.0.1'), 'listening')]);

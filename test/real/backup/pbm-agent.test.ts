@@ -8,7 +8,8 @@ import { endpointOf, internalLogin, openClient } from '../../../src/agent/core/d
 import { backupJournal } from '../../../src/agent/jobs/backupJournal.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { managedRoles, systemUser } from '../../../src/mongodb/effects/core/systemUsers.ts';
-import type { PbmGoal, PbmJob, PbmRequest, StorageCommand } from '../../../src/protocol/pbm.ts';
+import type { BackupGoal, BackupJob, BackupJobReport } from '../../../src/protocol/backups.ts';
+import type { StorageCommand } from '../../../src/protocol/storageCommands.ts';
 import { commandLine, findByConfig } from '../../../src/system/procfs.ts';
 import {
   type Bench,
@@ -36,7 +37,7 @@ let base: string;
 let version = 0;
 const reported = new Set<string>();
 
-const pbm = () => member.facts()?.pbm;
+const pbm = () => member.facts()?.backup;
 const file = (name: string): string => join(bench.dataDir, 'services', member.serviceId, 'pbm', name);
 const pbmPid = () => [...findByConfig(new Set([file('pbm-agent.yaml')])).values()][0]?.pid;
 const mongodPid = (): number => (member.facts()!.process as { pid: number }).pid;
@@ -45,7 +46,7 @@ const onHost = (command: StorageCommand) =>
   bench.agents.storage!('host-a', command, { timeoutMillis: 60_000 });
 const request = (id: string) => pbm()?.requests.find((found) => found.id === id);
 
-async function setGoal(change: Partial<PbmGoal> = {}): Promise<void> {
+async function setGoal(change: Partial<BackupGoal> = {}): Promise<void> {
   const goal = {
     version: ++version,
     run: true,
@@ -54,18 +55,22 @@ async function setGoal(change: Partial<PbmGoal> = {}): Promise<void> {
     storageCaPem: s3.caPem,
     ...change,
   };
-  expect(await member.run({ kind: 'pbmGoal', goal })).toMatchObject({ kind: 'done' });
+  expect(await member.run({ kind: 'setBackupGoal', goal })).toMatchObject({ kind: 'done' });
   await until(() => expect(pbm()?.acknowledged, pbm()?.message).toBe(version));
 }
 
-async function finished(id: string, state: PbmRequest['state'] = 'succeeded'): Promise<PbmRequest> {
+async function finished(id: string, state: BackupJobReport['state'] = 'succeeded'): Promise<BackupJobReport> {
   await until(() => expect(request(id)?.finishedAt, request(id)?.message).toBeDefined());
   expect(request(id)?.state, request(id)?.message).toBe(state);
   return request(id)!;
 }
 
-async function run(requestId: string, job: PbmJob, state?: PbmRequest['state']): Promise<PbmRequest> {
-  await member.run({ kind: 'pbmStart', requestId, job });
+async function run(
+  requestId: string,
+  job: BackupJob,
+  state?: BackupJobReport['state'],
+): Promise<BackupJobReport> {
+  await member.run({ kind: 'startBackupJob', requestId, job });
   return finished(requestId, state);
 }
 
@@ -101,7 +106,7 @@ test('A11.1 enabling PBM restarts no mongod, and an older goal is refused', asyn
   expect(pbm()?.agent).toBe('running');
   expect(mongodPid()).toBe(pid);
   const goal = { version: 0, run: false, login: loginOf(PASSWORD) };
-  expect(await member.run({ kind: 'pbmGoal', goal })).toMatchObject({ codeName: 'StalePbmGoal' });
+  expect(await member.run({ kind: 'setBackupGoal', goal })).toMatchObject({ codeName: 'StalePbmGoal' });
 });
 
 test('wrong keys, an unknown CA and a missing bucket are reported', async () => {
@@ -165,7 +170,7 @@ test('A12.4 a point-in-time restore is followed across an agent restart and star
 
   const job = { kind: 'restore', backup: base, time } as const;
   const pid = pbmPid();
-  await member.run({ kind: 'pbmStart', requestId: 'restore', job });
+  await member.run({ kind: 'startBackupJob', requestId: 'restore', job });
   await until(() => expect(request('restore')?.name).toBeDefined());
   await bench.agent.close();
   // The journal as a crash between calling pbm and recording its answer leaves it.
@@ -185,7 +190,7 @@ test('A12.4 a point-in-time restore is followed across an agent restart and star
   await run('resync', { kind: 'resync' });
   expect(await run('restore', job)).toMatchObject({ name });
   expect(await run('absent', { kind: 'restore', backup: 'absent' }, 'failed')).not.toHaveProperty('name');
-  await member.run({ kind: 'pbmCancel', requestId: 'late' });
+  await member.run({ kind: 'cancelBackupJob', requestId: 'late' });
   await run('late', job, 'cancelled');
   expect(await client.db('admin').collection('pbmCmd').countDocuments({ cmd: 'restore' })).toBe(1);
 });

@@ -17,7 +17,7 @@ import { directoryFiles } from '../../../src/backup/storage/files.ts';
 import { runStorageCommand } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { HOUR, MIB, MINUTE } from '../../../src/base/units.ts';
-import type { StorageResult } from '../../../src/protocol/pbm.ts';
+import type { StorageResult } from '../../../src/protocol/storageCommands.ts';
 import { canMount } from '../../support/mounts.ts';
 import { resticBuild } from '../../support/restic.ts';
 

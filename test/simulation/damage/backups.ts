@@ -5,16 +5,16 @@ import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { Agents, MemberRef } from '../../../src/channel/agents.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import type { CommandOutcome, MemberCommand } from '../../../src/mongodb/plan/index.ts';
+import type { BackupInfo } from '../../../src/protocol/backupInfo.ts';
 import {
-  isPbmCommand,
-  type PbmBackup,
-  type PbmCommand,
-  type PbmFacts,
-  type PbmGoal,
-  type PbmJob,
-  type PbmRequest,
-  storageLocation,
-} from '../../../src/protocol/pbm.ts';
+  type BackupCommand,
+  type BackupFacts,
+  type BackupGoal,
+  type BackupJob,
+  type BackupJobReport,
+  isBackupCommand,
+} from '../../../src/protocol/backups.ts';
+import { storageLocation } from '../../../src/protocol/storage.ts';
 import { done, noServer } from '../commands.ts';
 import { mongodOf, objectsOf, primaryOf, setsOf } from '../groundTruth.ts';
 import type { Mongod } from '../mongod.ts';
@@ -24,17 +24,17 @@ import type { Simulation } from '../simulation.ts';
 export const TRANSFER_TIME: Millis = 8 * SECOND;
 
 interface Sidecar {
-  goal: PbmGoal;
-  readonly requests: Map<string, PbmRequest>;
+  goal: BackupGoal;
+  readonly requests: Map<string, BackupJobReport>;
 }
 
 interface StoredBackup {
-  readonly metadata: PbmBackup;
+  readonly metadata: BackupInfo;
   /** By replica set, in the order of `setsOf`. */
   readonly writes: readonly (readonly number[])[];
 }
 
-type Result = Partial<PbmRequest> & Pick<PbmRequest, 'state'>;
+type Result = Partial<BackupJobReport> & Pick<BackupJobReport, 'state'>;
 
 /** Commands that need a responding server and change nothing that is simulated. */
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
@@ -63,7 +63,7 @@ export class Backups {
       host: (name) => added.hosts?.().find(({ facts }) => facts.name === name) ?? null,
       member: (ref) => {
         const [report, pbm] = [agents.member(ref), this.#facts(ref)];
-        return report && pbm ? { ...report, facts: { ...report.facts, pbm } } : report;
+        return report && pbm ? { ...report, facts: { ...report.facts, backup: pbm } } : report;
       },
       storage: async () => ({
         ok: true,
@@ -71,7 +71,7 @@ export class Backups {
         namespaces: [],
       }),
       run: async (ref, command, options) => {
-        if (!isPbmCommand(command) && !WITHOUT_EFFECT.has(command.kind))
+        if (!isBackupCommand(command) && !WITHOUT_EFFECT.has(command.kind))
           return agents.run(ref, command, options);
         if (!this.#sim.machines.get(ref.host)?.agent)
           throw new BelayError('AgentNotConnected', `${ref.host} is not connected`);
@@ -81,7 +81,7 @@ export class Backups {
     return new Proxy(agents, { get: (_, name: keyof Agents) => added[name] ?? agents[name]?.bind(agents) });
   }
 
-  get #listed(): readonly PbmBackup[] {
+  get #listed(): readonly BackupInfo[] {
     return [...this.stored.values()].map(({ metadata }) => metadata).reverse();
   }
 
@@ -94,7 +94,7 @@ export class Backups {
     return mongodOf(this.#sim.machines.get(host)?.runs.get(serviceId));
   }
 
-  #facts(ref: MemberRef): PbmFacts | undefined {
+  #facts(ref: MemberRef): BackupFacts | undefined {
     const sidecar = this.#sidecars.get(this.#sidecarKey(ref));
     if (sidecar === undefined) return undefined;
     const { version, run } = sidecar.goal;
@@ -117,7 +117,7 @@ export class Backups {
 
   #run(ref: MemberRef, command: MemberCommand): CommandOutcome {
     const machine = this.#sim.machines.get(ref.host);
-    if (!isPbmCommand(command)) {
+    if (!isBackupCommand(command)) {
       const process = machine?.runs.get(ref.serviceId)?.process;
       return (process?.kind === 'router' ? process.configPrimary() : process)?.writable ? done() : noServer();
     }
@@ -126,23 +126,24 @@ export class Backups {
     return done();
   }
 
-  #accept(ref: MemberRef, command: PbmCommand): void {
-    const requests = this.#sidecars.get(this.#sidecarKey(ref))?.requests ?? new Map<string, PbmRequest>();
-    if (command.kind === 'pbmGoal') {
+  #accept(ref: MemberRef, command: BackupCommand): void {
+    const requests =
+      this.#sidecars.get(this.#sidecarKey(ref))?.requests ?? new Map<string, BackupJobReport>();
+    if (command.kind === 'setBackupGoal') {
       this.#sidecars.set(this.#sidecarKey(ref), { goal: command.goal, requests });
       return;
     }
     const { timeline } = this.#sim;
     const id = command.requestId;
-    const request: PbmRequest = requests.get(id) ?? {
+    const request: BackupJobReport = requests.get(id) ?? {
       id,
       state: 'running',
       startedAt: timeline.now,
       message: '',
     };
-    if (command.kind === 'pbmCancel' && request.state === 'running')
+    if (command.kind === 'cancelBackupJob' && request.state === 'running')
       requests.set(id, { ...request, state: 'cancelled' });
-    if (command.kind !== 'pbmStart' || requests.has(id)) return;
+    if (command.kind !== 'startBackupJob' || requests.has(id)) return;
     requests.set(id, request);
     const { job } = command;
     const finish = this.#start(job);
@@ -155,7 +156,7 @@ export class Backups {
   }
 
   /** Returns the function that ends the job. An interrupted restore leaves half of the data. */
-  #start(job: PbmJob): () => Result {
+  #start(job: BackupJob): () => Result {
     const sim = this.#sim;
     const sets = setsOf(objectsOf(sim, 'MongoDB')[0] as StoredObject);
     const primaries = sets.flatMap((set) => primaryOf(sim, set) ?? []);
@@ -184,9 +185,9 @@ export class Backups {
     };
   }
 
-  #store(name: string, primaries: readonly Mongod[]): PbmBackup {
+  #store(name: string, primaries: readonly Mongod[]): BackupInfo {
     const { now } = this.#sim.timeline;
-    const metadata: PbmBackup = {
+    const metadata: BackupInfo = {
       name,
       type: 'logical',
       state: 'succeeded',

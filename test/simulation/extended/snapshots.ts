@@ -9,18 +9,17 @@ import { needOf } from '../../../src/agent/features/snapshot/lockWatch.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import type { CommandOutcome } from '../../../src/mongodb/plan/index.ts';
-import {
-  type PbmBackup,
-  type PbmCommand,
-  type PbmFacts,
-  type PbmGoal,
-  type PbmJob,
-  type PbmRequest,
-  type StorageCommand,
-  type StorageResult,
-  storageLocation,
-} from '../../../src/protocol/pbm.ts';
+import type { BackupInfo } from '../../../src/protocol/backupInfo.ts';
+import type {
+  BackupCommand,
+  BackupFacts,
+  BackupGoal,
+  BackupJob,
+  BackupJobReport,
+} from '../../../src/protocol/backups.ts';
 import type { SnapshotJob, SnapshotProgress } from '../../../src/protocol/snapshot.ts';
+import { storageLocation } from '../../../src/protocol/storage.ts';
+import type { StorageCommand, StorageResult } from '../../../src/protocol/storageCommands.ts';
 import { done } from '../commands.ts';
 import { mongodOf } from '../groundTruth.ts';
 import type { Machine } from '../machine.ts';
@@ -33,7 +32,7 @@ const PERMISSION_LIMIT: Millis = 3 * MINUTE;
 /** The one backup storage, which all hosts share. */
 export class Storage {
   /** By directory, then by name. */
-  readonly snapshots = new Map<string, Map<string, PbmBackup>>();
+  readonly snapshots = new Map<string, Map<string, BackupInfo>>();
   /** By the id of the snapshot. */
   readonly files = new Map<string, Pick<Mongod['data'], 'log' | 'firstFcv' | 'vote'>>();
   /** The directory in PBM's config, by replica set id. */
@@ -49,8 +48,8 @@ export class Storage {
 
 /** A member's backup goal and job journal, on its host's disk. */
 export interface BackupRecord {
-  goal: PbmGoal;
-  readonly requests: Map<string, PbmRequest>;
+  goal: BackupGoal;
+  readonly requests: Map<string, BackupJobReport>;
   readonly mayLock: Set<string>;
 }
 
@@ -86,13 +85,13 @@ export class MemberBackups {
     return this.#mongod?.machine.config?.settings.replicaSetId;
   }
 
-  get facts(): { readonly pbm?: PbmFacts } {
+  get facts(): { readonly backup?: BackupFacts } {
     if (this.#record === undefined) return {};
     const { goal, requests } = this.#record;
     const storage = this.#options.storage.configured.get(this.#setId) ?? null;
     const pitr = { enabled: false, running: false, ranges: [] };
     const inventory = { storage, profiles: [], nodes: [], operations: [], backups: [], pitr };
-    const pbm: PbmFacts = {
+    const pbm: BackupFacts = {
       goalVersion: goal.version,
       acknowledged: goal.version,
       agent: !goal.run ? 'stopped' : this.#mongod?.responds ? 'running' : 'starting',
@@ -101,13 +100,13 @@ export class MemberBackups {
       requests: [...requests.values()],
       inventory: this.#mongod?.writable ? inventory : null,
     };
-    return { pbm };
+    return { backup: pbm };
   }
 
-  run(command: PbmCommand): CommandOutcome {
+  run(command: BackupCommand): CommandOutcome {
     const { machine, serviceId, changed } = this.#options;
     const record = this.#record;
-    if (command.kind === 'pbmGoal') {
+    if (command.kind === 'setBackupGoal') {
       const { goal } = command;
       machine.write(machine.disk.backups, serviceId, {
         requests: new Map(),
@@ -117,7 +116,7 @@ export class MemberBackups {
       });
     } else if (record === undefined)
       return refusedHere('PbmNotEnabled', 'PBM is not enabled on this member', 'transient');
-    else if (command.kind === 'pbmLock') record.mayLock.add(command.requestId);
+    else if (command.kind === 'allowSnapshotLock') record.mayLock.add(command.requestId);
     else this.#request(record, command);
     changed();
     return done();
@@ -125,16 +124,16 @@ export class MemberBackups {
 
   #request(
     { requests }: BackupRecord,
-    command: Extract<PbmCommand, { kind: 'pbmStart' | 'pbmCancel' }>,
+    command: Extract<BackupCommand, { kind: 'startBackupJob' | 'cancelBackupJob' }>,
   ): void {
     const id = command.requestId;
     const known = requests.has(id);
     if (!known) requests.set(id, { id, state: 'running', startedAt: this.#options.clock.now(), message: '' });
-    if (command.kind === 'pbmCancel') this.#update(id, { state: 'cancelled' });
+    if (command.kind === 'cancelBackupJob') this.#update(id, { state: 'cancelled' });
     else if (!known) this.#start(id, command.job);
   }
 
-  #start(id: string, job: PbmJob): void {
+  #start(id: string, job: BackupJob): void {
     const { machine, storage } = this.#options;
     if (job.kind !== 'snapshot') {
       this.#after(id, 500, () => {
@@ -228,7 +227,7 @@ export class MemberBackups {
     this.#update(id, { state: 'failed', message });
   }
 
-  #update(id: string, change: Partial<PbmRequest>): void {
+  #update(id: string, change: Partial<BackupJobReport>): void {
     const requests = this.#record?.requests;
     const request = requests?.get(id);
     if (request?.state !== 'running') return;
@@ -238,7 +237,7 @@ export class MemberBackups {
   }
 }
 
-const at = (stage: SnapshotProgress['stage']): Partial<PbmRequest> => ({
+const at = (stage: SnapshotProgress['stage']): Partial<BackupJobReport> => ({
   message: stage,
   progress: { stage, doneBytes: 0, totalBytes: 0 },
 });
@@ -252,7 +251,7 @@ function redirectFollowers(locked: Mongod): void {
       peer.command({ kind: 'syncFrom', host }, () => {});
 }
 
-function backupOf({ name, source }: SnapshotJob, { data, options }: Mongod, host: Options): PbmBackup {
+function backupOf({ name, source }: SnapshotJob, { data, options }: Mongod, host: Options): BackupInfo {
   const now = host.clock.now();
   const { s: seconds = 0, i: increment = 0, t: term = 0 } = data.last.op ?? {};
   const common = {

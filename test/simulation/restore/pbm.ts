@@ -3,13 +3,8 @@ import { BelayError } from '../../../src/base/error.ts';
 import type { Rng } from '../../../src/base/rng.ts';
 import type { AgentChange, Agents, HostReport, MemberRef } from '../../../src/channel/agents.ts';
 import type { CommandOutcome, MemberCommand, MemberFacts } from '../../../src/mongodb/plan/index.ts';
-import {
-  type PbmFacts,
-  type PbmGoal,
-  type PbmJob,
-  type PbmRequest,
-  storageLocation,
-} from '../../../src/protocol/pbm.ts';
+import type { BackupFacts, BackupGoal, BackupJob, BackupJobReport } from '../../../src/protocol/backups.ts';
+import { storageLocation } from '../../../src/protocol/storage.ts';
 import { groupOf } from '../groundTruth.ts';
 import type { Simulation } from '../simulation.ts';
 
@@ -17,10 +12,10 @@ interface Node {
   readonly ref: MemberRef;
   readonly replicaSet: string;
   readonly epoch: number;
-  goal: PbmGoal;
+  goal: BackupGoal;
   /** The goal that pbm-agent runs with. */
-  running: PbmGoal | null;
-  readonly requests: Map<string, PbmRequest>;
+  running: BackupGoal | null;
+  readonly requests: Map<string, BackupJobReport>;
 }
 
 const generation = (data: 'current' | 'dropped' | 'partial' | 'restored') => ({
@@ -43,7 +38,7 @@ export class PbmModel {
   /** The last restore replaced the data files, and with them any write block. */
   #physical = false;
   /** How the next restore ends, and how long it takes. */
-  result: PbmRequest['state'] = 'succeeded';
+  result: BackupJobReport['state'] = 'succeeded';
   duration = 4_000;
   /** What the check of the next restore finds. */
   differences: readonly string[] = [];
@@ -129,7 +124,7 @@ export class PbmModel {
     const node = this.nodes.get(this.#memberAt(ref));
     if (node === undefined) return facts;
     const pitr = { enabled: false, running: false, ranges: [] };
-    const pbm: PbmFacts = {
+    const pbm: BackupFacts = {
       goalVersion: node.goal.version,
       acknowledged: node.running?.version ?? 0,
       agent: node.running?.run ? 'running' : 'stopped',
@@ -138,7 +133,7 @@ export class PbmModel {
       requests: [...node.requests.values()],
       inventory: { storage: this.live.storage, profiles: [], nodes: [], operations: [], backups: [], pitr },
     };
-    return { ...facts, pbm };
+    return { ...facts, backup: pbm };
   }
 
   #memberAt({ host, serviceId }: MemberRef): string {
@@ -160,9 +155,9 @@ export class PbmModel {
   #effectOf(ref: MemberRef, command: MemberCommand): (() => unknown) | null {
     const member = this.#memberAt(ref);
     switch (command.kind) {
-      case 'pbmGoal':
+      case 'setBackupGoal':
         return () => this.#setGoal(ref, command.goal);
-      case 'pbmStart':
+      case 'startBackupJob':
         return () => this.#start(this.nodes.get(member) as Node, command.requestId, command.job);
       case 'checkSelection':
       case 'suspendUsers':
@@ -201,7 +196,7 @@ export class PbmModel {
     }
   }
 
-  #setGoal(ref: MemberRef, goal: PbmGoal): void {
+  #setGoal(ref: MemberRef, goal: BackupGoal): void {
     const member = this.#memberAt(ref);
     const node = this.nodes.get(member) ?? {
       ref,
@@ -241,9 +236,9 @@ export class PbmModel {
     }
   }
 
-  #start(node: Node, id: string, job: PbmJob): void {
+  #start(node: Node, id: string, job: BackupJob): void {
     if (node.requests.has(id)) return;
-    const request: PbmRequest = { id, state: 'running', startedAt: this.#sim.timeline.now, message: '' };
+    const request: BackupJobReport = { id, state: 'running', startedAt: this.#sim.timeline.now, message: '' };
     node.requests.set(id, request);
     if (job.kind !== 'restore') {
       this.#after(500, node, () => {
@@ -269,7 +264,7 @@ export class PbmModel {
     });
   }
 
-  #checkPrepared(node: Node, { physical, time }: Extract<PbmJob, { kind: 'restore' }>): void {
+  #checkPrepared(node: Node, { physical, time }: Extract<BackupJob, { kind: 'restore' }>): void {
     const goals = [...this.nodes.values()]
       .filter(({ ref }) => this.#sim.machines.get(ref.host)?.up)
       .map(({ running }) => running);

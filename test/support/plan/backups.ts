@@ -25,9 +25,10 @@ import type {
   DesiredBackup,
   ObservedStorage,
 } from '../../../src/mongodb/plan/protection/backup/types.ts';
+import type { BackupFacts, BackupJobReport } from '../../../src/protocol/backups.ts';
 import type { VolumeFacts } from '../../../src/protocol/facts.ts';
 import type { Feature } from '../../../src/protocol/features.ts';
-import type { PbmFacts, PbmInventory, PbmRequest } from '../../../src/protocol/pbm.ts';
+import type { PbmInventory } from '../../../src/protocol/pbm/contract.ts';
 import { desired, host, observed, running, seen } from './fixtures.ts';
 
 const FEATURES: readonly Feature[] = ['resizeOplog', 'applySettings', 'storageMarker', 'shardedSnapshots'];
@@ -48,13 +49,13 @@ export class BackupFixture {
   desired: Desired;
   state: State;
   backups: BackupRequest[] = [];
-  requests: PbmRequest[] = [];
+  requests: BackupJobReport[] = [];
   storage: Partial<ObservedStorage> = {};
   /** By name, what differs from `main`. Each is at the path of its name. */
   otherStorages: Record<string, Partial<ObservedStorage>> = {};
   observed: Partial<Observed> = {};
   /** By member name, what differs in its report of PBM. */
-  pbm: Record<string, Partial<PbmFacts>> = {};
+  pbm: Record<string, Partial<BackupFacts>> = {};
   /** What every member reports about its volume. */
   volume: VolumeFacts | null = null;
   waitingTask: string | null = null;
@@ -124,7 +125,7 @@ export class BackupFixture {
           ...member.facts,
           features: this.features,
           ...(this.volume && { volume: this.volume }),
-          ...(this.runsPbm && !member.name.includes('-mongos-') && { pbm }),
+          ...(this.runsPbm && !member.name.includes('-mongos-') && { backup: pbm }),
         },
       };
     });

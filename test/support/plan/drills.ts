@@ -3,9 +3,9 @@ import { GIB, HOUR } from '../../../src/base/units.ts';
 import type { MongoDBSpec, MongoDBStatus } from '../../../src/model/index.ts';
 import { discoveredBackups } from '../../../src/mongodb/plan/protection/backup/catalog/discovery.ts';
 import { type DrillInput, planDrill, withCheck } from '../../../src/mongodb/plan/protection/drill/plan.ts';
-import type { PbmBackup } from '../../../src/protocol/pbm.ts';
+import type { BackupInfo } from '../../../src/protocol/backupInfo.ts';
 
-export const pbmBackup = (restoreTo: number, change: Partial<PbmBackup> = {}): PbmBackup => ({
+export const pbmBackup = (restoreTo: number, change: Partial<BackupInfo> = {}): BackupInfo => ({
   name: new Date(restoreTo).toISOString(),
   type: 'logical',
   state: 'succeeded',

@@ -17,7 +17,7 @@ import { asBelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { ArchiveFacts, ArchiveGoal } from '../../../protocol/archive.ts';
-import { storageLocation } from '../../../protocol/pbm.ts';
+import { storageLocation } from '../../../protocol/storage.ts';
 import { abortable, bounded, systemClock } from '../../../system/clock.ts';
 import { Backlog } from './backlog.ts';
 import { Housekeeping } from './housekeeping.ts';

@@ -3,9 +3,10 @@ import type { MongoClient } from 'mongodb';
 import { equalValues } from '../../../base/equal.ts';
 import { reveal } from '../../../channel/wire.ts';
 import type { ArchiveGoal } from '../../../protocol/archive.ts';
+import type { BackupFacts, BackupGoal } from '../../../protocol/backups.ts';
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import { type PbmFacts, type PbmGoal, storageLocation } from '../../../protocol/pbm.ts';
+import { storageLocation } from '../../../protocol/storage.ts';
 import { systemClock } from '../../../system/clock.ts';
 import { ClientPool, internalLogin, memberEndpoint } from '../../core/database/mongo.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
@@ -35,13 +36,13 @@ export class MemberArchive {
     this.#options = options;
   }
 
-  get facts(): Pick<PbmFacts, 'archive' | 'previousArchive'> {
+  get facts(): Pick<BackupFacts, 'archive' | 'previousArchive'> {
     const [archive, previousArchive] = this.#archives.map(({ archiver }) => archiver.facts);
     return { ...(archive && { archive }), ...(previousArchive && { previousArchive }) };
   }
 
   /** An archiver whose goal is unchanged keeps running, also when its storage becomes the previous one. */
-  follow({ archive, previousArchive }: Pick<PbmGoal, 'archive' | 'previousArchive'>): void {
+  follow({ archive, previousArchive }: Pick<BackupGoal, 'archive' | 'previousArchive'>): void {
     const config = this.#options.config();
     if (config === null) return;
     const goals = [archive, previousArchive].filter((goal) => goal !== undefined);

@@ -5,7 +5,7 @@ import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { requireMarker } from '../../../backup/storage/marker.ts';
 import { withStorage } from '../../../backup/stored/run.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
-import { type StorageMarker, storageLocation } from '../../../protocol/pbm.ts';
+import { type StorageMarker, storageLocation } from '../../../protocol/storage.ts';
 import { dropClient } from '../../core/database/mongo.ts';
 import type { PbmCollections } from './collections.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { MIB, MINUTE, type Millis } from '../../../base/units.ts';
 import type { PbmBuild } from '../../../install/pbm.ts';
 import { compareVersions } from '../../../model/mongodb/series.ts';
-import type { PbmJob } from '../../../protocol/pbm.ts';
+import type { BackupJob } from '../../../protocol/backups.ts';
 import { processEnvironment } from '../../../system/environment.ts';
 
 const CLI_TIMEOUT: Millis = 10 * MINUTE;
@@ -42,7 +42,7 @@ export const pbmTime = (time: Millis): string => new Date(time).toISOString().sl
 const option = (name: string, value: string | undefined): readonly string[] =>
   value ? [`--${name}=${value}`] : [];
 
-export type TransferJob = Extract<PbmJob, { kind: 'backup' | 'restore' }> & {
+export type TransferJob = Extract<BackupJob, { kind: 'backup' | 'restore' }> & {
   /** Keeps the order of capped collections, at the cost of speed. */
   readonly orderedInserts?: boolean;
 };

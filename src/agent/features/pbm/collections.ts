@@ -16,13 +16,10 @@ import {
 import type { Redactor } from '../../../backup/redact.ts';
 import { secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import {
-  type CheckedRanges,
-  type PbmBackup,
-  type PbmInventory,
-  type PbmStorage,
-  storageLocation,
-} from '../../../protocol/pbm.ts';
+import type { BackupInfo } from '../../../protocol/backupInfo.ts';
+import type { CheckedRanges } from '../../../protocol/oplogRanges.ts';
+import type { PbmInventory } from '../../../protocol/pbm/contract.ts';
+import { type StorageTarget, storageLocation } from '../../../protocol/storage.ts';
 import { bucketOf, type StoredConfig, storageFromConfig } from './storageConfig.ts';
 
 const BOUNDED = { timeoutMS: 10 * SECOND };
@@ -82,7 +79,7 @@ const ALIAS = /^\.\//;
 export class PbmCollections {
   readonly #primary: () => MongoClient;
   readonly #redactor: Redactor;
-  #backups: { readonly key: string; readonly all: readonly PbmBackup[] } | null = null;
+  #backups: { readonly key: string; readonly all: readonly BackupInfo[] } | null = null;
   #chunks: { readonly key: string; readonly merged: readonly Chunk[] } | null = null;
 
   constructor(primary: () => MongoClient, redactor: Redactor) {
@@ -123,7 +120,7 @@ export class PbmCollections {
   }
 
   /** Whether this is the main storage already, with the same keys. */
-  async usesStorage(storage: PbmStorage): Promise<boolean> {
+  async usesStorage(storage: StorageTarget): Promise<boolean> {
     const main = (await this.#configs()).find(({ profile }) => !profile);
     const stored = bucketOf(main?.storage)?.credentials;
     const wanted = storage.type === 's3' ? storage.credentials : undefined;
@@ -135,7 +132,7 @@ export class PbmCollections {
   }
 
   /** The main storage, or that of a profile. */
-  async storage(name?: string): Promise<PbmStorage> {
+  async storage(name?: string): Promise<StorageTarget> {
     const config = (await this.#configs()).find((one) => (one.profile ? one.name : undefined) === name);
     if (config?.storage === undefined) throw new Error('PBM has no storage');
     return storageFromConfig(config.storage);
@@ -336,7 +333,10 @@ export class PbmCollections {
     return (await this.#find<{ status: string }>(name, { opid }, { projection: { status: 1, error: 1 } }))[0];
   }
 
-  async backups(filter: { readonly name?: string } = {}, limit = MAX_BACKUPS): Promise<readonly PbmBackup[]> {
+  async backups(
+    filter: { readonly name?: string } = {},
+    limit = MAX_BACKUPS,
+  ): Promise<readonly BackupInfo[]> {
     const now = await this.#now();
     const projection = {
       conditions: 0,
@@ -367,7 +367,7 @@ export class PbmCollections {
   }
 
   /** The older backups are read only after a change. Every resync gives the configuration a new epoch. */
-  async #allBackups(epoch: Timestamp | undefined): Promise<readonly PbmBackup[]> {
+  async #allBackups(epoch: Timestamp | undefined): Promise<readonly BackupInfo[]> {
     const recent = await this.backups({}, RECENT_BACKUPS);
     if (recent.length < RECENT_BACKUPS) return recent;
     const count = await this.#primary().db('admin').collection('pbmBackups').estimatedDocumentCount(BOUNDED);

@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError, type BelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import type { BackupJob } from '../../../protocol/backups.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import type { PbmJob } from '../../../protocol/pbm.ts';
 import type { QueuedJob } from '../../jobs/backupQueue.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
@@ -57,7 +57,7 @@ export async function poll<T>(
 }
 
 /** PBM accepts a command that no agent can run, and then never reports on it. */
-export function waitUntilReady(context: JobContext, kind: PbmJob['kind']): Promise<null> {
+export function waitUntilReady(context: JobContext, kind: BackupJob['kind']): Promise<null> {
   return poll(
     context,
     async () => {
@@ -70,7 +70,7 @@ export function waitUntilReady(context: JobContext, kind: PbmJob['kind']): Promi
 
 async function obstacle(
   { collections, process, replicaSet }: JobContext,
-  kind: PbmJob['kind'],
+  kind: BackupJob['kind'],
 ): Promise<string | null> {
   if (!process.ready) return `pbm-agent is not running: ${process.status.message || 'starting'}`;
   const busy = (await collections.locks()).find(({ type, stale }) => type !== 'pitr' && !stale);

@@ -6,8 +6,8 @@ import type { Collection, Db, Document } from 'mongodb';
 import { foreignPbmAgents, readExistingPbm } from '../../../backup/existingPbm.ts';
 import { isStale } from '../../../backup/pbmMetadata.ts';
 import { SECOND } from '../../../base/units.ts';
-import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../protocol/effectiveSettings.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../../protocol/goalConfig.ts';
+import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../protocol/pbm/commands.ts';
 import {
   admin,
   type CommandContext,

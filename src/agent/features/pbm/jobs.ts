@@ -4,8 +4,9 @@ import { mountOf } from '../../../backup/storage/mount.ts';
 import { withStorage } from '../../../backup/stored/run.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { profileName, RESERVED_PROFILE } from '../../../model/mongodb/pbmSupport.ts';
-import { type PbmJob, type PbmStorage, storageLocation } from '../../../protocol/pbm.ts';
+import type { BackupJob } from '../../../protocol/backups.ts';
 import type { ClusterSnapshotJob, SnapshotJob } from '../../../protocol/snapshot.ts';
+import { type StorageTarget, storageLocation } from '../../../protocol/storage.ts';
 import { whileProgressing } from '../../../system/progress.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
 import {
@@ -32,7 +33,7 @@ const RESYNC = ['config', '--force-resync'];
 
 export async function runRepeatable(
   context: JobContext,
-  job: Exclude<PbmJob, TransferJob | SnapshotJob | ClusterSnapshotJob>,
+  job: Exclude<BackupJob, TransferJob | SnapshotJob | ClusterSnapshotJob>,
 ): Promise<unknown> {
   switch (job.kind) {
     case 'configure':
@@ -60,7 +61,7 @@ export async function runRepeatable(
 /** PBM may delete every chunk that begins before the given time, including the one that a snapshot continues in. */
 async function deletePitr(
   context: JobContext,
-  job: Extract<PbmJob, { kind: 'deletePitr' }>,
+  job: Extract<BackupJob, { kind: 'deletePitr' }>,
 ): Promise<unknown> {
   const before = (time: Millis): Promise<boolean> =>
     send(context, ['delete-pitr', '--yes', `--older-than=${pbmTime(time)}`]);
@@ -74,7 +75,7 @@ async function deletePitr(
   return starts.length > 0 && before(Math.min(...starts));
 }
 
-async function configure(context: JobContext, job: Extract<PbmJob, { kind: 'configure' }>): Promise<void> {
+async function configure(context: JobContext, job: Extract<BackupJob, { kind: 'configure' }>): Promise<void> {
   const unchanged = await context.collections.usesStorage(job.storage);
   const { enabled, oplogSpanMin, compression } = job.pitr;
   const { oplogOnly } = job;
@@ -105,7 +106,7 @@ const readsRecords = ({ process }: JobContext, backup: string | undefined): Prom
 /** Does the work of a resync for a restore, and on a storage with a long history. Returns whether it did. */
 async function writeRecords(
   context: JobContext,
-  { storage, only }: Extract<PbmJob, { kind: 'configure' }>,
+  { storage, only }: Extract<BackupJob, { kind: 'configure' }>,
   store: object,
 ): Promise<boolean> {
   const { collections } = context;
@@ -130,7 +131,7 @@ async function writeRecords(
 }
 
 /** PBM writes world-readable files, so a new directory is made private. */
-async function prepare({ process }: JobContext, storage: PbmStorage): Promise<object> {
+async function prepare({ process }: JobContext, storage: StorageTarget): Promise<object> {
   await requireMarker(storage);
   if (storage.type === 'filesystem') await mountOf(storage).calls.makeDirectory(storage.path);
   return storageConfig(storage, (await process.build()).version);

@@ -6,9 +6,9 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { BSON } from 'mongodb';
+import type { BackupGoal } from '../../../protocol/backups.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import type { PbmGoal } from '../../../protocol/pbm.ts';
 import { derivedWriteIfChanged, makeFolder, readJson } from '../../../system/files.ts';
 import { disablePasswords } from '../../core/database/disabledPasswords.ts';
 import { editOffline } from '../../jobs/offlineEdit.ts';
@@ -40,7 +40,7 @@ export class KeptConfig {
     return existsSync(this.#path);
   }
 
-  keep(database: DatabaseFacts | null, { withoutReplay }: Pick<PbmGoal, 'withoutReplay'>): void {
+  keep(database: DatabaseFacts | null, { withoutReplay }: Pick<BackupGoal, 'withoutReplay'>): void {
     if (database?.kind !== 'reachable' || !database.config || database.primary === null) return;
     makeFolder(this.#directory);
     const config = restoredConfig(database.config, withoutReplay ? null : database.primary);

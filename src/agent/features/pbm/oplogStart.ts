@@ -5,10 +5,10 @@
 import { type MongoClient, Timestamp } from 'mongodb';
 import { entriesUntil } from '../../../backup/oplog/live.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
-import type { PbmJob } from '../../../protocol/pbm.ts';
+import type { BackupJob } from '../../../protocol/backups.ts';
 import { type JobContext, poll } from './context.ts';
 
-type OplogOnly = NonNullable<Extract<PbmJob, { kind: 'configure' }>['oplogOnly']>;
+type OplogOnly = NonNullable<Extract<BackupJob, { kind: 'configure' }>['oplogOnly']>;
 
 const BOUNDED = { timeoutMS: 10 * SECOND, readConcern: { level: 'local' } } as const;
 const TWO_ENTRIES = { ...BOUNDED, limit: 2 };

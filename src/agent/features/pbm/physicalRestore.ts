@@ -8,7 +8,8 @@ import { SettingsChanges } from '../../../backup/settings/changes.ts';
 import { requireMetadata } from '../../../backup/storage/layout.ts';
 import { openStorage } from '../../../backup/stored/run.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import type { PbmJob, PbmStorage } from '../../../protocol/pbm.ts';
+import type { BackupJob } from '../../../protocol/backups.ts';
+import type { StorageTarget } from '../../../protocol/storage.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { readStoredRecord, setsOf, settingsAfter } from '../databaseSettings/logical.ts';
 import type { JobContext, JobResult, Polled } from './context.ts';
@@ -23,7 +24,7 @@ const EXIT_GRACE: Millis = 30 * SECOND;
 /** PBM does not replay changes of the cluster's settings. The job reports their values, and the control plane sets them. */
 export async function recordTargetSettings(
   context: JobContext,
-  { backup, time, skipChecks }: Extract<PbmJob, { kind: 'restore' }>,
+  { backup, time, skipChecks }: Extract<BackupJob, { kind: 'restore' }>,
 ): Promise<void> {
   if (time === undefined || skipChecks) return;
   context.progress('reading the oplog');
@@ -71,7 +72,7 @@ const withMongodFailure = (message: string, failure: string | null): string =>
 /** `describe-restore` keeps reporting the last stage of a restore whose agents have died. */
 export function physicalRestoreCheck(
   context: JobContext,
-  storage: PbmStorage,
+  storage: StorageTarget,
   time: Millis | undefined,
 ): () => Promise<Polled<JobResult>> {
   let lastBeat: string | null = null;
@@ -104,7 +105,7 @@ export function physicalRestoreCheck(
   };
 }
 
-async function readHeartbeat(storage: PbmStorage, name: string, signal: AbortSignal): Promise<string> {
+async function readHeartbeat(storage: StorageTarget, name: string, signal: AbortSignal): Promise<string> {
   const files = await bounded(systemClock, openStorage(storage, signal), MINUTE);
   try {
     return String(await bounded(systemClock, files.read(`.pbm.restore/${name}/cluster.hb`), MINUTE));

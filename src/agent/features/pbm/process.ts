@@ -13,8 +13,8 @@ import { type Bytes, formatBytes, MIB, MINUTE, type Millis, SECOND } from '../..
 import type { PbmBuild } from '../../../install/pbm.ts';
 import { pbmRefusal } from '../../../model/mongodb/pbmSupport.ts';
 import type { BackupKind } from '../../../model/mongodb/series.ts';
+import type { BackupFacts } from '../../../protocol/backups.ts';
 import type { Login } from '../../../protocol/goalConfig.ts';
-import type { PbmFacts } from '../../../protocol/pbm.ts';
 import {
   derivedWrite,
   makeFolder,
@@ -96,7 +96,7 @@ export interface PbmProcessOptions {
 }
 
 export class PbmProcess {
-  status: Pick<PbmFacts, 'agent' | 'message'> = { agent: 'starting', message: '' };
+  status: Pick<BackupFacts, 'agent' | 'message'> = { agent: 'starting', message: '' };
   /** The last time that the process was killed for lack of memory. */
   shortage: { readonly at: Millis; readonly message: string } | null = null;
   /** How the mongod that this process ran for a physical restore has failed. */
@@ -135,7 +135,7 @@ export class PbmProcess {
     return this.#run?.build.version ?? null;
   }
 
-  get confinementFacts(): Pick<PbmFacts, 'unconfined'> {
+  get confinementFacts(): Pick<BackupFacts, 'unconfined'> {
     return this.#run?.unconfined === undefined ? {} : { unconfined: this.#run.unconfined };
   }
 

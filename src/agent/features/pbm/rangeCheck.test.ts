@@ -8,7 +8,8 @@ import { directoryFiles, type StorageFiles } from '../../../backup/storage/files
 import { parseOplogFiles } from '../../../backup/storage/layout.ts';
 import { listBackups } from '../../../backup/stored/backups.ts';
 import { MINUTE } from '../../../base/units.ts';
-import { OPLOG_NOT_SAVED, type PbmInventory, type PbmRange } from '../../../protocol/pbm.ts';
+import { OPLOG_NOT_SAVED, type OplogRange } from '../../../protocol/oplogRanges.ts';
+import type { PbmInventory } from '../../../protocol/pbm/contract.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
 import { RangeCheck } from './rangeCheck.ts';
@@ -42,7 +43,7 @@ async function save(from: number, to: number): Promise<void> {
 }
 
 /** Starts a check as a new primary does. The result reads the ranges. */
-function start(firstRange = 0): () => Promise<readonly PbmRange[]> {
+function start(firstRange = 0): () => Promise<readonly OplogRange[]> {
   const collections = {
     storage: async () => ({ type: 'filesystem', path }),
     chunkFiles: async (after: Readonly<Record<string, { readonly end: string }>>) =>
@@ -54,7 +55,7 @@ function start(firstRange = 0): () => Promise<readonly PbmRange[]> {
   const access = { withStorage: (work) => work(files) } as PbmAccess;
   const check = new RangeCheck(path, collections, access, () => {});
   return async () => {
-    const ranges: readonly PbmRange[] = rangesOf(parseOplogFiles(keys)).slice(firstRange);
+    const ranges: readonly OplogRange[] = rangesOf(parseOplogFiles(keys)).slice(firstRange);
     const pitr = { enabled: true, running: true, ranges };
     return (await check.apply({ pitr } as PbmInventory)).pitr.ranges;
   };

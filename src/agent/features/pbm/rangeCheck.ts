@@ -10,7 +10,8 @@ import {
 } from '../../../backup/oplog/breaks.ts';
 import { type OplogFile, parseOplogFiles } from '../../../backup/storage/layout.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { type PbmInventory, storageLocation } from '../../../protocol/pbm.ts';
+import type { PbmInventory } from '../../../protocol/pbm/contract.ts';
+import { storageLocation } from '../../../protocol/storage.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
 

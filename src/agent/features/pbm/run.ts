@@ -2,7 +2,7 @@
 
 import { causeOfRefusal } from '../../../backup/replay/inspect.ts';
 import { asBelayError } from '../../../base/error.ts';
-import type { PbmJob } from '../../../protocol/pbm.ts';
+import type { BackupJob } from '../../../protocol/backups.ts';
 import type { ClusterSnapshotJob, SnapshotJob } from '../../../protocol/snapshot.ts';
 import { endSamplingEverywhere } from '../profiler/members.ts';
 import { runCheckedBackup } from './checkedBackup.ts';
@@ -12,7 +12,7 @@ import { runRepeatable } from './jobs.ts';
 
 export async function runPbmJob(
   context: JobContext,
-  job: Exclude<PbmJob, SnapshotJob | ClusterSnapshotJob>,
+  job: Exclude<BackupJob, SnapshotJob | ClusterSnapshotJob>,
 ): Promise<JobResult> {
   const sent = (): boolean => context.entry().sentAfter !== undefined;
   const transfer = job.kind === 'backup' || job.kind === 'restore';

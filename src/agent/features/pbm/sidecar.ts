@@ -9,9 +9,11 @@ import { asBelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { codeOf } from '../../../driver/command.ts';
+import type { BackupFacts, BackupGoal } from '../../../protocol/backups.ts';
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import type { PbmFacts, PbmGoal, PbmInventory, StorageMarker } from '../../../protocol/pbm.ts';
+import type { PbmInventory } from '../../../protocol/pbm/contract.ts';
+import type { StorageMarker } from '../../../protocol/storage.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import {
   clientCertificate,
@@ -68,7 +70,7 @@ export class Sidecar {
   readonly #slicing: SlicingWatch;
   #role: Role | null = null;
   #rangeCheck: RangeCheck | null = null;
-  #goal: PbmGoal;
+  #goal: BackupGoal;
   #acknowledged = 0;
   #rejected: Login | null = null;
   #inventory: PbmInventory | null = null;
@@ -82,9 +84,9 @@ export class Sidecar {
   #failedConnections = 0;
   #connection: { readonly key: string; readonly client: MongoClient } | null = null;
   #primary: string | null = null;
-  #reported: PbmFacts | null = null;
+  #reported: BackupFacts | null = null;
 
-  constructor(options: SidecarOptions, goal: PbmGoal, queue: BackupQueue) {
+  constructor(options: SidecarOptions, goal: BackupGoal, queue: BackupQueue) {
     this.#options = options;
     this.#goal = goal;
     const { signal } = this.#abort;
@@ -108,7 +110,7 @@ export class Sidecar {
     return { access: this.#access, collections: this.#collections, process: this.#process };
   }
 
-  get facts(): PbmFacts {
+  get facts(): BackupFacts {
     return {
       goalVersion: this.#goal.version,
       acknowledged: this.#acknowledged,
@@ -126,7 +128,7 @@ export class Sidecar {
     return this.#redactor.text(text);
   }
 
-  setGoal(goal: PbmGoal): void {
+  setGoal(goal: BackupGoal): void {
     this.#goal = goal;
     this.#redactor.add(goal);
   }
@@ -240,7 +242,7 @@ export class Sidecar {
     return this.#role;
   }
 
-  async #login({ login, nextLogin }: PbmGoal, endpoint: Endpoint): Promise<Login> {
+  async #login({ login, nextLogin }: BackupGoal, endpoint: Endpoint): Promise<Login> {
     if (nextLogin === undefined) return login;
     const [current, other] = this.#rejected === login ? [nextLogin, login] : [login, nextLogin];
     const client = openClient(endpoint, current);

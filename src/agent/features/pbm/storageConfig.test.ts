@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { secret } from '../../../base/secret.ts';
 import { validate } from '../../../model/index.ts';
-import { storageLocation } from '../../../protocol/pbm.ts';
+import { storageLocation } from '../../../protocol/storage.ts';
 import { bucketOf, storageConfig } from './storageConfig.ts';
 
 const spec = {

@@ -3,9 +3,9 @@
 import type { Document } from 'mongodb';
 import { secret } from '../../../base/secret.ts';
 import { compareVersions } from '../../../model/index.ts';
-import type { PbmStorage } from '../../../protocol/pbm.ts';
+import type { StorageTarget } from '../../../protocol/storage.ts';
 
-export function storageConfig(storage: PbmStorage, pbmVersion: string): object {
+export function storageConfig(storage: StorageTarget, pbmVersion: string): object {
   if (storage.type === 'filesystem') return { type: 'filesystem', filesystem: { path: storage.path } };
   if (storage.type !== 's3') throw new Error(`PBM cannot use a storage of type ${storage.type}`);
   const {
@@ -36,7 +36,7 @@ export function storageConfig(storage: PbmStorage, pbmVersion: string): object {
 }
 
 /** The inverse of `storageConfig`. */
-export function storageFromConfig({ filesystem, s3, minio }: Document): PbmStorage {
+export function storageFromConfig({ filesystem, s3, minio }: Document): StorageTarget {
   if (!s3 && !minio) return { type: 'filesystem', path: filesystem.path };
   const {
     region,

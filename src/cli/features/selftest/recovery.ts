@@ -1,6 +1,8 @@
 /** Backups under a workload, point-in-time restores that are compared with the source, and an undo. */
+
 import type { MongoClient } from 'mongodb';
 import { formatBytes, formatCount, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { storedNameOf } from '../../../model/kinds/backup.ts';
 import { physicalBackupProblem } from '../../../model/kinds/backupRules.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
@@ -118,7 +120,7 @@ class Recovery {
     );
     if (status?.problem) throw new Error(`the Backup is ${status.problem.reason}: ${status.problem.message}`);
     attempt.activity = 'listing the storage';
-    if (!(await storedBackups(scratch, status ?? {}))?.includes(status?.pbmName ?? ''))
+    if (!(await storedBackups(scratch, status ?? {}))?.includes(storedNameOf(status) ?? ''))
       throw new Error('the Backup succeeded, but the storage does not list it');
     this.#backups.set(type, metadata.name);
     if (type === 'physical')

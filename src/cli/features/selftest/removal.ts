@@ -3,6 +3,7 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
+import { storedNameOf } from '../../../model/kinds/backup.ts';
 import { SELFTEST_LABEL, selftestOf } from '../../../model/kinds/selftest.ts';
 import { type ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import type { Attempt, Check } from './checklist.ts';
@@ -34,7 +35,7 @@ export async function storedBackups(
       query: { source: prefix },
       signal: AbortSignal.timeout(LISTING),
     });
-    return items.map(({ status }) => status?.pbmName ?? '');
+    return items.map(({ status }) => storedNameOf(status) ?? '');
   } catch (error) {
     ignoreNotFound(error);
     // The answer is the same for a missing storage.
@@ -94,7 +95,7 @@ export async function removeAll(
       platform.name === 'kubernetes' &&
       performance.now() - began < FIRST_BACKUP &&
       databases.some(({ status }) => status?.members?.some(({ state }) => state === 'PRIMARY')) &&
-      backups.every(({ status }) => status?.pbmName === undefined)
+      backups.every(({ status }) => storedNameOf(status) === undefined)
     )
       return 'the first backup has not started';
     const left = [...(await platform.remove(run))];

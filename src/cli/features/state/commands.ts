@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import { usage } from '../../../base/error.ts';
 import { validate } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
-import type { PbmStorage } from '../../../protocol/pbm.ts';
+import type { StorageTarget } from '../../../protocol/storage.ts';
 import { loadMasterKey } from '../../../security/master-key.ts';
 import { masterKeyFile, storeUrlOf } from '../../../server/auth/masterKey.ts';
 import { declaredFolder } from '../../../server/features/state/folder.ts';
@@ -83,7 +83,7 @@ export async function restore(
   );
 }
 
-async function folderIn(files: readonly string[], io: Io): Promise<PbmStorage> {
+async function folderIn(files: readonly string[], io: Io): Promise<StorageTarget> {
   const { documents, problems } = await readSources(files, io.stdin);
   const checked = documents
     .filter(({ value }) => ['BackupStorage', 'Secret'].includes(textAt(value, 'kind') ?? ''))

@@ -57,9 +57,9 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     facts?.enforced?.clientCertificates !== true
   )
     warnings.push(notEnforced('spec.security.authentication.requireClientTLSAuthentication'));
-  if (facts?.pbm?.unconfined !== undefined && state.backup?.storagePaths?.length)
+  if (facts?.backup?.unconfined !== undefined && state.backup?.storagePaths?.length)
     warnings.push(
-      `spec.backup: the host cannot confine pbm-agent (${facts.pbm.unconfined}), so administrators of other databases on it can read this one's filesystem backups; allow unprivileged user namespaces, or use S3`,
+      `spec.backup: the host cannot confine pbm-agent (${facts.backup.unconfined}), so administrators of other databases on it can read this one's filesystem backups; allow unprivileged user namespaces, or use S3`,
     );
   const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(desired, view);
   if (obstacle !== null)

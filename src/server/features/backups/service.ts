@@ -26,7 +26,8 @@ import {
   discoveredBackups,
   withOriginalNames,
 } from '../../../mongodb/plan/protection/backup/catalog/discovery.ts';
-import { type PbmStorage, type StoredBackups, storageLocation } from '../../../protocol/pbm.ts';
+import { type StorageTarget, storageLocation } from '../../../protocol/storage.ts';
+import type { StoredBackups } from '../../../protocol/storageCommands.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { backupsOn } from '../../objects/backups.ts';
 import { getObject } from '../../objects/objects.ts';
@@ -84,7 +85,7 @@ export async function listStorage(
   const { items } = await store.list({ kind: 'MongoDB', namespace });
   const databases = items.filter((database) => storageNamesOf(database).includes(name));
   const hosts = storageHosts({ users: [...(await backupsOn(store, metadata)), ...databases] });
-  const list = async (folder: PbmStorage, through: readonly string[]): Promise<readonly StoredBackups[]> =>
+  const list = async (folder: StorageTarget, through: readonly string[]): Promise<readonly StoredBackups[]> =>
     succeeded(await storages.run({ kind: 'list', storage: folder }, through, LIST_LIMIT)).found;
   if (storage.type !== 'filesystem' || identityOf(object)?.confirmed) return list(storage, hosts);
   // Nothing tells yet which hosts have the storage mounted, so the one that finds the most backups is believed.

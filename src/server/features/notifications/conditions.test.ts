@@ -14,7 +14,7 @@ import { DAY, formatMoment, HOUR, MINUTE } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { SEGMENT_LOST } from '../../../protocol/archive.ts';
 import type { Thresholds } from '../../../protocol/notifications.ts';
-import { OPLOG_NOT_SAVED } from '../../../protocol/pbm.ts';
+import { OPLOG_NOT_SAVED } from '../../../protocol/oplogRanges.ts';
 import { databaseFindings, hostFindings, type Measured } from './conditions.ts';
 import { limitsOf } from './settings.ts';
 

@@ -32,7 +32,7 @@ export function buildsOf({ agents }: ApiDeps, member: MemberStatus): MemberBuild
   const { name, hostName: host = '', serviceId = '', version } = member;
   const report = agents.host(host);
   const facts = report?.connected ? report.facts : undefined;
-  const pbm = facts && agents.member({ host, serviceId })?.facts?.pbm;
+  const pbm = facts && agents.member({ host, serviceId })?.facts?.backup;
   return {
     name,
     host: host || null,

@@ -11,7 +11,7 @@ import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { withStorageProgress } from '../../../backup/stored/run.ts';
 import { BelayError, notFound, permanent, usage } from '../../../base/error.ts';
 import { type Bytes, formatList, type Millis } from '../../../base/units.ts';
-import { type PbmStorage, storageLocation } from '../../../protocol/pbm.ts';
+import { type StorageTarget, storageLocation } from '../../../protocol/storage.ts';
 import { keyId, type MasterKey } from '../../../security/seal.ts';
 
 /** The passphrase is random, so stretching it adds nothing. */
@@ -40,7 +40,7 @@ async function namesIn(files: StorageFiles, directory: string): Promise<readonly
 }
 
 function inFolder<T>(
-  folder: PbmStorage,
+  folder: StorageTarget,
   signal: AbortSignal,
   work: (files: StorageFiles, advance: () => void) => Promise<T>,
 ): Promise<T> {
@@ -107,7 +107,7 @@ export async function storeBackup(
   return files.size(name);
 }
 
-export const uploadBackup = (folder: PbmStorage, upload: Upload, signal: AbortSignal): Promise<Bytes> =>
+export const uploadBackup = (folder: StorageTarget, upload: Upload, signal: AbortSignal): Promise<Bytes> =>
   inFolder(folder, signal, (files, advance) => storeBackup(files, upload, advance));
 
 function choose(all: readonly string[], wanted: string, key: MasterKey): string {
@@ -132,7 +132,7 @@ function choose(all: readonly string[], wanted: string, key: MasterKey): string 
 
 /** Decrypts the backup `wanted`, which may be `latest`, into `file`. */
 export const downloadBackup = (
-  folder: PbmStorage,
+  folder: StorageTarget,
   wanted: string,
   key: MasterKey,
   file: string,

@@ -12,7 +12,7 @@ import {
   markerFileOf,
   withKeys,
 } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
-import type { PbmStorage } from '../../../protocol/pbm.ts';
+import type { StorageTarget } from '../../../protocol/storage.ts';
 import type { ApiDeps } from '../../deps.ts';
 
 /** No namespace can have this name. */
@@ -26,7 +26,7 @@ async function resolve(
   storage: Parameters<typeof keySecretsOf>[0],
   read: (secret: string) => Promise<Secret<string> | null>,
   fix: string,
-): Promise<PbmStorage> {
+): Promise<StorageTarget> {
   if (needsIdentity(storage.spec))
     throw refused('state backups need a BackupStorage with keys', 'set spec.credentialsSecretRef');
   const keys = keySecretsOf(storage).map(async (secret) => {
@@ -41,7 +41,7 @@ async function resolve(
 export async function stateFolder(
   { store, secrets }: Pick<ApiDeps, 'store' | 'secrets'>,
   { namespace, storage: name }: Pick<StateSchedule, 'namespace' | 'storage'>,
-): Promise<PbmStorage> {
+): Promise<StorageTarget> {
   const storage = await store.get({ kind: 'BackupStorage', namespace, name });
   if (storage === null)
     throw notFound(`BackupStorage ${namespace}/${name} does not exist`, 'see: belay get backupstorages -A');
@@ -57,7 +57,7 @@ export async function stateFolder(
 }
 
 /** For a machine that has no store. */
-export function declaredFolder(documents: readonly Validation[]): Promise<PbmStorage> {
+export function declaredFolder(documents: readonly Validation[]): Promise<StorageTarget> {
   const storages = documents.flatMap(({ object }) => (object?.kind === 'BackupStorage' ? [object] : []));
   const [storage] = storages;
   if (storage === undefined || storages.length > 1)

@@ -9,7 +9,7 @@ import type { Fence, Store, StoredObject } from '../../../../engine/store.ts';
 import type { TaskView } from '../../../../maintenance/service/ports.ts';
 import { worksWithPbm } from '../../../../model/kinds/storageTypes.ts';
 import { lacks } from '../../../../protocol/features.ts';
-import { storageLocation } from '../../../../protocol/pbm.ts';
+import { storageLocation } from '../../../../protocol/storage.ts';
 import type { Desired, State } from '../../../plan/index.ts';
 import { timeOf } from '../../../plan/protection/backup/catalog/backups.ts';
 import type {
@@ -115,7 +115,7 @@ const removedMembersOf = (
     serviceId !== null &&
     agents.host(host)?.connected &&
     drainingShards?.includes(replicaSet)
-      ? { ...agents.member({ host, serviceId })?.facts.pbm, member: name, replicaSet }
+      ? { ...agents.member({ host, serviceId })?.facts.backup, member: name, replicaSet }
       : [],
   );
 

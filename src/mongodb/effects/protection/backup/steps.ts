@@ -3,8 +3,9 @@ import { keyOf } from '../../../../engine/informer.ts';
 import type { ObjectChange, StoredObject } from '../../../../engine/store.ts';
 import { profileName } from '../../../../model/mongodb/pbmSupport.ts';
 import type { ArchiveGoal } from '../../../../protocol/archive.ts';
-import { type PbmGoal, type PbmJob, storageLocation } from '../../../../protocol/pbm.ts';
+import type { BackupGoal, BackupJob } from '../../../../protocol/backups.ts';
 import type { SnapshotRepository } from '../../../../protocol/snapshot.ts';
+import { storageLocation } from '../../../../protocol/storage.ts';
 import { leavesMongodToPbm, recoveryLogin } from '../../../plan/core/activity/restore.ts';
 import type { StepOf } from '../../../plan/index.ts';
 import { discoveredBackups, ownBackup } from '../../../plan/protection/backup/catalog/discovery.ts';
@@ -26,16 +27,17 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
   claimPbm: (work, { via, replace }) =>
     command(work, via, { kind: 'claimPbm', owner: work.state.uid, replace }),
   pbmGoal: async (work, step) =>
-    command(work, step.member, { kind: 'pbmGoal', goal: await goalOf(work, step) }),
+    command(work, step.member, { kind: 'setBackupGoal', goal: await goalOf(work, step) }),
   pbmJob: async (work, { via, requestId, task }) => {
     if (task.kind === 'deletePitr')
       await recordPruning(work, work.object, work.state.backupPrefix, task.olderThan);
-    return command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) });
+    return command(work, via, { kind: 'startBackupJob', requestId, job: await jobOf(work, task) });
   },
   removeStorageKeys: (work, { via }) => command(work, via, { kind: 'clearPbmConfig', sameData: true }),
   pruneOplog,
-  lockSnapshot: (work, { member, requestId }) => command(work, member, { kind: 'pbmLock', requestId }),
-  cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'pbmCancel', requestId }),
+  lockSnapshot: (work, { member, requestId }) =>
+    command(work, member, { kind: 'allowSnapshotLock', requestId }),
+  cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'cancelBackupJob', requestId }),
   findEarlierData,
   searchStorage,
   createBackup,
@@ -52,7 +54,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
 async function goalOf(
   work: Work,
   { version, run, withoutPbm, archive, previousArchive }: StepOf<'pbmGoal'>,
-): Promise<PbmGoal> {
+): Promise<BackupGoal> {
   const { state, credentials } = work;
   const { rotation, caPem, storagePaths, storageMarkers = [] } = backupState(state);
   const nextLogin = rotation?.staged === true ? await credentials.stagedLogin(state.uid, 'backup') : null;
@@ -92,7 +94,7 @@ async function pruneOplog(work: Work, step: StepOf<'pruneOplog'>): Promise<Effec
   return done({});
 }
 
-async function loginOf({ state, credentials, userSecrets }: Work): Promise<PbmGoal['login']> {
+async function loginOf({ state, credentials, userSecrets }: Work): Promise<BackupGoal['login']> {
   const recovery = recoveryLogin(state);
   if (recovery === null) return credentials.login(state.uid, 'backup');
   const password = await userSecrets.password(recovery.secret);
@@ -101,7 +103,7 @@ async function loginOf({ state, credentials, userSecrets }: Work): Promise<PbmGo
   return { user: recovery.user, db: 'admin', password };
 }
 
-async function jobOf(work: Work, task: PbmTask): Promise<PbmJob> {
+async function jobOf(work: Work, task: PbmTask): Promise<BackupJob> {
   const { storages, desired, state } = work;
   switch (task.kind) {
     case 'configure': {

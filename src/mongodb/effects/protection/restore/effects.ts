@@ -2,13 +2,10 @@ import { asBelayError, BelayError, check } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
+import type { BackupJob } from '../../../../protocol/backups.ts';
 import { lacks, supports } from '../../../../protocol/features.ts';
-import {
-  type PbmJob,
-  type PbmStorage,
-  type StorageResult,
-  storageLocation,
-} from '../../../../protocol/pbm.ts';
+import { type StorageTarget, storageLocation } from '../../../../protocol/storage.ts';
+import type { StorageResult } from '../../../../protocol/storageCommands.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import { recoverySecret } from '../../../plan/core/activity/restore.ts';
 import { findView, viewsOfSet } from '../../../plan/core/cluster.ts';
@@ -102,10 +99,14 @@ const stage =
   };
 
 const job = (
-  build: (work: Work, restore: ActiveRestore) => PbmJob | Promise<PbmJob>,
+  build: (work: Work, restore: ActiveRestore) => BackupJob | Promise<BackupJob>,
 ): StepEffect<StageStep> =>
   stage(async (work, via, restore) =>
-    command(work, via, { kind: 'pbmStart', requestId: jobId(restore), job: await build(work, restore) }),
+    command(work, via, {
+      kind: 'startBackupJob',
+      requestId: jobId(restore),
+      job: await build(work, restore),
+    }),
   );
 
 const dropData = stage((work, via, { namespaces }) =>
@@ -240,7 +241,7 @@ function sourceOf({ source }: ActiveRestore): RestoreSource {
   return source;
 }
 
-const storageOf = (work: Work, source: RestoreSource): Promise<PbmStorage> =>
+const storageOf = (work: Work, source: RestoreSource): Promise<StorageTarget> =>
   work.storages.resolve(source.namespace, source.storage, source.prefix);
 
 /** Named after the backup prefix: a repeated step finds the same Restore, and pods that start empty again get a new one. */

@@ -12,7 +12,7 @@ import type { State } from '../../core/types.ts';
 function isLockedForSnapshot(state: State, { member, facts }: MemberView): boolean {
   const job = sentJobs(state).find(({ via }) => via === member.name);
   if (job === undefined || !snapshotMembers(state).includes(member.name)) return false;
-  const report = facts?.pbm?.requests.find(({ id }) => id === job.requestId);
+  const report = facts?.backup?.requests.find(({ id }) => id === job.requestId);
   return job.locked === true || report?.progress?.stage === 'awaitingLock';
 }
 

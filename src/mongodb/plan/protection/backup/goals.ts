@@ -2,7 +2,7 @@
 
 import { hash } from '../../../../base/rng.ts';
 import { supports } from '../../../../protocol/features.ts';
-import type { PbmInventory } from '../../../../protocol/pbm.ts';
+import type { PbmInventory } from '../../../../protocol/pbm/contract.ts';
 import {
   leavesMongodToPbm,
   recoveryLogin,
@@ -76,7 +76,7 @@ function pbmMembers(input: PlannerInput): readonly MemberView[] {
     if (facts === null || observed.backup?.unsupportedHosts.includes(member.host ?? '')) return false;
     if (pendingOf(state, member.name)?.action === 'deleteRuntime') return false;
     if ((facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0)) return false;
-    if (facts.pbm !== undefined) return true;
+    if (facts.backup !== undefined) return true;
     return (
       shouldRun(input) && member.stage === 'active' && sets.some(({ name }) => name === member.replicaSet)
     );
@@ -89,7 +89,7 @@ export function goalSteps(input: PlannerInput): readonly GoalStep[] {
     const { member, facts } = view;
     const wanted = goalHash(input, view);
     const sent = backupState(input.state).goals[member.name];
-    const onDisk = facts?.pbm?.goalVersion ?? 0;
+    const onDisk = facts?.backup?.goalVersion ?? 0;
     const version =
       sent?.hash === wanted && onDisk <= sent.version
         ? sent.version
@@ -124,7 +124,7 @@ export const planPbmGoals: Planner = (input) => {
 /** Its agent keeps pbm-agent stopped, because the host does not see the storage that PBM is configured for. */
 const lacksPbmStorage = ({ state }: PlannerInput, { facts }: MemberView): boolean =>
   backupState(state).storageMarkers?.some(
-    ({ path, main }) => main && facts?.pbm?.unmounted?.includes(path),
+    ({ path, main }) => main && facts?.backup?.unmounted?.includes(path),
   ) === true;
 
 export function hasAcknowledged(input: PlannerInput, view: MemberView): boolean {
@@ -132,9 +132,9 @@ export function hasAcknowledged(input: PlannerInput, view: MemberView): boolean 
   const sent = backupState(input.state).goals[member.name];
   return (
     sent?.hash === goalHash(input, view) &&
-    facts?.pbm?.acknowledged === sent.version &&
+    facts?.backup?.acknowledged === sent.version &&
     (!isArchiving(view) || continuousFields(input, view).archive !== undefined) &&
-    facts.pbm.agent ===
+    facts.backup.agent ===
       (shouldRun(input) && usesPbm(input) && !lacksPbmStorage(input, view) ? 'running' : 'stopped')
   );
 }
@@ -148,10 +148,10 @@ export const pbmLeader = ({ all }: PlannerInput): MemberView | null =>
   primaryOf(all.filter(({ member }) => member.role === 'replicaSet' || member.role === 'configServer'));
 
 export const inventoryOf = (input: PlannerInput): PbmInventory | null =>
-  pbmLeader(input)?.facts?.pbm?.inventory ?? null;
+  pbmLeader(input)?.facts?.backup?.inventory ?? null;
 
 export const isResharding = (input: PlannerInput): boolean =>
-  (inventoryOf(input) ?? pbmLeader(input)?.facts?.pbm)?.resharding === true;
+  (inventoryOf(input) ?? pbmLeader(input)?.facts?.backup)?.resharding === true;
 
 /** Why the agents cannot run a job, with PBM or without. A secondary without pbm-agent is no obstacle. */
 export function agentObstacle(input: PlannerInput, withPbm = usesPbm(input)): Obstacle | null {
@@ -177,8 +177,8 @@ export function agentObstacle(input: PlannerInput, withPbm = usesPbm(input)): Ob
         reason: 'AgentUnsupported',
         message: `the agent on ${member.host} cannot run backups: it needs an upgrade, or runs the simulator`,
       };
-    const detail = facts?.pbm?.message ? `: ${facts.pbm.message}` : '';
-    return facts?.pbm?.agent === 'failed'
+    const detail = facts?.backup?.message ? `: ${facts.backup.message}` : '';
+    return facts?.backup?.agent === 'failed'
       ? { reason: 'AgentFailed', message: `pbm-agent of ${member.name} failed${detail}` }
       : starting(`pbm-agent of ${member.name} is starting${detail}`);
   }

@@ -1,7 +1,7 @@
 /** Follows the one running PBM job to its end. */
 
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
-import type { PbmRequest } from '../../../../protocol/pbm.ts';
+import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { isTakingSnapshot } from '../../core/activity/backup.ts';
 import { silence } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -17,13 +17,13 @@ import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
 /** A job that no agent reports for this long has failed. */
 const SILENCE_LIMIT: Millis = 5 * MINUTE;
 
-type JobReport = Pick<PbmRequest, 'state' | 'message' | 'name' | 'backup' | 'progress'>;
+type JobReport = Pick<BackupJobReport, 'state' | 'message' | 'name' | 'backup' | 'progress'>;
 
 /** From the member that runs the job or, if that is unreachable, from the primary's list of backups or the storage. */
 export function reportOf(input: PlannerInput, job: RunningJob): JobReport | undefined {
   const own = input.all
     .find(({ member }) => member.name === job.via)
-    ?.facts?.pbm?.requests.find(({ id }) => id === job.requestId);
+    ?.facts?.backup?.requests.find(({ id }) => id === job.requestId);
   const backup =
     inventoryOf(input)?.backups.find(({ name }) => name === job.pbmName) ??
     (job.task.kind === 'backup' ? foundInStorage(input, job.task.storage, job.task.uid) : undefined);
@@ -41,10 +41,10 @@ function follow(
   const { state, desired, now } = input;
   const report = reportOf(input, known);
   const ofPbm = !isTakingSnapshot(state);
-  const failed = input.all.find(({ facts }) => ofPbm && facts?.pbm?.agent === 'failed');
+  const failed = input.all.find(({ facts }) => ofPbm && facts?.backup?.agent === 'failed');
   const silent = report === undefined ? silence(known.silentSince, now, SILENCE_LIMIT) : null;
   const job: RunningJob = {
-    ...(failed && { agentFailure: `${failed.member.name}: ${failed.facts?.pbm?.message}` }),
+    ...(failed && { agentFailure: `${failed.member.name}: ${failed.facts?.backup?.message}` }),
     ...known,
     ...(report?.name === undefined || known.task.kind !== 'backup' ? {} : { pbmName: report.name }),
     ...(known.locked && report?.progress?.stage === 'confirming' && { locked: false }),

@@ -18,8 +18,8 @@ function lacksMarker(
   const storage = observed.backup?.storages.get(name);
   if (storage === undefined || member.role === 'router' || facts === null) return false;
   const watched = backupState(state).storageMarkers?.some(({ path }) => path === storage.location);
-  return watched && facts.pbm?.unmounted !== undefined
-    ? facts.pbm.unmounted.includes(storage.location)
+  return watched && facts.backup?.unmounted !== undefined
+    ? facts.backup.unmounted.includes(storage.location)
     : storage.hostsWithoutMarker?.includes(member.host ?? '') === true;
 }
 
@@ -45,7 +45,7 @@ export const pbmMountObstacle = (input: PlannerInput, storage: string): Obstacle
   mountObstacle(
     input,
     storage,
-    input.all.filter(({ facts }) => facts?.pbm?.agent === 'running'),
+    input.all.filter(({ facts }) => facts?.backup?.agent === 'running'),
   );
 
 /** One for each of the database's storages that some host does not see. */

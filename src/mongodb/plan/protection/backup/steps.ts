@@ -1,6 +1,6 @@
 import { equalValues } from '../../../../base/equal.ts';
 import { MINUTE } from '../../../../base/units.ts';
-import type { PbmFacts } from '../../../../protocol/pbm.ts';
+import type { BackupFacts } from '../../../../protocol/backups.ts';
 import { SNAPSHOT_LOCK_LIMIT } from '../../../../protocol/snapshot.ts';
 import { sentJobs } from '../../core/activity/backup.ts';
 import { withRecordedTerm } from '../../core/activity/clients.ts';
@@ -240,21 +240,21 @@ function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null
 function predictGoal(model: Model, { member, version, run, withoutPbm, archive }: StepOf<'pbmGoal'>): Model {
   const members = model.observed.members.map((seen) => {
     if (seen.name !== member || seen.facts === null) return seen;
-    const pbm: PbmFacts = {
+    const pbm: BackupFacts = {
       version: null,
       requests: [],
       inventory: null,
-      ...seen.facts.pbm,
+      ...seen.facts.backup,
       goalVersion: version,
       acknowledged: version,
       agent: run && !withoutPbm ? 'running' : 'stopped',
-      ...(seen.facts.pbm?.archive &&
-        !archive && { archive: { ...seen.facts.pbm.archive, state: 'stopped' } }),
-      ...(seen.facts.pbm?.previousArchive &&
-        !archive && { previousArchive: { ...seen.facts.pbm.previousArchive, state: 'stopped' } }),
+      ...(seen.facts.backup?.archive &&
+        !archive && { archive: { ...seen.facts.backup.archive, state: 'stopped' } }),
+      ...(seen.facts.backup?.previousArchive &&
+        !archive && { previousArchive: { ...seen.facts.backup.previousArchive, state: 'stopped' } }),
       message: '',
     };
-    return { ...seen, facts: { ...seen.facts, pbm } };
+    return { ...seen, facts: { ...seen.facts, backup: pbm } };
   });
   return { ...model, observed: { ...model.observed, members } };
 }

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { MINUTE } from '../../../../base/units.ts';
-import { OPLOG_NOT_SAVED, type PbmBackup } from '../../../../protocol/pbm.ts';
+import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
+import { OPLOG_NOT_SAVED } from '../../../../protocol/oplogRanges.ts';
 import { restorableRanges } from './catalog/ranges.ts';
 import { BASE_ATTEMPTS } from './catalog/schedules.ts';
 import { pbmGoalsAcknowledged } from './goals.ts';
@@ -69,7 +70,7 @@ test.each([0, 10 * MINUTE])(
     const { now } = f;
     f.now += silence;
     expect(statusOf(f, 'b')?.state).toBe(silence === 0 ? 'Running' : 'Failed');
-    const metadata: PbmBackup = {
+    const metadata: BackupInfo = {
       ...{
         name: 'found',
         type: 'logical',

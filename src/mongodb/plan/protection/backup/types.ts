@@ -1,7 +1,9 @@
 import type { Millis } from '../../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/index.ts';
-import type { PbmBackup, PbmFacts, PbmJob, StorageMarker } from '../../../../protocol/pbm.ts';
+import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
+import type { BackupFacts, BackupJob } from '../../../../protocol/backups.ts';
 import type { SnapshotPart, SnapshotSource } from '../../../../protocol/snapshot.ts';
+import type { StorageMarker } from '../../../../protocol/storage.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
 
@@ -11,7 +13,7 @@ export type StorageIdentity = NonNullable<NonNullable<BackupStorage['status']>['
 
 export interface UnreportedBackup {
   readonly uid: string;
-  readonly metadata: PbmBackup;
+  readonly metadata: BackupInfo;
 }
 
 export interface DesiredBackup
@@ -79,7 +81,7 @@ export interface Obstacle {
 }
 
 /** What a member reports about its archives. */
-export interface MemberArchives extends Pick<PbmFacts, 'archive' | 'previousArchive'> {
+export interface MemberArchives extends Pick<BackupFacts, 'archive' | 'previousArchive'> {
   readonly member: string;
   readonly replicaSet: string;
 }
@@ -94,7 +96,7 @@ export interface ObservedBackups {
   readonly replacedAt?: Millis;
   /** The CAs of all storages that the database reads or writes. */
   readonly caPem: string;
-  /** As in `PbmGoal`. */
+  /** As in `BackupGoal`. */
   readonly storagePaths?: readonly string[];
   readonly storageMarkers?: readonly StorageMarker[];
   /** Hosts whose agents cannot run PBM. */
@@ -116,7 +118,7 @@ export interface PbmConfig {
 /** A PBM job without its secrets, as it is stored. */
 export type PbmTask =
   | ({ readonly kind: 'configure'; readonly config: PbmConfig; readonly resync: boolean } & Pick<
-      Extract<PbmJob, { kind: 'configure' }>,
+      Extract<BackupJob, { kind: 'configure' }>,
       'oplogOnly'
     >)
   | { readonly kind: 'addProfile'; readonly name: string; readonly revision: string }
@@ -370,7 +372,7 @@ export type BackupStep =
       /** The restorable range has ended. */
       readonly renewal?: true;
     }
-  | { readonly kind: 'adoptBackup'; readonly storage: string; readonly backup: PbmBackup }
+  | { readonly kind: 'adoptBackup'; readonly storage: string; readonly backup: BackupInfo }
   | { readonly kind: 'expireBackup'; readonly uid: string; readonly name: string }
   /** Deletes the database's own folders on a storage, and the Backup objects in them. */
   | { readonly kind: 'purgeBackups'; readonly storage: string };

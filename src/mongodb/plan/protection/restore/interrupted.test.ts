@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { GIB } from '../../../../base/units.ts';
+import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import type { DataFacts } from '../../../../protocol/dataDirectory.ts';
-import type { PbmRequest } from '../../../../protocol/pbm.ts';
 import { markRestored } from '../../repair/restoredState.ts';
 import { ACCEPT_INTERRUPTED } from './interrupted.ts';
 import { newRestore, withRestore } from './state.ts';
@@ -32,7 +32,7 @@ const DATA_SOURCE = { backup: 'nightly' };
 const active = (change: Partial<AcceptedRestore>): RestoreState => ({
   active: newRestore({ uid: 'r', name: 'back', source: SNAPSHOT, time: null, namespaces: [], ...change }, 0),
 });
-const load = (state: PbmRequest['state']): PbmRequest => ({
+const load = (state: BackupJobReport['state']): BackupJobReport => ({
   id: 'restoreData-r',
   state,
   startedAt: 1,
@@ -47,7 +47,10 @@ class Fixture extends BackupFixture {
   }
 
   /** The first `count` members report this directory and term, and the others are silent. */
-  report(data: DataFacts, { count = 3, term = data.epoch, jobs = [] as PbmRequest[] } = {}): RestoreState {
+  report(
+    data: DataFacts,
+    { count = 3, term = data.epoch, jobs = [] as BackupJobReport[] } = {},
+  ): RestoreState {
     this.observed = {};
     this.requests = jobs;
     const members = this.scene().observed.members.map(({ facts, ...member }, index) => {

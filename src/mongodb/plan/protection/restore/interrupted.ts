@@ -5,7 +5,7 @@
 
 import { DAY, type Millis } from '../../../../base/units.ts';
 import type { DataSource } from '../../../../model/index.ts';
-import type { PbmRequest } from '../../../../protocol/pbm.ts';
+import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
@@ -99,9 +99,9 @@ function currentMembers(input: PlannerInput): readonly MemberView[] {
 }
 
 /** The backup jobs that ran on the current data, oldest first. An agent forgets its jobs when it switches directories. */
-const reportedJobs = (input: PlannerInput): readonly PbmRequest[] =>
+const reportedJobs = (input: PlannerInput): readonly BackupJobReport[] =>
   currentMembers(input)
-    .flatMap(({ facts }) => facts?.pbm?.requests ?? [])
+    .flatMap(({ facts }) => facts?.backup?.requests ?? [])
     .sort((a, b) => a.startedAt - b.startedAt);
 
 /** Each replica set runs on a prepared or kept directory. An empty one has the number of its epoch instead. */
@@ -126,7 +126,7 @@ const wasBackedUp = (input: PlannerInput): boolean =>
   reportedJobs(input).some(({ backup }) => backup !== undefined);
 
 /** PBM's last restore job on the current data. */
-const lastLoad = (input: PlannerInput): PbmRequest | undefined =>
+const lastLoad = (input: PlannerInput): BackupJobReport | undefined =>
   reportedJobs(input).findLast(({ id }) => id.startsWith('restoreData-'));
 
 function isFinished(input: PlannerInput, { restore, isClone, generation }: InterruptedRestore): boolean {

@@ -65,7 +65,7 @@ const isPitrOn: Condition = (_, input) => {
 const canSaveOplog: Condition = (restore, input) =>
   restore.failure === undefined &&
   hasPrimaries(input) &&
-  ['running', 'starting'].includes(pbmLeader(input)?.facts?.pbm?.agent ?? '') &&
+  ['running', 'starting'].includes(pbmLeader(input)?.facts?.backup?.agent ?? '') &&
   isPitrOn(restore, input);
 
 /** A pbm-agent that stopped reporting may still be writing. Switching directories also stops it. */

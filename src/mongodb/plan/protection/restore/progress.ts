@@ -1,8 +1,8 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
 
 import { formatDuration, type Millis } from '../../../../base/units.ts';
+import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
-import type { PbmRequest } from '../../../../protocol/pbm.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { type MemberView, views } from '../../core/interpret.ts';
@@ -160,7 +160,7 @@ function adoptStartedJob(input: PlannerInput, restore: ActiveRestore): State | n
   )
     return null;
   const id = jobId({ ...restore, stage: 'restoreData' });
-  const member = input.all.find(({ facts }) => facts?.pbm?.requests.some((request) => request.id === id));
+  const member = input.all.find(({ facts }) => facts?.backup?.requests.some((request) => request.id === id));
   if (member === undefined) return null;
   return withActive(input.state, { stage: 'restoreData', touched: true, job: jobOn(member, true) });
 }
@@ -195,13 +195,13 @@ function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
     : withActive(input.state, { job: { ...job, accepted: true }, waitingSince: null });
 }
 
-const endJob = (input: PlannerInput, restore: ActiveRestore, report: PbmRequest): State =>
+const endJob = (input: PlannerInput, restore: ActiveRestore, report: BackupJobReport): State =>
   report.state === 'succeeded'
     ? nextStage(input, report.settings ? { ...restore, clusterSettings: report.settings } : restore)
     : fail(input, restore, jobFailure(restore, report), report.state === 'unknown');
 
 /** The other jobs only prepare PBM. */
-const jobFailure = ({ stage }: ActiveRestore, report: PbmRequest): RestoreFailure => ({
+const jobFailure = ({ stage }: ActiveRestore, report: BackupJobReport): RestoreFailure => ({
   message: report.message,
   ...(stage === 'restoreData' && { cause: causeOf(report) }),
 });

@@ -228,7 +228,7 @@ test.each([
   const defaultConcerns = { defaultWriteConcern: { w: 2 } };
   const [primary, ...others] = structuredClone(scene.observed.members);
   Object.assign(primary!.facts!.database!, { replication: { defaultConcerns } });
-  Object.assign(primary!.facts!.pbm!, { requests: [{ id: 'attachStorage-r', state: 'succeeded' }] });
+  Object.assign(primary!.facts!.backup!, { requests: [{ id: 'attachStorage-r', state: 'succeeded' }] });
   const request = {
     uid: 'r',
     name: 'back',

@@ -1,7 +1,7 @@
 /** What each stage of a restore does. `procedures.ts` orders them, `progress.ts` moves through them, and `planner.ts` plans their steps. */
 
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import type { PbmRequest } from '../../../../protocol/pbm.ts';
+import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { planUsers } from '../../changes/users/users.ts';
 import { runningBackup } from '../../core/activity/backup.ts';
 import { leavesMongodToPbm } from '../../core/activity/restore.ts';
@@ -94,7 +94,7 @@ function pbmAgentsPending(input: PlannerInput, restore: ActiveRestore): string |
     .filter((view) => leavesMongodToPbm(input.state) || stateOf(view) === 'PRIMARY' || mayRunIt(view))
     .find((view) => !hasAcknowledged(input, view));
   if (late === undefined) return inventoryOf(input) === null ? 'PBM has not reported its state' : null;
-  return `pbm-agent of ${late.member.name}: ${late.facts?.pbm?.message || 'not running yet'}`;
+  return `pbm-agent of ${late.member.name}: ${late.facts?.backup?.message || 'not running yet'}`;
 }
 
 /** An agent is still reading a large backup, or the metadata of a large cluster. */
@@ -144,8 +144,10 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     limit: 40 * SECOND,
     optional: true,
     awaits: (input) => {
-      const late = lastUploaders(input).find((view) => isArchiving(view) || view.facts?.pbm?.archive?.error);
-      return late ? `${late.member.name}: ${late.facts?.pbm?.archive?.error ?? 'uploading'}` : null;
+      const late = lastUploaders(input).find(
+        (view) => isArchiving(view) || view.facts?.backup?.archive?.error,
+      );
+      return late ? `${late.member.name}: ${late.facts?.backup?.archive?.error ?? 'uploading'}` : null;
     },
   },
   // PBM uploads the last writes when it stops.
@@ -374,8 +376,8 @@ function jobMember(input: PlannerInput, { job }: ActiveRestore): MemberView | nu
 }
 
 /** The current stage's PBM job as its agent reports it. */
-export const reportedJob = (input: PlannerInput, restore: ActiveRestore): PbmRequest | undefined =>
-  jobMember(input, restore)?.facts?.pbm?.requests.find(({ id }) => id === jobId(restore));
+export const reportedJob = (input: PlannerInput, restore: ActiveRestore): BackupJobReport | undefined =>
+  jobMember(input, restore)?.facts?.backup?.requests.find(({ id }) => id === jobId(restore));
 
 export function openTasks(input: PlannerInput, restore: ActiveRestore): readonly Task[] {
   const { job, tasks } = STAGES[restore.stage];

@@ -5,7 +5,7 @@ import { HOUR, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts'
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
-import type { StorageCommand, StorageResult } from '../../../../../protocol/pbm.ts';
+import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
 import type { State } from '../../../../plan/index.ts';
 import { isUnfinished, timeText, withChecks } from '../../../../plan/protection/backup/catalog/backups.ts';
 import {

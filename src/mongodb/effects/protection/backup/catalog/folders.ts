@@ -1,6 +1,7 @@
 /** Lists the directories that a database and its namesakes have on a storage. */
 import { posix } from 'node:path';
-import { type StoredBackups, storageLocation } from '../../../../../protocol/pbm.ts';
+import { storageLocation } from '../../../../../protocol/storage.ts';
+import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import type { Work } from '../../../core/work.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
 import { succeeded } from '../storage/storages.ts';

@@ -3,7 +3,7 @@ import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { makeApi } from '../../../../../../test/support/server/rig.ts';
 import { DAY } from '../../../../../base/units.ts';
 import { listAll } from '../../../../../engine/listAll.ts';
-import type { PbmBackup } from '../../../../../protocol/pbm.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { applyOutcome } from '../../../../plan/index.ts';
 import { timeText } from '../../../../plan/protection/backup/catalog/backups.ts';
 import { markRestored } from '../../../../plan/repair/restoredState.ts';
@@ -13,7 +13,7 @@ import { searchStorage } from './laterBackups.ts';
 
 const STEP = { kind: 'searchStorage', storage: 'main' } as const;
 
-const stored = (name: string, day: number): PbmBackup => ({
+const stored = (name: string, day: number): BackupInfo => ({
   name: `files-of-${name}`,
   type: 'logical',
   state: 'succeeded',

@@ -4,7 +4,7 @@ import { type Millis, SECOND } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import { listAll } from '../../../../../engine/listAll.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
-import type { PbmBackup } from '../../../../../protocol/pbm.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { parseDirectory } from '../../../../plan/core/backupDirectory.ts';
 import type { StepOf } from '../../../../plan/index.ts';
 import { isUnfinished, timeOf, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
@@ -30,7 +30,7 @@ function describe(
   { desired, state }: Work,
   storage: string,
   folder: Folder,
-  backup: PbmBackup,
+  backup: BackupInfo,
 ): DiscoveredBackup | null {
   const [found] = discoveredBackups(storage, folder.destination, { ...folder, backups: [backup] });
   const origin = backup.origin ?? backup.snapshot?.source.origin;

@@ -1,7 +1,7 @@
 /** pbm-agent outlives its agent, so a backup can finish without a report. Only the storage then knows of it. */
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
-import type { PbmBackup } from '../../../../../protocol/pbm.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { timeOf } from '../../../../plan/protection/backup/catalog/backups.ts';
 import type { UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
 
@@ -23,12 +23,12 @@ export function mayHaveFinished(
 export function unreportedBackups(
   candidates: readonly StoredObject<'Backup'>[],
   known: readonly StoredObject<'Backup'>[],
-  stored: readonly PbmBackup[],
+  stored: readonly BackupInfo[],
 ): readonly UnreportedBackup[] {
   const claimed = new Set(known.map((backup) => backup.status?.pbmName));
   return candidates.flatMap((candidate) => {
     const { pbmName, startedAt, finishedAt } = candidate.status ?? {};
-    const matches = (backup: PbmBackup): boolean =>
+    const matches = (backup: BackupInfo): boolean =>
       pbmName === undefined
         ? !claimed.has(backup.name) &&
           backup.type === candidate.spec.type &&

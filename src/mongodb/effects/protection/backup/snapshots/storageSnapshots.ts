@@ -3,7 +3,7 @@ import type { Secret } from '../../../../../base/secret.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { windowOf } from '../../../../../model/kinds/recoveryWindow.ts';
 import { flawedPasswordText, passwordFlaw } from '../../../../../model/kinds/storagePassword.ts';
-import type { ResticTrial } from '../../../../../protocol/pbm.ts';
+import type { ResticTrial } from '../../../../../protocol/storageCommands.ts';
 import type { StorageUser } from '../catalog/objects.ts';
 
 export interface SnapshotEvidence {

@@ -7,7 +7,8 @@ import type { Reconciler } from '../../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../../engine/status.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { lacks, supports } from '../../../../../protocol/features.ts';
-import type { PbmStorage, ResticTrial, StorageResult, StoredBackups } from '../../../../../protocol/pbm.ts';
+import type { StorageTarget } from '../../../../../protocol/storage.ts';
+import type { ResticTrial, StorageResult, StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import {
   isUnfinished,
   timeOf,
@@ -119,7 +120,7 @@ export class StorageChecks implements Reconciler {
         (host) => survey.seeing.length === 0 || current.includes(host),
       );
       const marker = markerFileOf(object, identity);
-      const resolve = async (folder: string): Promise<PbmStorage> => {
+      const resolve = async (folder: string): Promise<StorageTarget> => {
         const storage = await storages.resolve(namespace, name, folder);
         return storage.type === 'filesystem' && marker ? { ...storage, marker } : storage;
       };
@@ -183,7 +184,7 @@ export class StorageChecks implements Reconciler {
   }
 
   /** Includes those that have not been imported, as after the loss of a control plane. */
-  async #holdsSnapshots(storage: PbmStorage, hosts: readonly string[]): Promise<boolean> {
+  async #holdsSnapshots(storage: StorageTarget, hosts: readonly string[]): Promise<boolean> {
     const result = await this.#deps.storages.run({ kind: 'list', storage, snapshots: {} }, hosts, LIST_LIMIT);
     return succeeded(result).found.some(({ backups }) => backups.some(({ type }) => type === 'snapshot'));
   }
@@ -228,7 +229,7 @@ export class StorageChecks implements Reconciler {
     object: StoredObject<'BackupStorage'>,
     backups: readonly StoredObject<'Backup'>[],
     doubtful: readonly StoredObject<'Backup'>[],
-    resolve: (folder: string) => Promise<PbmStorage>,
+    resolve: (folder: string) => Promise<StorageTarget>,
     now: Millis,
   ): Promise<readonly FolderResult[]> {
     const { storages, informer, clock } = this.#deps;
@@ -271,7 +272,7 @@ export class StorageChecks implements Reconciler {
 
   async #listFolder(
     object: StoredObject<'BackupStorage'>,
-    storage: PbmStorage,
+    storage: StorageTarget,
     expected: readonly StoredObject<'Backup'>[],
     candidates: readonly StoredObject<'Backup'>[],
   ): Promise<Listing> {

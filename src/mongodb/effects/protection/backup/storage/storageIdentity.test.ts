@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { runStorageCommand } from '../../../../../backup/stored/run.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
-import type { PbmStorage, StorageCommand, StorageResult } from '../../../../../protocol/pbm.ts';
+import type { StorageTarget } from '../../../../../protocol/storage.ts';
+import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
 import type { StorageIdentity } from '../../../../plan/protection/backup/types.ts';
 import { backupsAmong, type StorageUser } from '../catalog/objects.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
@@ -56,7 +57,7 @@ async function runOn(host: string, command: StorageCommand): Promise<StorageResu
   if (readOnly && command.kind === 'marker' && command.action !== 'read')
     return { ok: false, code: 'StorageAccessDenied', message: 'read-only file system' };
   const local = (path: string): string => path.replace(PATH, join(directory, disks[host] ?? ''));
-  const { path, marker } = command.storage as Extract<PbmStorage, { type: 'filesystem' }>;
+  const { path, marker } = command.storage as Extract<StorageTarget, { type: 'filesystem' }>;
   const storage = {
     type: 'filesystem',
     path: local(path),

@@ -3,7 +3,8 @@
 import { hash } from '../../../../../base/rng.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
-import { type MarkerCommand, type PbmStorage, storageLocation } from '../../../../../protocol/pbm.ts';
+import { type StorageTarget, storageLocation } from '../../../../../protocol/storage.ts';
+import type { MarkerCommand } from '../../../../../protocol/storageCommands.ts';
 import type { StorageIdentity } from '../../../../plan/protection/backup/types.ts';
 import type { StorageUser } from '../catalog/objects.ts';
 import { storageHosts } from './storageHosts.ts';
@@ -30,7 +31,7 @@ export interface Survey extends Pick<View, 'seeing' | 'lacking' | 'hanging'> {
 export interface SurveyInput {
   readonly object: StoredObject<'BackupStorage'>;
   /** The top of the storage. */
-  readonly root: PbmStorage;
+  readonly root: StorageTarget;
   readonly users: readonly StorageUser[];
   /** The Backups that succeeded. */
   readonly backups: readonly StoredObject<'Backup'>[];

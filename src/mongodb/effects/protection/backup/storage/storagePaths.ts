@@ -3,7 +3,7 @@ import { isDedicatedHost } from '../../../../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../../../../engine/informer.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { supports } from '../../../../../protocol/features.ts';
-import type { StorageMarker } from '../../../../../protocol/pbm.ts';
+import type { StorageMarker } from '../../../../../protocol/storage.ts';
 import type { State } from '../../../../plan/index.ts';
 import type { ObservedBackups } from '../../../../plan/protection/backup/types.ts';
 import { folderOf, identityOf, markerFileOf } from './storages.ts';

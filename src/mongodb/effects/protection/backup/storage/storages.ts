@@ -13,14 +13,9 @@ import { CAPABILITIES } from '../../../../../model/kinds/platforms.ts';
 import { noPasswordText } from '../../../../../model/kinds/snapshotRules.ts';
 import type { HostFacts } from '../../../../../protocol/facts.ts';
 import { supports } from '../../../../../protocol/features.ts';
-import {
-  type PbmStorage,
-  type StorageCommand,
-  type StorageResult,
-  storageLocation,
-} from '../../../../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../../../../protocol/snapshot.ts';
-import { usesRclone } from '../../../../../protocol/storage.ts';
+import { type StorageTarget, storageLocation, usesRclone } from '../../../../../protocol/storage.ts';
+import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
 import { NOT_MOUNTED } from '../../../../plan/protection/backup/mounts.ts';
 import type { StorageIdentity, UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
 import type { UserSecrets } from '../../../changes/users/userObjects.ts';
@@ -34,7 +29,7 @@ export const unreportedOf = (storage: StoredObject<'BackupStorage'>): readonly U
   (storage.status?.unreported ?? []) as unknown as readonly UnreportedBackup[];
 
 /** A folder of the storage, without credentials. */
-export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorage {
+export function folderOf(spec: BackupStorage['spec'], folder: string): StorageTarget {
   if (spec.type === 'Filesystem') return { type: 'filesystem', path: path.posix.resolve(spec.path, folder) };
   const prefix = path.posix.resolve('/', spec.type === 'SFTP' ? spec.path : spec.prefix, folder).slice(1);
   if (spec.type === 'SFTP') {
@@ -76,7 +71,10 @@ export function keySecretsOf(storage: StoredObject<'BackupStorage'> | BackupStor
 }
 
 /** Adds the values of `keySecretsOf`. */
-export function withKeys(storage: PbmStorage, [key, secretAccessKey]: readonly Secret<string>[]): PbmStorage {
+export function withKeys(
+  storage: StorageTarget,
+  [key, secretAccessKey]: readonly Secret<string>[],
+): StorageTarget {
   if (key === undefined || storage.type === 'filesystem') return storage;
   return storage.type === 's3'
     ? { ...storage, ...(secretAccessKey && { credentials: { accessKeyId: key, secretAccessKey } }) }
@@ -105,7 +103,7 @@ export function markerFileOf(
 }
 
 /** For finding out what a host has at the storage's path. */
-export const withoutMarker = (storage: PbmStorage): PbmStorage =>
+export const withoutMarker = (storage: StorageTarget): StorageTarget =>
   storage.type === 'filesystem' ? { type: 'filesystem', path: storage.path } : { ...storage };
 
 /** For when none of the hosts that were asked sees the marker file. */
@@ -135,9 +133,9 @@ export class Storages {
   readonly #agents: Agents;
   readonly #local: LocalAccess | undefined;
   /** The resolved folders that `#local` serves. */
-  readonly #reachable = new WeakSet<PbmStorage>();
+  readonly #reachable = new WeakSet<StorageTarget>();
   /** For the resolved folders of a bucket, the hosts that reach another bucket at its address. */
-  readonly #withoutMarker = new WeakMap<PbmStorage, readonly string[]>();
+  readonly #withoutMarker = new WeakMap<StorageTarget, readonly string[]>();
 
   constructor(store: Pick<Store, 'get'>, secrets: UserSecrets, agents: Agents, local?: LocalAccess) {
     this.#local = local;
@@ -147,7 +145,7 @@ export class Storages {
   }
 
   /** A folder of the named storage, with its credentials or its marker. Throws StorageNotFound or SecretMissing. */
-  async resolve(namespace: string, name: string, folder: string): Promise<PbmStorage> {
+  async resolve(namespace: string, name: string, folder: string): Promise<StorageTarget> {
     const object = await this.#object(namespace, name);
     const storage = folderOf(object.spec, folder);
     const marker = markerFileOf(object);
@@ -275,7 +273,7 @@ export class Storages {
 }
 
 /** A backup in a container's own filesystem would be lost with the container. */
-export function usableOn(platform: keyof typeof CAPABILITIES, storage: PbmStorage): PbmStorage {
+export function usableOn(platform: keyof typeof CAPABILITIES, storage: StorageTarget): StorageTarget {
   if (CAPABILITIES[platform].sharedFilesystem || storage.type !== 'filesystem') return storage;
   throw new BelayError('Unsupported', 'members on Zerops share no filesystem; use an S3 storage', {
     retry: 'never',

@@ -4,7 +4,7 @@ import type { MongoDBStatus } from '../../../../../model/index.ts';
 import { editSpec } from '../../../../../model/remedies/remedy.ts';
 import { type ArchiveFacts, IDLE_INTERVALS } from '../../../../../protocol/archive.ts';
 import { lacks, supports } from '../../../../../protocol/features.ts';
-import type { CheckedRanges } from '../../../../../protocol/pbm.ts';
+import type { CheckedRanges } from '../../../../../protocol/oplogRanges.ts';
 import { restoreOwnsPbm } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
@@ -67,7 +67,7 @@ const archivesIn = (
 ): readonly ArchiveFacts[] => [facts?.archive, facts?.previousArchive].filter((each) => each !== undefined);
 
 export const isArchiving = ({ facts }: MemberView): boolean =>
-  archivesIn(facts?.pbm).some(({ state }) => state !== 'stopped');
+  archivesIn(facts?.backup).some(({ state }) => state !== 'stopped');
 
 /** The members whose last upload is awaited. During a wait for a hung member, the primary would accept writes that nobody archives. */
 export const lastUploaders = (input: PlannerInput): readonly MemberView[] =>
@@ -102,7 +102,7 @@ function membersOf(input: PlannerInput, set: string): readonly MemberArchives[] 
   if (!archivedSets(input).includes(set))
     return input.observed.backup?.removedMembers?.filter(({ replicaSet }) => replicaSet === set) ?? [];
   return viewsOfSet(input, set).map(({ member, facts }) => ({
-    ...facts?.pbm,
+    ...facts?.backup,
     member: member.name,
     replicaSet: set,
   }));
@@ -156,7 +156,7 @@ export const hasUploadedLastWrites = (input: PlannerInput, location: string | un
     const primary = primaryOf(members);
     if (primary === null) return false;
     const reportOf = ({ facts }: MemberView): readonly ArchiveFacts[] =>
-      archivesIn(facts?.pbm).filter((archive) => archive.location === location);
+      archivesIn(facts?.backup).filter((archive) => archive.location === location);
     // A secondary uploads for a primary that does not see the storage.
     const reports = reportOf(primary).length > 0 ? reportOf(primary) : members.flatMap(reportOf);
     return (

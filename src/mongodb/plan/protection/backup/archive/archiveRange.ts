@@ -3,7 +3,7 @@ import { type RestorePoint, timestampOf } from '../../../../../base/oplogPositio
 import { joinPeriods } from '../../../../../base/uncertainTimes.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import { isLaterHistory } from '../../../../../protocol/dataDirectory.ts';
-import type { CheckedRanges, PbmRange } from '../../../../../protocol/pbm.ts';
+import type { CheckedRanges, OplogRange } from '../../../../../protocol/oplogRanges.ts';
 import { timeOf, timeText } from '../catalog/backups.ts';
 import {
   compareEnds,
@@ -19,7 +19,7 @@ import type { BackupStatus } from '../types.ts';
 const NOT_ARCHIVED = 'the archive lacks the oplog after the snapshot';
 
 /** Timestamps alone cannot tell. After a clock was ahead, all share one second, and a restore can take them back. */
-function beginsBefore({ start, first }: PbmRange, point: RestorePoint, term: number | undefined): boolean {
+function beginsBefore({ start, first }: OplogRange, point: RestorePoint, term: number | undefined): boolean {
   if (start > point.time) return false;
   if (first === undefined || term === undefined) return true;
   const isLaterInSecond =
@@ -27,7 +27,7 @@ function beginsBefore({ start, first }: PbmRange, point: RestorePoint, term: num
   return !isLaterInSecond && !isLaterHistory(term, first.term);
 }
 
-function rangeOfSet(ranges: readonly PbmRange[], start: RestorePoint, term: number | undefined): RangeEnd {
+function rangeOfSet(ranges: readonly OplogRange[], start: RestorePoint, term: number | undefined): RangeEnd {
   const range = ranges.findLast((each) => beginsBefore(each, start, term));
   if (range === undefined) return { rangeEndReason: NOT_ARCHIVED };
   const { end, endReason, limit, writtenAt = end, uncertain = [] } = range;

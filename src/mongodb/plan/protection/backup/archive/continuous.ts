@@ -104,7 +104,7 @@ export function updatePbmUse(input: PlannerInput): State {
   const slicing = backup.applied?.config.pitr.enabled === true || inventoryOf(input)?.pitr.running === true;
   const works =
     pbmStorageRefusal(input) === null &&
-    (input.all.some(({ facts }) => facts?.pbm?.agent === 'running') || pbmLeader(input) === null);
+    (input.all.some(({ facts }) => facts?.backup?.agent === 'running') || pbmLeader(input) === null);
   if (backup.job !== null || restoreOwnsPbm(state) || (slicing && (works || baseBackups(input).length === 0)))
     return state;
   return withBackup(state, { withoutPbm: 'hasKeys', applied: null, profiles: {} });
@@ -114,7 +114,7 @@ export function updatePbmUse(input: PlannerInput): State {
 export function releaseSteps(input: PlannerInput): readonly BackupStep[] {
   if (backupState(input.state).withoutPbm !== 'hasKeys') return [];
   const leader = pbmLeader(input);
-  return leader?.facts?.pbm?.agent === 'stopped' && pbmGoalsAcknowledged(input)
+  return leader?.facts?.backup?.agent === 'stopped' && pbmGoalsAcknowledged(input)
     ? [{ kind: 'removeStorageKeys', via: leader.member.name }]
     : [];
 }

@@ -3,7 +3,8 @@
 import { CLOCK_TOLERANCE, type Period } from '../../../../../base/uncertainTimes.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import type { BackupStorage } from '../../../../../model/index.ts';
-import type { PbmBackup } from '../../../../../protocol/pbm.ts';
+import { withStoredName } from '../../../../../model/kinds/backup.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import {
   methodFieldsOf,
   type SnapshotMetadata,
@@ -93,7 +94,7 @@ function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['s
 
 /** Where the data ends in the oplog, and its time of day. `job` is when the backup ran, by the control plane's clock. */
 function dataPointOf(
-  backup: PbmBackup,
+  backup: BackupInfo,
   job: Period | undefined,
 ): Pick<BackupStatus, 'restoreTo' | 'oplogPosition'> {
   const { restoreTo, snapshot, finishedAt } = backup;
@@ -107,9 +108,9 @@ function dataPointOf(
   };
 }
 
-export const succeededStatus = (backup: PbmBackup, job?: Period): Partial<BackupStatus> => ({
+export const succeededStatus = (backup: BackupInfo, job?: Period): Partial<BackupStatus> => ({
   state: 'Succeeded',
-  pbmName: backup.name,
+  ...withStoredName(backup.name),
   sizeBytes: backup.sizeBytes,
   ...dataPointOf(backup, job),
   mongodbVersion: backup.mongodbVersion,
@@ -126,7 +127,7 @@ export const foundInStorage = (
   input: PlannerInput,
   storage: string | undefined,
   uid: string,
-): PbmBackup | undefined =>
+): BackupInfo | undefined =>
   storageOf(input, storage)?.unreported?.find((backup) => backup.uid === uid)?.metadata;
 
 /** A pbm-agent that was given up on can still finish its backup. The next storage check confirms the files. */

@@ -3,7 +3,7 @@ import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
 import { EPOCH_STEP } from '../../../../../protocol/dataDirectory.ts';
-import type { PbmRange } from '../../../../../protocol/pbm.ts';
+import type { OplogRange } from '../../../../../protocol/oplogRanges.ts';
 import { advanceSchedule } from '../../drill/summary.ts';
 import { archiveRange } from '../archive/archiveRange.ts';
 import { backupState } from '../state.ts';
@@ -15,7 +15,7 @@ const JUMP: Millis = 10 * HOUR;
 const FROZEN: Millis = JUMP + HOUR;
 const at = (time: Millis, increment: number, term = 1) => ({ seconds: time / SECOND, increment, term });
 
-const AHEAD: PbmRange = {
+const AHEAD: OplogRange = {
   start: 0,
   end: FROZEN,
   first: at(0, 1),

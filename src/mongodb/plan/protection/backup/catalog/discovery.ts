@@ -5,7 +5,8 @@ import { formatMoment } from '../../../../../base/units.ts';
 import type { Backup } from '../../../../../model/kinds/backup.ts';
 import { BACKUP_TYPES } from '../../../../../model/kinds/mongodbParts.ts';
 import { isDnsName } from '../../../../../model/schema/network.ts';
-import type { PbmBackup, StoredBackups } from '../../../../../protocol/pbm.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
+import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import type { Desired } from '../../../core/types.ts';
 import { completeStatus } from '../status.ts';
 import type { BackupStatus } from '../types.ts';
@@ -95,7 +96,10 @@ export function withOriginalNames<T extends DiscoveredBackup>(
 }
 
 /** The uid is that of no database, so no retention policy or database deletion applies to an imported backup. */
-function sourceOf({ replicaSets, snapshot }: PbmBackup, folder: string): NonNullable<BackupStatus['source']> {
+function sourceOf(
+  { replicaSets, snapshot }: BackupInfo,
+  folder: string,
+): NonNullable<BackupStatus['source']> {
   const uid = `imported/${folder}`;
   if (snapshot !== undefined) {
     const { name, type, fileLayout } = snapshot.source;

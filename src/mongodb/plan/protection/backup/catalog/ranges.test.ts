@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { DAY, HOUR, MINUTE } from '../../../../../base/units.ts';
-import type { PbmBackup, PbmRange } from '../../../../../protocol/pbm.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
+import type { OplogRange } from '../../../../../protocol/oplogRanges.ts';
 import { withBackup } from '../state.ts';
 import { backupCondition, backupWarnings } from '../status.ts';
 import { backupsOf, timeText } from './backups.ts';
@@ -16,13 +17,13 @@ function withBase(): BackupFixture {
   return fixture;
 }
 
-function addRange(fixture: BackupFixture, fields: Partial<PbmRange> = {}): void {
+function addRange(fixture: BackupFixture, fields: Partial<OplogRange> = {}): void {
   const { inventory, now } = fixture;
   const ranges = [...inventory.pitr.ranges, { start: now, end: now + MINUTE, ...fields }];
   fixture.inventory = { ...inventory, pitr: { enabled: true, running: true, ranges } };
 }
 
-const listed = (time: number): PbmBackup => ({
+const listed = (time: number): BackupInfo => ({
   name: timeText(time),
   type: 'logical',
   state: 'succeeded',

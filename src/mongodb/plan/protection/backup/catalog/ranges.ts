@@ -4,16 +4,11 @@ import { timestampOf } from '../../../../../base/oplogPosition.ts';
 import type { Millis } from '../../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
+import { type BackupInfo, topologyOf } from '../../../../../protocol/backupInfo.ts';
 import { defaultWriteConcern } from '../../../../../protocol/databaseSettings.ts';
-import {
-  type CheckedRanges,
-  OPLOG_NOT_SAVED,
-  type PbmBackup,
-  type PbmInventory,
-  type PbmRange,
-  type StoredBackups,
-  topologyOf,
-} from '../../../../../protocol/pbm.ts';
+import { type CheckedRanges, OPLOG_NOT_SAVED, type OplogRange } from '../../../../../protocol/oplogRanges.ts';
+import type { PbmInventory } from '../../../../../protocol/pbm/contract.ts';
+import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import { awaitsArchive } from '../../../core/activity/backup.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { isArchivedTo, reportedArchive } from '../archive/archive.ts';
@@ -49,10 +44,10 @@ type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 const rangesFor = (
   { ranges, snapshotRanges, physicalRanges }: CheckedRanges,
   type: string,
-): readonly PbmRange[] =>
+): readonly OplogRange[] =>
   (type === 'snapshot' && snapshotRanges) || (type === 'physical' && physicalRanges) || ranges;
 
-function rangeAfter(ranges: readonly PbmRange[], restoreTo: Millis): RangeEnd {
+function rangeAfter(ranges: readonly OplogRange[], restoreTo: Millis): RangeEnd {
   const range = ranges.findLast(({ start }) => start <= restoreTo);
   if (range === undefined || (range === ranges.at(-1) && range.end < restoreTo)) return {};
   return {
@@ -62,7 +57,7 @@ function rangeAfter(ranges: readonly PbmRange[], restoreTo: Millis): RangeEnd {
 }
 
 /** PBM replays the oplog onto a physical backup in a replica set of one member, with the backup's default write concern. */
-export function physicalReplayProblem(settings: PbmBackup['settings']): string | null {
+export function physicalReplayProblem(settings: BackupInfo['settings']): string | null {
   const w = String(defaultWriteConcern(settings?.cluster)?.['w'] ?? 1);
   return w === '1' || w === 'majority'
     ? null
@@ -102,7 +97,7 @@ function withRemovedShards(
 /** Of a backup in the listing of a storage. An older agent does not list the archive. */
 export function listedRangeOf(
   folder: Omit<StoredBackups, 'prefix' | 'backups'>,
-  backup: PbmBackup,
+  backup: BackupInfo,
 ): RangeEnd {
   const sets = backup.replicaSets.map(({ name }) => name);
   if (!backup.snapshot?.source.continuous) {
@@ -121,7 +116,7 @@ export function rangeOf(
     type,
     restoreTo,
     settings,
-  }: Pick<PbmBackup, 'type' | 'restoreTo'> & { readonly settings?: PbmBackup['settings'] },
+  }: Pick<BackupInfo, 'type' | 'restoreTo'> & { readonly settings?: BackupInfo['settings'] },
 ): RangeEnd {
   const range = rangeAfter(rangesFor(ranges, type), restoreTo);
   const problem = type === 'physical' && range.restorableUntil && physicalReplayProblem(settings);

@@ -3,7 +3,7 @@
  * storages. PBM's inventory also covers a rollback that was not detected.
  */
 import type { Millis } from '../../../../../base/units.ts';
-import type { PbmBackup } from '../../../../../protocol/pbm.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { parseDirectory } from '../../../core/backupDirectory.ts';
 import type { StatusWarning } from '../../../core/notices.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
@@ -17,7 +17,7 @@ import { withDirectory } from './histories.ts';
 import { inventoryOn } from './ranges.ts';
 
 /** Oldest first; null while that cannot be told. Earlier backups without an object were removed from the catalog on purpose. */
-export function unknownBackups(input: PlannerInput): readonly PbmBackup[] | null {
+export function unknownBackups(input: PlannerInput): readonly BackupInfo[] | null {
   const { job, idleSince, cataloguedUntil = idleSince } = backupState(input.state);
   const inventory = inventoryOn(input, input.desired.backup?.storage);
   if (inventory === null || job !== null || unfinishedBackups(input).length > 0) return null;

@@ -3,8 +3,8 @@
  * its pbm-agents only after a claim, which needs the owner's choice and sets that configuration aside for an abort.
  */
 import { editSpec, manual } from '../../../../../model/remedies/remedy.ts';
-import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../../protocol/effectiveSettings.ts';
 import { lacks, supports } from '../../../../../protocol/features.ts';
+import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../../protocol/pbm/commands.ts';
 import { isAdoptionAt } from '../../../core/activity/adoption.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import { type Notice, warning } from '../../../core/notices.ts';

@@ -4,7 +4,7 @@ import { FEATURES } from '../../../../../protocol/features.ts';
 import { replayOrderWarnings } from './pbmVersions.ts';
 
 const member = (version: string, features?: readonly string[]) => ({
-  facts: { pbm: { agent: 'running', version }, features } as unknown as MemberFacts,
+  facts: { backup: { agent: 'running', version }, features } as unknown as MemberFacts,
 });
 
 test.each([

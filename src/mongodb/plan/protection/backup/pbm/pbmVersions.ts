@@ -18,7 +18,7 @@ interface Input {
 export const runningPbm = (all: Input['all']): readonly string[] =>
   [
     ...new Set(
-      all.flatMap(({ facts }) => (facts?.pbm?.agent === 'running' ? (facts.pbm.version ?? []) : [])),
+      all.flatMap(({ facts }) => (facts?.backup?.agent === 'running' ? (facts.backup.version ?? []) : [])),
     ),
   ].sort();
 

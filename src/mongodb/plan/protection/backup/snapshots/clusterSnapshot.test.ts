@@ -3,7 +3,7 @@ import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { sharded } from '../../../../../../test/support/plan/fixtures.ts';
 import { snapshotBackup } from '../../../../../backup/restic/metadata.ts';
 import { HOUR, MINUTE } from '../../../../../base/units.ts';
-import type { PbmRequest } from '../../../../../protocol/pbm.ts';
+import type { BackupJobReport } from '../../../../../protocol/backups.ts';
 import type { SnapshotMetadata } from '../../../../../protocol/snapshot.ts';
 import { sentJobs } from '../../../core/activity/backup.ts';
 import { underWay } from '../../../steps.ts';
@@ -30,9 +30,9 @@ class Fixture extends BackupFixture {
     );
   }
 
-  report(member: string, report: Partial<PbmRequest>): void {
+  report(member: string, report: Partial<BackupJobReport>): void {
     const id = sentJobs(this.scene().state).find(({ via }) => via === member)?.requestId ?? '';
-    const request: PbmRequest = { id, state: 'running', startedAt: this.now, message: '', ...report };
+    const request: BackupJobReport = { id, state: 'running', startedAt: this.now, message: '', ...report };
     this.pbm = { ...this.pbm, [member]: { requests: [request] } };
   }
 

@@ -56,7 +56,7 @@ export const plannedLock = (input: PlannerInput, view: MemberView): LockDecision
 export function requestedLock(input: PlannerInput, { via, requestId, task }: RunningJob): LockDecision {
   const view = input.all.find(({ member }) => member.name === via);
   if (view === undefined) return { obstacle: `${via} was removed` };
-  const method = view.facts?.pbm?.requests.find(({ id }) => id === requestId)?.progress?.method;
+  const method = view.facts?.backup?.requests.find(({ id }) => id === requestId)?.progress?.method;
   const { stallLimit = Number.POSITIVE_INFINITY } = (task.kind === 'backup' && task.snapshot) || {};
   if (method !== 'reflink') return decide(input, view, 'the snapshot takes two passes');
   const kept = stallLimit <= (stallLimitOf(input.desired) ?? 0);

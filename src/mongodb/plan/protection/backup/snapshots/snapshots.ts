@@ -86,7 +86,7 @@ export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle 
 /** The error that a running snapshot keeps getting from its storage. */
 export function failingUpload({ state, all }: PlannerInput): Obstacle | null {
   const [error] = sentJobs(state).flatMap(({ via, requestId }) => {
-    const requests = all.find(({ member }) => member.name === via)?.facts?.pbm?.requests;
+    const requests = all.find(({ member }) => member.name === via)?.facts?.backup?.requests;
     return requests?.find(({ id }) => id === requestId)?.progress?.storageError ?? [];
   });
   return error === undefined
@@ -137,7 +137,7 @@ function candidates(input: PlannerInput, storage: string, set: string): readonly
 const memberObstacle = (input: PlannerInput, view: MemberView, storage: string): string | null =>
   plannedLock(input, view).obstacle ??
   mountObstacle(input, storage, [view])?.message ??
-  (view.facts?.pbm === undefined ? `${view.member.name} is starting` : null);
+  (view.facts?.backup === undefined ? `${view.member.name} is starting` : null);
 
 /** Why a snapshot cannot start now; null if it can. */
 export function snapshotWait(input: PlannerInput, storage: string): string | null {

@@ -1,0 +1,127 @@
+/** The commands with which an agent reads and changes a backup storage, and their results. */
+import { z } from 'zod';
+import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
+import { backupInfo } from './backupInfo.ts';
+import { checkedRanges } from './oplogRanges.ts';
+import { SEARCH_FIELDS, searchResult } from './oplogSearch.ts';
+import {
+  flag,
+  identifier,
+  list,
+  number,
+  type ObjectOf,
+  object,
+  record,
+  secretText,
+  text,
+  unchecked,
+  union,
+} from './schema.ts';
+import { storage } from './storage.ts';
+
+/** The directory has snapshots, which an older agent would overlook. With the password, `list` also checks their data. */
+const snapshots = object({ password: secretText.exactOptional() }).exactOptional();
+const withoutSnapshots = { snapshots: unchecked<never>() };
+
+/** Direct access to a storage from a host. Needs no database. All are idempotent. */
+export const storageCommand = union('kind', {
+  /** Writes, reads, lists and deletes a small file. `withRestic` also tries restic, if that has its own client for the storage. */
+  check: { storage, withRestic: flag.exactOptional(), ...withoutSnapshots },
+  /** Reads the marker file at the top of a storage, after writing or removing it. */
+  marker: {
+    storage,
+    name: text.regex(/^\.belay-storage-[\w-]+$/),
+    action: z.enum(['read', 'write', 'remove']),
+    ...withoutSnapshots,
+  },
+  /** Finds the directories of databases at or below the prefix. */
+  list: {
+    storage,
+    snapshots,
+    /** Directories whose names start otherwise may be left out. */
+    startingWith: text.exactOptional(),
+  },
+  /** Checks the files of a backup, and the oplog that a restore would replay. `skipChecks` only checks that they exist. */
+  verify: {
+    storage,
+    backup: identifier,
+    time: number.exactOptional(),
+    namespaces: list(text).exactOptional(),
+    skipChecks: flag.exactOptional(),
+    ...withoutSnapshots,
+  },
+  /** Estimates the disk space for replaying the saved oplog of the replica set that has the most. */
+  measureOplog: {
+    storage,
+    replicaSets: list(text),
+    from: number,
+    to: number,
+    continuous: flag.exactOptional(),
+    ...withoutSnapshots,
+  },
+  /** Finds drops and bursts in the saved oplog. */
+  searchOplog: { storage, snapshots, ...SEARCH_FIELDS },
+  /** Deletes the segments of the oplog archive, and the oplog chunks, that end before these times. */
+  pruneOplog: { storage, before: number, chunksBefore: number, ...withoutSnapshots },
+  /** Deletes one backup's files, also those of an unfinished one. */
+  deleteBackup: { storage, snapshots, backup: identifier },
+  /** Deletes the backups, snapshots, oplog chunks and markers directly at the prefix, and no other files. */
+  purge: { storage, snapshots },
+});
+export type StorageCommand = z.output<typeof storageCommand>;
+export type MarkerCommand = Extract<StorageCommand, { readonly kind: 'marker' }>;
+
+const storedBackups = object({
+  /** Relative to the storage; empty for the storage itself. */
+  prefix: text,
+  backups: list(backupInfo),
+  ...checkedRanges,
+  /** By `topologyOf`: the ranges of the backups that have other shards than the newest. */
+  earlierTopologies: record(object(checkedRanges)).exactOptional(),
+  /** The highest election term in the saved oplog. */
+  highestTerm: number.exactOptional(),
+});
+export type StoredBackups = z.output<typeof storedBackups>;
+
+const resticTrial = union('state', { works: {}, fails: { message: text }, untested: { message: text } });
+export type ResticTrial = z.output<typeof resticTrial>;
+
+const succeeded = {
+  ok: z.literal(true),
+  /** For `list`, and for `verify` with the one backup. */
+  found: list(storedBackups),
+  /** For `verify`: the `db.collection` names in a logical backup. */
+  namespaces: list(text, Number.POSITIVE_INFINITY).exactOptional(),
+  /** Their UUIDs in hex; empty for a view or a time series collection. */
+  uuids: record(text).exactOptional(),
+  /** For `measureOplog`. */
+  replayBytes: number.exactOptional(),
+  search: searchResult.exactOptional(),
+  /** For `check`. */
+  restic: resticTrial.exactOptional(),
+  /** For `marker`. `mounted`: it is on another file system than the root directory. */
+  marker: object({ present: flag, mounted: flag }).exactOptional(),
+};
+const failed = {
+  ok: z.literal(false),
+  /** `StorageUnavailable` may pass on a retry. */
+  code: z.enum([
+    'StorageUnavailable',
+    'StorageAccessDenied',
+    'StorageNotMounted',
+    'BackupIncomplete',
+    'OplogMissing',
+  ]),
+  /** A `verify`, or the deletion of a snapshot, is still running. Send it again. */
+  pending: flag.exactOptional(),
+  /** The storage's mount does not respond on this host. Another host may reach it. */
+  hanging: flag.exactOptional(),
+  message: text,
+  /** Why a `verify` refuses the backup. Absent for agents before 0.5.0. */
+  cause: restoreCauseSchema.exactOptional(),
+};
+export type StorageResult = ObjectOf<typeof succeeded> | ObjectOf<typeof failed>;
+export const storageResult: z.ZodType<StorageResult> = z.discriminatedUnion('ok', [
+  z.looseObject(succeeded),
+  z.looseObject(failed),
+]);
