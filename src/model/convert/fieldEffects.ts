@@ -1,7 +1,8 @@
 /** Applies the field table to a spec, and lists its rows. */
 import { isMap } from '../schema/paths.ts';
 import type { Conversion } from './conversion.ts';
-import { FIELD_TABLE, type Row } from './fieldTable.ts';
+import type { Row } from './fieldRow.ts';
+import { FIELD_TABLE } from './fieldTable.ts';
 import type { Spec } from './read.ts';
 
 /** Reports the fields that the target ignores or refuses, and returns the spec without them. */

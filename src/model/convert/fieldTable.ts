@@ -3,45 +3,18 @@
  * converter, the webhook and the operator, and the manual's page. A field without a row does not compile.
  */
 
-import type { MongoDBType } from '../kinds/mongodb.ts';
 import { NO_ARBITERS } from '../kinds/mongodbRules.ts';
-import { KUBERNETES_ONLY, type Target } from './conversion.ts';
+import { BELAY_FIELDS } from './belayFields.ts';
+import { KUBERNETES_ONLY } from './conversion.ts';
+import { applied, type Effect, everywhere, ignored, noEffect, type Row, refused, row } from './fieldRow.ts';
 import type { MongodbComSpec, PodSpec } from './mongodbComSchema.ts';
-
-/** `text` describes an applied field. For the others it is the warning or the error. */
-export interface Effect {
-  readonly kind: 'applied' | 'ignored' | 'refused';
-  readonly text: string;
-}
-
-export interface Row {
-  /** Absent for a section that only groups its fields. */
-  readonly effects?: Readonly<Record<Target, Effect>>;
-  /** For other types the field is ignored. */
-  readonly types?: readonly MongoDBType[];
-  /** Rows of the fields below, or of those of each list entry. They count only where this field is applied. */
-  readonly fields?: Readonly<Record<string, Row>>;
-}
 
 type Entry<T> = T extends readonly (infer Item)[] ? Item : T;
 /** A section lists all its fields. A free-form one lists only those that differ from it. */
 type Table<T> = { readonly [Key in keyof T]-?: Row & { readonly fields?: FieldsOf<T[Key]> } };
 type FieldsOf<T> = unknown extends T ? Row['fields'] : Table<Entry<NonNullable<T>>>;
 
-const applied = (text: string): Effect => ({ kind: 'applied', text });
-const ignored = (text: string): Effect => ({ kind: 'ignored', text });
-const refused = (text: string): Effect => ({ kind: 'refused', text });
-const noEffect = (reason: string): Effect => ignored(`has no effect: ${reason}`);
-
-const row = (hosts: Effect, kubernetes = hosts, opsManager = kubernetes) => ({
-  effects: { hosts, kubernetes, opsManager },
-});
-const everywhere = (text: string) => row(applied(text));
 const inPods = (text: string) => row(ignored(KUBERNETES_ONLY), applied(text));
-const NOT_OPS_MANAGER = ignored('has no effect with Ops Manager');
-const withBelay = (text: string) => row(applied(text), applied(text), NOT_OPS_MANAGER);
-const onlyBelay = (text: string) =>
-  row(applied(text), applied(text), refused('is not supported with Ops Manager; remove this field'));
 const NOT_SENT = noEffect('the operator does not pass it to Ops Manager; set it there');
 
 const SHARDED = { types: ['ShardedCluster'] } as const;
@@ -209,7 +182,6 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
     fields: MEMBER_CONFIG,
   },
   additionalMongodConfig: everywhere('options of mongod; those that Belay manages warn or are refused'),
-  port: everywhere('port of the processes; `net.port` in the options is equivalent'),
   shardCount: { ...everywhere('number of shards; lowering it needs `maintenance.shardRemoval`'), ...SHARDED },
   mongodsPerShardCount: { ...everywhere('members of each shard'), ...SHARDED },
   configServerCount: { ...everywhere('number of config servers'), ...SHARDED },
@@ -221,14 +193,6 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
   persistent: row(
     applied('data is always kept; `false` warns'),
     applied('`false` keeps the data in an emptyDir; immutable'),
-  ),
-  resources: row(
-    applied('CPU and memory of each member'),
-    applied('limits of the database container, unless a pod spec sets them'),
-  ),
-  storage: row(
-    applied('data volume of each member'),
-    applied('size and class of the claims, unless a pod spec sets them'),
   ),
   podSpec: podSpec('all pods'),
   shardPodSpec: { ...podSpec('pods of the shards'), ...SHARDED },
@@ -253,10 +217,6 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
       statefulSet: { ...everywhere('StatefulSets of these shards'), fields: STATEFUL_SET },
     },
   },
-  placement: row(
-    applied('hosts of the members'),
-    noEffect('set affinity or nodeSelector in the pod template'),
-  ),
   service: inPods('name of the headless Service for clients; immutable'),
   clusterDomain: inPods('DNS domain in the hostnames; immutable'),
   connectivity: {
@@ -273,7 +233,6 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
       externalService: inPods('merged into those Services'),
     },
   },
-  exposure: row(applied('[public routes](../tasks/expose.md)'), noEffect('use spec.externalAccess')),
   duplicateServiceObjects: MULTI_CLUSTER,
   opsManager: row(NO_OPS_MANAGER, applied('the project ConfigMap')),
   cloudManager: row(NO_OPS_MANAGER, applied('another name for `opsManager`')),
@@ -286,26 +245,5 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
     undefined,
     NOT_SENT,
   ),
-  initialSync: withBelay(
-    '[seeds new members from a snapshot](../tasks/members.md#seed-members-from-a-snapshot)',
-  ),
-  dataSource: withBelay('backup to create the database from'),
-  replicaSetName: onlyBelay('name of the replica set, if it differs from that of the resource; immutable'),
-  adoption: onlyBelay('[takes over a running replica set](../tasks/kubernetes-adopt.md)'),
-  dataAccess: withBelay('[data access for assistants](../tasks/mcp.md)'),
-  maintenance: {
-    ...withBelay('windows, limits, and permission for downtime and for the removal of shards'),
-    fields: {
-      maxParallelShards: withBelay(
-        '[restarts shards in parallel](../tasks/sharded.md#restart-shards-in-parallel)',
-      ),
-      autoReplaceAfter: row(
-        applied('replaces an unreachable member'),
-        refused('Kubernetes reschedules members itself; remove this field'),
-      ),
-    },
-  },
-  deletionProtection: everywhere('refuses the deletion of the database'),
-  paused: withBelay('Belay makes no changes'),
-  suspend: withBelay('stops the processes and keeps their data'),
+  ...BELAY_FIELDS,
 };

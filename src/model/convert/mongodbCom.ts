@@ -1,11 +1,13 @@
 import type { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
+import { fieldNames } from '../../base/records.ts';
 import { NO_ARBITERS } from '../kinds/mongodbRules.ts';
 import { resolveVersion } from '../mongodb/catalog.ts';
 import { seriesOf } from '../mongodb/series.ts';
 import { API_VERSION } from '../schema/meta.ts';
 import { isMap, type Loose, mapAt, textAt, valueAt, withoutNulls } from '../schema/paths.ts';
 import { convertBackup } from './backup.ts';
+import { BELAY_FIELDS } from './belayFields.ts';
 import {
   Conversion,
   type ConversionResult,
@@ -18,12 +20,7 @@ import {
 } from './conversion.ts';
 import { applyFieldTable } from './fieldEffects.ts';
 import { checkKubernetesFields } from './kubernetesRules.ts';
-import {
-  operatorMongodbSpec,
-  operatorUserSpec,
-  SPEC_EXTENSIONS,
-  USER_EXTENSIONS,
-} from './mongodbComSchema.ts';
+import { operatorMongodbSpec, operatorUserSpec, USER_EXTENSIONS } from './mongodbComSchema.ts';
 import { convertConfig } from './mongodbConfig.ts';
 import { isFcv, operatorRules } from './operatorRules.ts';
 import { convertPodSpecs } from './podSpec.ts';
@@ -142,7 +139,7 @@ function convertMongodb(name: string, given: Spec, conversion: Conversion, store
   convertHorizons(spec, conversion);
   // In pods, the operator resolves a source that names a storage.
   const resolved = target !== 'hosts' && valueAt(spec.dataSource, ['storage']) !== undefined;
-  for (const key of keysOf(SPEC_EXTENSIONS))
+  for (const key of fieldNames(BELAY_FIELDS))
     if (key !== 'dataSource' || !resolved) conversion.set(key, spec[key]);
   const tls = convertConfig(spec.additionalMongodConfig, 'additionalMongodConfig', conversion);
   const componentTls = convertSharded(name, spec, conversion);
@@ -153,9 +150,6 @@ function convertMongodb(name: string, given: Spec, conversion: Conversion, store
   allowInterruption(spec, conversion);
   reportUnknown(spec, operatorMongodbSpec, conversion);
 }
-
-const keysOf = <T extends object>(map: T): readonly (keyof T & string)[] =>
-  Object.keys(map) as (keyof T & string)[];
 
 function convertHorizons({ connectivity }: Spec, conversion: Conversion): void {
   const path = 'connectivity.replicaSetHorizons';
@@ -218,7 +212,7 @@ function convertUser(spec: Read<z.output<typeof operatorUserSpec>>, conversion: 
   const { mongodbResourceRef: ref, passwordSecretKeyRef: secret, roles = [] } = spec;
   conversion.set('username', spec.username);
   conversion.set('db', spec.db || undefined);
-  for (const key of keysOf(USER_EXTENSIONS)) conversion.set(key, spec[key]);
+  for (const key of USER_EXTENSIONS) conversion.set(key, spec[key]);
   conversion.set('mongodbResourceRef', ref && withoutUndefined({ name: ref.name, namespace: ref.namespace }));
   if (spec.db === '$external')
     conversion.ignored('passwordSecretKeyRef', secret, 'users of $external have no password');

@@ -1,6 +1,8 @@
 import { z } from 'zod';
+import { fieldNames, recordFrom } from '../../base/records.ts';
 import { backupSchema } from '../kinds/mongodbParts.ts';
 import { type DeepReadonly, quotedText, someText, wholeNumber } from '../schema/fields.ts';
+import { BELAY_FIELDS } from './belayFields.ts';
 
 // The one schema of mongodb.com/v1, from which the CRDs are generated. Objects allow unknown fields; the converter reports
 // them. fieldTable.ts says what each field does.
@@ -14,30 +16,8 @@ const secretRef = z.object({ name: z.string().optional(), key: z.string().option
 /** A belay.dev/v1 field that is also accepted in mongodb.com/v1. It is validated after conversion. */
 const extension = z.unknown().optional();
 
-/** Belay's errors and conditions advise setting these fields, so they must work in either API version. */
-export const SPEC_EXTENSIONS = {
-  port: extension,
-  maintenance: extension,
-  placement: extension,
-  exposure: extension,
-  resources: extension,
-  storage: extension,
-  deletionProtection: extension,
-  paused: extension,
-  suspend: extension,
-  initialSync: extension,
-  dataSource: extension,
-  dataAccess: extension,
-  replicaSetName: extension,
-  adoption: extension,
-} as const;
-
-/** The same for a MongoDBUser. */
-export const USER_EXTENSIONS = {
-  mechanisms: extension,
-  authenticationRestrictions: extension,
-  customData: extension,
-} as const;
+/** The belay.dev/v1 fields that a MongoDBUser also accepts. */
+export const USER_EXTENSIONS = ['mechanisms', 'authenticationRestrictions', 'customData'] as const;
 
 export const BACKUP_EXTENSIONS = backupSchema.keyof().options;
 
@@ -250,16 +230,13 @@ export const operatorMongodbSpec = z.object({
   backup: z
     .object({
       mode: z.enum(['enabled', 'disabled', 'terminated']).optional(),
-      ...(Object.fromEntries(BACKUP_EXTENSIONS.map((key) => [key, extension])) as Record<
-        (typeof BACKUP_EXTENSIONS)[number],
-        typeof extension
-      >),
+      ...recordFrom(BACKUP_EXTENSIONS, () => extension),
     })
     .optional(),
   security: security.optional(),
   topology: z.enum(['SingleCluster', 'MultiCluster']).optional().describe('Only SingleCluster is supported.'),
   duplicateServiceObjects: z.boolean().optional().describe('Has no effect in a single cluster.'),
-  ...SPEC_EXTENSIONS,
+  ...recordFrom(fieldNames(BELAY_FIELDS), () => extension),
 });
 
 /** Spec of a `mongodb.com/v1` MongoDBUser. */
@@ -276,7 +253,7 @@ export const operatorUserSpec = z.object({
     .string()
     .optional()
     .describe('Name of the Secret to create. Defaults to MONGODB-USER-DB.'),
-  ...USER_EXTENSIONS,
+  ...recordFrom(USER_EXTENSIONS, () => extension),
 });
 
 export type MongodbComSpec = DeepReadonly<z.output<typeof operatorMongodbSpec>>;

@@ -1,5 +1,6 @@
 /** `spec.timing`. Its defaults are not stored, so that existing documents stay unchanged. */
 import { z } from 'zod';
+import { fieldNames, recordFrom } from '../../base/records.ts';
 import type { Millis } from '../../base/units.ts';
 import { durationWithin } from '../schema/fields.ts';
 import { parseDuration } from '../schema/quantity.ts';
@@ -60,8 +61,7 @@ const FIELDS = {
 type Name = keyof typeof FIELDS;
 export type Timing = Readonly<Record<Name, Millis>> & { readonly shutdownTimeoutSet?: true };
 
-const byField = <T>(value: (name: Name) => T): Record<Name, T> =>
-  Object.fromEntries(Object.keys(FIELDS).map((name) => [name, value(name as Name)])) as Record<Name, T>;
+const byField = <T>(value: (name: Name) => T): Record<Name, T> => recordFrom(fieldNames(FIELDS), value);
 
 function millis(text: string): Millis {
   const parsed = parseDuration(text);

@@ -1,6 +1,8 @@
 /** The automation config of a database. Sections and fields that the operator does not own are kept. */
 
 import { z } from 'zod';
+import { fieldNames, recordFrom } from '../../base/records.ts';
+import { FORWARDED_FIELDS } from '../../model/convert/belayFields.ts';
 import { memberSettings, seriesOf } from '../../model/index.ts';
 import { MAX_SHARDS } from '../../model/kinds/shards.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
@@ -107,17 +109,6 @@ export interface ConfigInputs {
 }
 
 const MECHANISMS = { 'SCRAM-SHA-256': 'SCRAM-SHA-256', 'SCRAM-SHA-1': 'MONGODB-CR', X509: 'MONGODB-X509' };
-/** Fields that have no place in an Ops Manager automation config. */
-const BELAY_FIELDS = [
-  'maintenance',
-  'paused',
-  'suspend',
-  'initialSync',
-  'dataSource',
-  'dataAccess',
-  'adoption',
-  'deletionProtection',
-] as const;
 
 const find = <T>(list: readonly T[] | undefined, key: keyof T, value: string): Partial<T> =>
   list?.find((item) => item[key] === value) ?? {};
@@ -136,7 +127,7 @@ export function automationConfigOf(
   const keepsMode = !inputs.isBelay && authentication === undefined && inputs.certificates !== undefined;
   const mechanisms = model.security.authentication.modes.map((mode) => MECHANISMS[mode]);
   const belay = {
-    ...Object.fromEntries(BELAY_FIELDS.map((field) => [field, spec[field]])),
+    ...recordFrom(fieldNames(FORWARDED_FIELDS), (field) => spec[field]),
     persistent: model.persistent,
     backup: inputs.backup,
   };

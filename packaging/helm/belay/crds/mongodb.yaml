@@ -416,18 +416,18 @@ spec:
                 topology: {description: Only SingleCluster is supported., type: string, enum: [SingleCluster, MultiCluster]}
                 duplicateServiceObjects: {description: Has no effect in a single cluster., type: boolean}
                 port: {description: Port of the first member on a host; additional members on that host use the following ports. Defaults to the first free ports from 27017., x-kubernetes-preserve-unknown-fields: true}
-                maintenance: {description: Maintenance windows and downtime policy., x-kubernetes-preserve-unknown-fields: true}
                 placement: {description: "Hosts that members can be scheduled on, and how members are spread across them.", x-kubernetes-preserve-unknown-fields: true}
                 exposure: {description: "External access to the database. If omitted, the database is private.", x-kubernetes-preserve-unknown-fields: true}
                 resources: {description: CPU and memory per member., x-kubernetes-preserve-unknown-fields: true}
                 storage: {description: Data volume of each member., x-kubernetes-preserve-unknown-fields: true}
+                replicaSetName: {description: Name of the replica set. Defaults to metadata.name. Immutable., x-kubernetes-preserve-unknown-fields: true}
+                maintenance: {description: Maintenance windows and downtime policy., x-kubernetes-preserve-unknown-fields: true}
                 deletionProtection: {description: Refuse the deletion of the database while this is true., x-kubernetes-preserve-unknown-fields: true}
                 paused: {description: Pause reconciliation. Belay makes no changes to the cluster while this is true., x-kubernetes-preserve-unknown-fields: true}
                 suspend: {description: Stop all members and keep their volumes and credentials., x-kubernetes-preserve-unknown-fields: true}
                 initialSync: {description: "How a new or resynced member gets its data. Snapshot: from the newest usable snapshot. Auto: the same, if that has at least 1 GiB. Logical: by MongoDB's initial sync, which is also the fallback. Defaults to Auto with spec.backup.recoveryWindow, and otherwise to Logical.", x-kubernetes-preserve-unknown-fields: true}
                 dataSource: {description: Backup to initialize a new cluster from. Immutable., x-kubernetes-preserve-unknown-fields: true}
                 dataAccess: {description: Data access for assistants through mongodb-mcp-server., x-kubernetes-preserve-unknown-fields: true}
-                replicaSetName: {description: Name of the replica set. Defaults to metadata.name. Immutable., x-kubernetes-preserve-unknown-fields: true}
                 adoption: {description: Running replica set to take over instead of creating one. Can be removed once finished., x-kubernetes-preserve-unknown-fields: true}
               x-kubernetes-validations:
                 - {rule: self.type == oldSelf.type, fieldPath: .type, message: cannot be changed}

@@ -1,5 +1,7 @@
 /** The fields of an automation config that Belay reads, and the defaults of the stored document. */
 import { z } from 'zod';
+import { fieldNames, recordFrom } from '../../../base/records.ts';
+import { FORWARDED_FIELDS } from '../../../model/convert/belayFields.ts';
 import { scramSchema } from '../../../model/mongodb/scram.ts';
 import { someText, wholeNumber } from '../../../model/schema/fields.ts';
 import { isMap, type Loose, listAt, mapAt } from '../../../model/schema/paths.ts';
@@ -80,18 +82,15 @@ const extensionSchema = z.strictObject({
   keyFile: someText().optional(),
   spec: z
     .strictObject({
+      ...recordFrom(fieldNames(FORWARDED_FIELDS), () => value),
       maintenance: map.optional(),
-      paused: value,
-      deletionProtection: value,
       dataAccess: map.optional(),
-      suspend: value,
+      adoption: map.optional(),
       persistent: value,
+      backup: value,
+      // Only other clients send the remaining fields. The operator applies them to its pods.
       resources: value,
       storage: value,
-      backup: value,
-      initialSync: value,
-      dataSource: value,
-      adoption: map.optional(),
       shard: componentSchema,
       configSrv: componentSchema,
       mongos: componentSchema,

@@ -1,0 +1,56 @@
+/**
+ * The belay.dev/v1 fields that a mongodb.com/v1 MongoDB also accepts, because Belay's errors and conditions advise setting
+ * them. The CRD, the converter, the field table, the operator and the automation config all derive from this list.
+ */
+
+import { applied, everywhere, ignored, noEffect, type Row, refused, row } from './fieldRow.ts';
+
+const NOT_OPS_MANAGER = ignored('has no effect with Ops Manager');
+const withBelay = (text: string): Pick<Row, 'effects'> => row(applied(text), applied(text), NOT_OPS_MANAGER);
+const onlyBelay = (text: string): Pick<Row, 'effects'> =>
+  row(applied(text), applied(text), refused('is not supported with Ops Manager; remove this field'));
+
+/** The operator sends these fields unchanged to the control plane, in `belay.spec` of the automation config. */
+export const FORWARDED_FIELDS = {
+  maintenance: {
+    ...withBelay('windows, limits, and permission for downtime and for the removal of shards'),
+    fields: {
+      maxParallelShards: withBelay(
+        '[restarts shards in parallel](../tasks/sharded.md#restart-shards-in-parallel)',
+      ),
+      autoReplaceAfter: row(
+        applied('replaces an unreachable member'),
+        refused('Kubernetes reschedules members itself; remove this field'),
+      ),
+    },
+  },
+  deletionProtection: everywhere('refuses the deletion of the database'),
+  paused: withBelay('Belay makes no changes'),
+  suspend: withBelay('stops the processes and keeps their data'),
+  initialSync: withBelay(
+    '[seeds new members from a snapshot](../tasks/members.md#seed-members-from-a-snapshot)',
+  ),
+  dataSource: withBelay('backup to create the database from'),
+  dataAccess: withBelay('[data access for assistants](../tasks/mcp.md)'),
+  adoption: onlyBelay('[takes over a running replica set](../tasks/kubernetes-adopt.md)'),
+} satisfies Record<string, Row>;
+
+/** The operator applies the fields that it does not forward, or they have no effect on Kubernetes. */
+export const BELAY_FIELDS = {
+  port: everywhere('port of the processes; `net.port` in the options is equivalent'),
+  placement: row(
+    applied('hosts of the members'),
+    noEffect('set affinity or nodeSelector in the pod template'),
+  ),
+  exposure: row(applied('[public routes](../tasks/expose.md)'), noEffect('use spec.externalAccess')),
+  resources: row(
+    applied('CPU and memory of each member'),
+    applied('limits of the database container, unless a pod spec sets them'),
+  ),
+  storage: row(
+    applied('data volume of each member'),
+    applied('size and class of the claims, unless a pod spec sets them'),
+  ),
+  replicaSetName: onlyBelay('name of the replica set, if it differs from that of the resource; immutable'),
+  ...FORWARDED_FIELDS,
+} satisfies Record<string, Row>;
