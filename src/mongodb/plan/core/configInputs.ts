@@ -4,6 +4,7 @@ import { TLS_MODES, type TlsMode } from '../../../model/index.ts';
 import { cacheGb } from '../../../model/mongodb/cacheSize.ts';
 import type { ClusterAuthMode } from '../../../model/mongodb/clusterAuth.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
+import { isSeeding } from './activity/filling.ts';
 import { agentCredentialPhase } from './activity/passwordRotation.ts';
 import { expiryGoal } from './activity/restore.ts';
 import { authModeField, clusterAuthModeOf } from './clusterAuth.ts';
@@ -152,7 +153,7 @@ export function configServerList(state: Pick<State, 'members'>): string | null {
       m.place !== undefined ||
       m.resync !== undefined ||
       // A member stays listed while its runtime is recreated on its volume.
-      ((m.stage !== 'planned' || m.volumeId !== null) && m.stage !== 'syncing' && m.seed === undefined),
+      ((m.stage !== 'planned' || m.volumeId !== null) && m.stage !== 'syncing' && !isSeeding(m)),
   );
   const hosts = settled.map(memberHost).filter((h) => h !== null);
   const name = servers[0]?.replicaSet;

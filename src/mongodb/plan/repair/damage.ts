@@ -2,6 +2,7 @@
 
 import { equalValues } from '../../../base/equal.ts';
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { isGettingNewData } from '../core/activity/filling.ts';
 import { hasExpired } from '../core/certificates/need.ts';
 import { peerInContact } from '../core/damage.ts';
 import { isOutsideSet, isStopping, type MemberView, primaryOf } from '../core/interpret.ts';
@@ -59,8 +60,8 @@ export function frozenProcess(input: Members, view: MemberView, now: Millis): nu
 }
 
 function isExcluded(input: Members, { member, database }: MemberView): boolean {
-  const { stage, excluded, replicaSet, replacement, resync, seed } = member;
-  if (stage === 'syncing' || stage === 'active' || resync?.phase === 'syncing' || seed) return false;
+  const { stage, excluded, replicaSet, replacement } = member;
+  if (stage === 'syncing' || stage === 'active' || isGettingNewData(member)) return false;
   if (excluded) return true;
   if (stage !== 'healthy' || database !== null || replacement !== undefined) return false;
   const ready = input.state.replicaSets.some((set) => set.name === replicaSet && set.stage === 'ready');

@@ -1,6 +1,7 @@
 /** Runs the repairs of single members, and reports the damage that needs a user's decision. */
 
 import { formatDuration } from '../../../base/units.ts';
+import { isSeeding } from '../core/activity/filling.ts';
 import { setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { type MemberView, primaryOf } from '../core/interpret.ts';
@@ -102,7 +103,7 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
         { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
       ),
     );
-  if (member.seed !== undefined) return null;
+  if (isSeeding(member)) return null;
   if (member.resync !== undefined && (member.resync.phase === 'leaving' || !database?.tooStale))
     return wait(
       'OperationInProgress',

@@ -1,5 +1,6 @@
 import { formatDuration } from '../../../base/units.ts';
 import { snapshotMembers } from '../core/activity/backup.ts';
+import { isSeeding } from '../core/activity/filling.ts';
 import { holdsNewShards } from '../core/activity/shardRemoval.ts';
 import type { Decision } from '../core/decisions.ts';
 import {
@@ -61,7 +62,7 @@ function notHealthyYet(
   view: MemberView,
   members: readonly MemberView[],
 ): readonly Decision[] {
-  if (view.database === null || view.member.seed || isHealthy(view, members)) return [];
+  if (view.database === null || isSeeding(view.member) || isHealthy(view, members)) return [];
   const { name, stage } = view.member;
   if (stage === 'removing' && isOutsideSet(input, view.member)) return []; // expected to stop
   const state = stateOf(view) ?? 'unknown';

@@ -5,6 +5,7 @@
  * 3. The primary makes a write. When the member has applied it, the seed ends and the member may get its vote.
  */
 
+import { isGivingUpData } from '../core/activity/filling.ts';
 import { downloadId, seedingWait } from '../core/activity/seeding.ts';
 import { setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
@@ -18,7 +19,7 @@ import {
 } from '../core/interpret.ts';
 import { actOn, backingOff, type Planner, type PlannerInput, verdict } from '../core/planner.ts';
 import { pendingOf } from '../core/state.ts';
-import { isBeingReplaced, memberHost } from '../core/topology.ts';
+import { memberHost } from '../core/topology.ts';
 import { emptyDirectory, nextEpoch } from '../protection/restore/memberData.ts';
 import type { Seed, SeedingStep } from './types.ts';
 import { downloadState, isDownloaded } from './update.ts';
@@ -62,9 +63,7 @@ export function nextStep(input: PlannerInput, view: MemberView): SeedingStep | n
   if ((stale ?? seed) === undefined || desired.suspend || desired.deleting !== null) return null;
   if (facts === null || member.activated === null || pendingOf(state, name) !== null) return null;
   if (stale !== undefined) return { kind: 'cancelDownload', member: name, requestId: stale.requestId };
-  const isLeaving =
-    member.stage === 'removing' || member.resync?.phase === 'leaving' || isBeingReplaced(state, member);
-  return seed === undefined || isLeaving ? null : seedStep(input, view, seed);
+  return seed === undefined || isGivingUpData(state, member) ? null : seedStep(input, view, seed);
 }
 
 function seedStep(input: PlannerInput, view: MemberView, seed: Seed): SeedingStep | null {

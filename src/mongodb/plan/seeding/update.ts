@@ -79,7 +79,7 @@ function follow(input: PlannerInput, view: MemberView, known: Seed): State {
   });
 }
 
-/** The time does not count in which the member has no chance to replicate. */
+/** Restarts the stall timer while the member advances, or while it cannot replicate. */
 function withProgress(input: PlannerInput, view: MemberView, seed: Seed): Seed {
   const { all, now } = input;
   const { progress } = seed;

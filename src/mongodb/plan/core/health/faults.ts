@@ -1,6 +1,8 @@
 /** Finds the cause of a member's fault in the reports of its agent and its peers. */
+
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import type { MemberCause } from '../../../../model/kinds/health.ts';
+import { isSeeding } from '../activity/filling.ts';
 import { isHealthy, isStopping, lagOf, type MemberView, peerReportingDown, stateOf } from '../interpret.ts';
 import { failureOf } from '../memberFailure.ts';
 import { isRouter, memberHost } from '../topology.ts';
@@ -24,7 +26,7 @@ export function causeOf(
   const failure = failureOf(view);
   if (view.facts === null) return failure?.persistent ? failure.cause : 'HostUnreachable';
   if (failure !== null) return failure.cause;
-  if (view.member.seed !== undefined) return 'InitialSync';
+  if (isSeeding(view.member)) return 'InitialSync';
   if (isStopping(view)) return 'Restarting';
   if (view.database === null || stateOf(view) === 'STARTUP') return processCause(view, now);
   if (isRouter(view.member)) return knowsPrimary(set) ? 'ConfigServersUnreachable' : null;

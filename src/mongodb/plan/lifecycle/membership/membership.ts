@@ -1,6 +1,7 @@
 import type { Bytes } from '../../../../base/units.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
 import { lacksUnarchivedOplog } from '../../core/activity/backup.ts';
+import { fillReason, isGivingUpData, isSeeding } from '../../core/activity/filling.ts';
 import { awaitsSeed, seedingWait } from '../../core/activity/seeding.ts';
 import { electableSecondary } from '../../core/availability/peers.ts';
 import { isDamaged } from '../../core/damage.ts';
@@ -33,14 +34,7 @@ import {
 } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { pendingOf } from '../../core/state.ts';
-import {
-  configRow,
-  isBeingReplaced,
-  isReplacement,
-  memberHost,
-  positionOf,
-  wantedMember,
-} from '../../core/topology.ts';
+import { configRow, memberHost, positionOf, wantedMember } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { withJoined } from './horizons.ts';
 import {
@@ -285,19 +279,18 @@ function join(input: PlannerInput, set: ManagedSet, members = set.views): Change
   const joining = members.filter(
     (v) =>
       v.member.stage === 'healthy' &&
-      v.member.resync?.phase !== 'leaving' &&
-      !isBeingReplaced(state, v.member) &&
+      !isGivingUpData(state, v.member) &&
       !awaitsSeed(input.desired, v) &&
       // A member removed by a forced reconfiguration rejoins like a new one.
       (v.database?.initiated === false || stateOf(v) === 'REMOVED') &&
       rowOf(config, v.member) === undefined,
   );
-  const substitute = joining.find((v) => isReplacement(state, v.member));
+  const newMembers = joining.map(({ member }) => member);
   const rows: ConfigMember[] = [];
-  for (const { member } of joining) {
+  for (const member of newMembers) {
     const host = memberHost(member);
     // Clients must not read from a snapshot's old data.
-    const settings = { priority: 0, votes: 0, ...(member.seed && { hidden: true }) } as const;
+    const settings = { priority: 0, votes: 0, ...(isSeeding(member) && { hidden: true }) } as const;
     // A manual reconfiguration may have used the index as an id.
     if (host !== null)
       rows.push(withFreeId({ _id: member.index, host, ...settings }, [...set.rows, ...rows]));
@@ -308,14 +301,12 @@ function join(input: PlannerInput, set: ManagedSet, members = set.views): Change
       ? `, by initial sync: ${initialSync.reason}`
       : [],
   );
-  const text = `${joining.map((v) => v.member.name).join(', ')} join without vote and priority${logical ?? ''}`;
+  const text = `${newMembers.map(({ name }) => name).join(', ')} join without vote and priority${logical ?? ''}`;
   return {
     ...changeTo(set, withJoined(input, set.rows, rows), text),
     syncs: true,
-    ...(joining.some((v) => !v.member.seed) && copiesFrom(input.all, config)),
-    because:
-      substitute?.member.replacement?.because ??
-      (joining.some((v) => v.member.resync) ? 'Resyncing' : 'ScaleUp'),
+    ...(!newMembers.every(isSeeding) && copiesFrom(input.all, config)),
+    because: fillReason(state, newMembers),
   };
 }
 
@@ -356,7 +347,7 @@ function wantedRow(
   member: MemberState,
 ): ConfigMember | null {
   const [row, wanted] = [rowOf(set.config, member), wantedMember(state, desired, member)];
-  if (row === undefined || wanted === null || member.seed !== undefined) return null;
+  if (row === undefined || wanted === null || isSeeding(member)) return null;
   const {
     priority,
     votes,
@@ -399,8 +390,8 @@ function promotion(
 
 /** No event triggers the second observation, so it is scheduled. */
 function syncing(input: PlannerInput, view: MemberView): Wait {
-  const { name, caughtUpSince, seed } = view.member;
-  if (seed !== undefined) return seedingWait(input, view);
+  const { name, caughtUpSince } = view.member;
+  if (isSeeding(view.member)) return seedingWait(input, view);
   if (holderOf(input.observed, name) !== null)
     return wait(
       'InitialSync',

@@ -1,6 +1,7 @@
 /** Advances the members' stages from an observation. */
 
 import type { Millis } from '../../../../base/units.ts';
+import { isSeeding } from '../../core/activity/filling.ts';
 import { presentsItsCertificate } from '../../core/certificates/need.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import {
@@ -41,9 +42,9 @@ export function updateStages(state: State, desired: Desired, observed: Observed,
       continue;
     }
     if ((stage === 'reloading' || stage === 'upgrading') && hasRecovered(view, all)) {
-      // A replacement member continues to join; it may already vote.
+      // A replacement or a seeded member continues to join. A replacement may already vote.
       const onItsWay = isRouter(view.member) ? 'healthy' : 'syncing';
-      const back = isReplacement(state, view.member) || view.member.seed ? onItsWay : 'active';
+      const back = isReplacement(state, view.member) || isSeeding(view.member) ? onItsWay : 'active';
       next = withMember(next, view.member.name, {
         stage: back,
         unanswered: [],
@@ -72,8 +73,9 @@ function updateJoining(
   const row = configRowOf(view, all);
   const wanted = wantedMember(state, desired, view.member);
   if (row === null) return state;
-  const { name, stage, caughtUpSince, seed } = view.member;
-  if (seed !== undefined) return stage === 'syncing' ? state : withMember(state, name, { stage: 'syncing' });
+  const { name, stage, caughtUpSince } = view.member;
+  if (isSeeding(view.member))
+    return stage === 'syncing' ? state : withMember(state, name, { stage: 'syncing' });
   // A surplus member counts as active until it can be removed.
   if (wanted === null || (row.votes === wanted.votes && !isReplacement(state, view.member)))
     return withMember(state, name, { stage: 'active', caughtUpSince: null, voteSent: false });
