@@ -12,7 +12,9 @@ import { UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts
 import { Credentials } from '../src/mongodb/effects/core/credentials.ts';
 import { singleCa } from '../src/mongodb/effects/core/databaseCas.ts';
 import { CLUSTER_FINALIZER, USER_FINALIZER } from '../src/mongodb/effects/core/names.ts';
-import { type Desired, desiredFrom, type State, userHash } from '../src/mongodb/plan/index.ts';
+import { userHash } from '../src/mongodb/plan/changes/users/users.ts';
+import type { Desired, State } from '../src/mongodb/plan/core/types.ts';
+import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
 import { openCertificateAuthority } from '../src/security/ca.ts';
 import { readKeyFile } from '../src/security/master-key.ts';
 import { openSecrets } from '../src/security/secrets.ts';

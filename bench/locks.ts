@@ -2,7 +2,7 @@ import type { ObjectChanged } from '../src/engine/informer.ts';
 import type { StoredObject } from '../src/engine/store.ts';
 import type { TaskSpec } from '../src/maintenance/availability/index.ts';
 import { InformerFleet, MaintenanceService } from '../src/maintenance/service/index.ts';
-import type { FreshHealth } from '../src/mongodb/plan/index.ts';
+import type { FreshHealth } from '../src/mongodb/plan/core/freshHealth.ts';
 import { ManualClock } from '../test/support/engine/clock.ts';
 import { quiet } from '../test/support/maintenance/fakeFleet.ts';
 import { taskOf } from '../test/support/maintenance/tasks.ts';

@@ -1,6 +1,8 @@
 /** The cost of one state update and plan, for replica sets of 5 to 50 members. */
 
-import { advance, type Desired, type Observed, plan, type State } from '../src/mongodb/plan/index.ts';
+import type { Desired, Observed, State } from '../src/mongodb/plan/core/types.ts';
+import { plan } from '../src/mongodb/plan/plan.ts';
+import { advance } from '../src/mongodb/plan/updateState.ts';
 import { desired, running, seen } from '../test/support/plan/fixtures.ts';
 import { type BenchResult, compared, measured, median } from './lib.ts';
 

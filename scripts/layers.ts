@@ -183,7 +183,6 @@ export const PLANNER_LAYERS: Layers = [
   ['status/', 'conditions, events, limits of waits, warnings and remedies'],
   ['plan.ts', 'the phases and the order of planners'],
   ['preview/', '`belay plan`'],
-  ['index.ts', 'exports for other modules'],
 ];
 
 export const LAYERS: Readonly<Record<string, Layers>> = {

@@ -15,15 +15,10 @@ import type { Loose } from '../src/model/schema/paths.ts';
 import { schemaAt } from '../src/model/schema/shapes.ts';
 import { Credentials } from '../src/mongodb/effects/core/credentials.ts';
 import { singleCa } from '../src/mongodb/effects/core/databaseCas.ts';
-import {
-  configInputs,
-  type Desired,
-  type DetailedPreview,
-  desiredFrom,
-  detailedPreview,
-  type MemberState,
-  type State,
-} from '../src/mongodb/plan/index.ts';
+import { configInputs } from '../src/mongodb/plan/core/configInputs.ts';
+import type { Desired, MemberState, State } from '../src/mongodb/plan/core/types.ts';
+import { type DetailedPreview, detailedPreview } from '../src/mongodb/plan/preview/preview.ts';
+import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
 import { openCertificateAuthority } from '../src/security/ca.ts';
 import { planDocument } from '../src/server/features/preview/planning.ts';
 import { admit } from '../src/server/objects/admission.ts';

@@ -37,8 +37,10 @@ import {
   observeRestores,
   restoreRequest,
 } from '../src/mongodb/effects/protection/restore/objects.ts';
-import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
+import { initialState } from '../src/mongodb/plan/core/state.ts';
+import { groupsOf } from '../src/mongodb/plan/core/topology.ts';
 import { encryptionProblems } from '../src/mongodb/plan/protection/restore/cloneSpec.ts';
+import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { scheduledDrill } from '../src/server/features/drills/schedule.ts';
 import { admit } from '../src/server/objects/admission.ts';

@@ -4,7 +4,9 @@ import type { Log } from '../base/log.ts';
 import type { Bytes } from '../base/units.ts';
 import type { Agents, HostOperation, Precondition } from '../channel/agents.ts';
 import type { Fence } from '../engine/store.ts';
-import type { MemberSpec, OperationFacts, Placement, ServiceSpec } from '../mongodb/plan/index.ts';
+import type { Placement } from '../mongodb/plan/lifecycle/provisioning/types.ts';
+import type { OperationFacts } from '../protocol/facts.ts';
+import type { MemberSpec, ServiceSpec } from '../protocol/goalConfig.ts';
 import type { Attempt, ResourceRef, RuntimeRef, Started } from './platform.ts';
 import { ServiceCache } from './serviceCache.ts';
 

@@ -10,16 +10,11 @@ import type { Bytes } from '../base/units.ts';
 import type { Precondition } from '../channel/agents.ts';
 import type { Fence } from '../engine/store.ts';
 import type { Capabilities } from '../model/kinds/platforms.ts';
-import type {
-  Desired,
-  MemberSpec,
-  Observed,
-  ObservedHost,
-  OperationFacts,
-  Placement,
-  ServiceFacts,
-} from '../mongodb/plan/index.ts';
+import type { Desired, Observed, ObservedHost } from '../mongodb/plan/core/types.ts';
+import type { Placement } from '../mongodb/plan/lifecycle/provisioning/types.ts';
 import type { RouteRequest } from '../protocol/exposure.ts';
+import type { OperationFacts, ServiceFacts } from '../protocol/facts.ts';
+import type { MemberSpec } from '../protocol/goalConfig.ts';
 
 export interface Attempt {
   /** Idempotency key: starting a step twice is one operation. */

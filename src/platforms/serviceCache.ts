@@ -4,7 +4,7 @@ import type { Log } from '../base/log.ts';
 import { MINUTE, type Millis, SECOND } from '../base/units.ts';
 import { OBSERVATION_LIMIT, within } from '../base/within.ts';
 import type { Agents } from '../channel/agents.ts';
-import type { ServiceFacts } from '../mongodb/plan/index.ts';
+import type { ServiceFacts } from '../protocol/facts.ts';
 
 /** Bounds staleness if an invalidation is lost. */
 const TTL: Millis = 5 * MINUTE;

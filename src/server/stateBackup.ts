@@ -12,7 +12,7 @@ import { ROLLBACK_SETTING, type Store, type StoredObject } from '../engine/store
 import { isWatched } from '../model/kinds/watch.ts';
 import { OPERATION_FINALIZER } from '../mongodb/effects/core/names.ts';
 import { isRestoreOpen } from '../mongodb/effects/protection/restore/objects.ts';
-import type { State } from '../mongodb/plan/index.ts';
+import type { State } from '../mongodb/plan/core/types.ts';
 import { markRestored } from '../mongodb/plan/repair/restoredState.ts';
 import { syncFolder } from '../security/files.ts';
 import type { MasterKey } from '../security/seal.ts';

@@ -9,7 +9,7 @@ import type { Informer } from '../engine/informer.ts';
 import type { Store } from '../engine/store.ts';
 import { isKind } from '../engine/store.ts';
 import { isDnsLabel, isDnsName } from '../model/schema/network.ts';
-import { knownStatus } from '../mongodb/plan/index.ts';
+import { knownStatus } from '../mongodb/plan/status/status.ts';
 import { isSecureUrl } from '../platforms/zerops/api.ts';
 import { agentArtifact } from '../platforms/zerops/artifact.ts';
 import type { Enrollment } from '../platforms/zerops/deploy.ts';

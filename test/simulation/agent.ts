@@ -18,17 +18,10 @@ import { FenceGate } from '../../src/channel/fence.ts';
 import { LAG_CONFIRM } from '../../src/driver/lag.ts';
 import type { Fence } from '../../src/engine/store.ts';
 import { seriesOf } from '../../src/model/index.ts';
-import type {
-  CommandOutcome,
-  DatabaseFacts,
-  MemberCommand,
-  MemberFacts,
-  MemberGoalConfig,
-  OperationFacts,
-  ServiceFacts,
-} from '../../src/mongodb/plan/index.ts';
 import { type BackupCommand, isBackupCommand } from '../../src/protocol/backups.ts';
 import type { ExternalCommand } from '../../src/protocol/external.ts';
+import type { DatabaseFacts, MemberFacts, OperationFacts, ServiceFacts } from '../../src/protocol/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
 import { OBSERVE_TIMEOUT } from '../../src/system/clock.ts';
 import { quiet as log } from '../support/channel/facts.ts';
 import { runExternal } from './adoption/inspection.ts';

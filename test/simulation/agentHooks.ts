@@ -2,7 +2,8 @@ import type { ServiceRecord } from '../../src/agent/core/host/inventory.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { HostOperation } from '../../src/channel/agents.ts';
 import type { Fence } from '../../src/engine/store.ts';
-import type { MemberCommand, MemberGoalConfig, OperationFacts } from '../../src/mongodb/plan/index.ts';
+import type { OperationFacts } from '../../src/protocol/facts.ts';
+import type { MemberCommand, MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
 import type { Machine, Run } from './machine.ts';
 import type { OperationFaults } from './operations.ts';
 

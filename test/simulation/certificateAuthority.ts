@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import type { Clock } from '../../src/base/clock.ts';
 import { secret } from '../../src/base/secret.ts';
 import { DAY, type Millis } from '../../src/base/units.ts';
-import { CERTIFICATE_RENEWAL } from '../../src/mongodb/plan/index.ts';
+import { CERTIFICATE_RENEWAL } from '../../src/mongodb/plan/core/limits.ts';
 import type {
   CertificateAuthority,
   CertificateRequest,

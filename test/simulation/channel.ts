@@ -18,16 +18,9 @@ import type {
   Precondition,
 } from '../../src/channel/agents.ts';
 import type { Fence } from '../../src/engine/store.ts';
-import type {
-  CommandOutcome,
-  HostFacts,
-  MemberCommand,
-  MemberFacts,
-  MemberGoalConfig,
-  OperationFacts,
-  ServiceFacts,
-} from '../../src/mongodb/plan/index.ts';
 import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../../src/protocol/external.ts';
+import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../../src/protocol/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
 import type { StorageCommand, StorageResult } from '../../src/protocol/storageCommands.ts';
 import { inspect } from './adoption/inspection.ts';
 import type { Agent, MemberItem } from './agent.ts';

@@ -8,13 +8,8 @@ import { refused, whenStale } from '../../src/agent/core/database/refusals.ts';
 import { isInstalled, termOf } from '../../src/agent/features/commands/members.ts';
 import { sameRefs, sameRole } from '../../src/agent/features/commands/users.ts';
 import { Secret } from '../../src/base/secret.ts';
-import type {
-  CommandOutcome,
-  Login,
-  ManagedUser,
-  MemberCommand,
-  ReplSetConfig,
-} from '../../src/mongodb/plan/index.ts';
+import type { ReplSetConfig } from '../../src/protocol/facts.ts';
+import type { CommandOutcome, Login, ManagedUser, MemberCommand } from '../../src/protocol/goalConfig.ts';
 import type { Change, StoredUser } from './data.ts';
 import { switchover } from './extended/switchover.ts';
 import type { Answer, Mongod } from './mongod.ts';

@@ -9,7 +9,7 @@ import {
   type Position,
   reached,
 } from '../../simulator/src/member/optime.ts';
-import type { ManagedRole, ManagedUser } from '../../src/mongodb/plan/index.ts';
+import type { ManagedRole, ManagedUser } from '../../src/protocol/goalConfig.ts';
 import { applyChunk, type Held } from './chunks.ts';
 
 /** The change in one oplog entry. */

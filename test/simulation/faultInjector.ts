@@ -3,7 +3,7 @@ import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 import type { HostOperation } from '../../src/channel/agents.ts';
 import type { Batch, JournalIntent } from '../../src/engine/store.ts';
-import type { ReplSetConfig } from '../../src/mongodb/plan/index.ts';
+import type { ReplSetConfig } from '../../src/protocol/facts.ts';
 import type { RequestFaults } from './channel.ts';
 import type { ControlPlane } from './controlPlane.ts';
 import type { FaultModel } from './faultModel.ts';

@@ -5,7 +5,7 @@ import { compareOpTimes } from '../../simulator/src/member/optime.ts';
 import type { ServiceRecord } from '../../src/agent/core/host/inventory.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import type { MongoDBSpec, MongoDBStatus } from '../../src/model/index.ts';
-import type { OwnerMarker } from '../../src/mongodb/plan/index.ts';
+import type { OwnerMarker } from '../../src/protocol/facts.ts';
 import type { Machine, Run } from './machine.ts';
 import type { Mongod } from './mongod.ts';
 import type { Router } from './router.ts';

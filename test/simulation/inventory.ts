@@ -1,6 +1,6 @@
 /** The services and volumes on a simulated host's disk. */
 import type { ServiceRecord } from '../../src/agent/core/host/inventory.ts';
-import type { ServiceFacts } from '../../src/mongodb/plan/index.ts';
+import type { ServiceFacts } from '../../src/protocol/facts.ts';
 import type { Machine } from './machine.ts';
 
 export function servicesOn({ disk, name }: Machine): readonly ServiceFacts[] {

@@ -5,7 +5,8 @@ import type { Entry } from '../../src/agent/features/hostOperations/operationJou
 import { BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import { GIB } from '../../src/base/units.ts';
-import type { HostFacts, MemberFacts, MemberGoalConfig } from '../../src/mongodb/plan/index.ts';
+import type { HostFacts, MemberFacts } from '../../src/protocol/facts.ts';
+import type { MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
 import { Agent, EXTENDED_FEATURES } from './agent.ts';
 import type { AgentHooks } from './agentHooks.ts';
 import type { DataDirectory } from './data.ts';

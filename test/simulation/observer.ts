@@ -8,13 +8,12 @@ import { type Millis, SECOND } from '../../src/base/units.ts';
 import { type LagMemory, settleLag } from '../../src/driver/lag.ts';
 import type {
   DatabaseFacts,
-  Login,
-  MemberGoalConfig,
   MemberStateName,
   PeerFacts,
+  ReplicationFacts,
   ReplSetConfig,
-} from '../../src/mongodb/plan/index.ts';
-import type { ReplicationFacts } from '../../src/protocol/facts.ts';
+} from '../../src/protocol/facts.ts';
+import type { Login, MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
 import type { Mongod } from './mongod.ts';
 
 /** The lags of earlier observations, which suppress the noise of an idle set. */

@@ -2,15 +2,13 @@
 
 import { refused } from '../../src/agent/core/database/refusals.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
-import {
-  type CommandOutcome,
-  type DatabaseFacts,
-  type Login,
-  type MemberCommand,
-  type MemberGoalConfig,
-  ROUTER_UNREACHED,
-  type RouterFacts,
-} from '../../src/mongodb/plan/index.ts';
+import { type DatabaseFacts, ROUTER_UNREACHED, type RouterFacts } from '../../src/protocol/facts.ts';
+import type {
+  CommandOutcome,
+  Login,
+  MemberCommand,
+  MemberGoalConfig,
+} from '../../src/protocol/goalConfig.ts';
 import { shardsOf } from './chunks.ts';
 import { byServer, type CommandContext, done, login, noServer, runCommand, unknown } from './commands.ts';
 import { majorOf } from './majorOf.ts';

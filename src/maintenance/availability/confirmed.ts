@@ -1,5 +1,5 @@
 /** Combines a database's status with an observation made for one lock request. */
-import type { FreshHealth } from '../../mongodb/plan/index.ts';
+import type { FreshHealth } from '../../mongodb/plan/core/freshHealth.ts';
 import type { FleetSpec, NodeSpec, ReplicaSetSpec, SetMemberSpec } from './fleetSpec.ts';
 
 /** By member name. Members that did not respond are missing. */

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { FakeFleet, fakeReplicaSet, quiet } from '../../../test/support/maintenance/fakeFleet.ts';
 import { HOSTS, host, member, stage, states, task } from '../../../test/support/maintenance/stage.ts';
-import type { FreshHealth } from '../../mongodb/plan/index.ts';
+import type { FreshHealth } from '../../mongodb/plan/core/freshHealth.ts';
 import { Confirmation, Unconfirmed } from './confirmation.ts';
 import { LiveFleet } from './fleet.ts';
 import { CONFIRMATION_AGE, CONFIRMATION_ROUNDS } from './limits.ts';

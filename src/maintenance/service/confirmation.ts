@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
-import type { FreshHealth } from '../../mongodb/plan/index.ts';
+import type { FreshHealth } from '../../mongodb/plan/core/freshHealth.ts';
 import { type Action, confirmedPart, type Fleet, type FleetSpec, resolve } from '../availability/index.ts';
 import type { LiveFleet } from './fleet.ts';
 import { CONFIRMATION_AGE, CONFIRMATION_ROUNDS, OBSERVED_AT_ONCE } from './limits.ts';

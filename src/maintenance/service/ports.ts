@@ -1,5 +1,5 @@
 import type { Millis } from '../../base/units.ts';
-import type { FreshHealth } from '../../mongodb/plan/index.ts';
+import type { FreshHealth } from '../../mongodb/plan/core/freshHealth.ts';
 import type { FleetSpec, RequestedStepDown } from '../availability/index.ts';
 
 /** Supplies the fleet as one part per topology, database or host. */

@@ -6,7 +6,7 @@ import type { Informer, ObjectChanged } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { timingFrom } from '../../model/kinds/timing.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { type FreshHealth, freshHealth } from '../../mongodb/plan/index.ts';
+import { type FreshHealth, freshHealth } from '../../mongodb/plan/core/freshHealth.ts';
 import { type FleetSpec, healthUntil, managedFleet, topologyFleet } from '../availability/index.ts';
 import type { FleetSource } from './ports.ts';
 

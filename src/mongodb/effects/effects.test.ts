@@ -7,7 +7,7 @@ import { BelayError } from '../../base/error.ts';
 import type { Precondition } from '../../channel/agents.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import type { Platform } from '../../platforms/platform.ts';
-import type { Step } from '../plan/index.ts';
+import type { Step } from '../plan/core/decisions.ts';
 
 describe('what is asked of a database', () => {
   test('S3 S13 a primary gets time for its heir to catch up, stays away for a while, and is never forced', async () => {

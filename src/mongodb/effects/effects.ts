@@ -3,7 +3,9 @@
 import { BelayError } from '../../base/error.ts';
 import type { Subject } from '../../engine/provider.ts';
 import type { Fence } from '../../engine/store.ts';
-import { type Desired, isInfrastructure, type State, type Step } from '../plan/index.ts';
+import type { Step } from '../plan/core/decisions.ts';
+import { isInfrastructure } from '../plan/core/state.ts';
+import type { Desired, State } from '../plan/core/types.ts';
 import { BALANCER_EFFECTS } from './changes/balancer/steps.ts';
 import { EXPOSURE_EFFECTS } from './changes/exposure/steps.ts';
 import { ROLLOUT_EFFECTS } from './changes/rollout/steps.ts';

@@ -4,7 +4,11 @@ import { admitted, replicaSet } from '../../../test/support/effects/rig.ts';
 import { placed } from '../../../test/support/effects/steps.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
-import { desiredFrom, initialState, type State, type Step, startStep } from '../plan/index.ts';
+import type { Step } from '../plan/core/decisions.ts';
+import { initialState } from '../plan/core/state.ts';
+import type { State } from '../plan/core/types.ts';
+import { desiredFrom } from '../plan/spec/desired.ts';
+import { startStep } from '../plan/steps.ts';
 import { lockPriority, type MongoDBDeps, mongodbProvider } from './mongodb.ts';
 import type { Observation } from './observe.ts';
 

@@ -10,38 +10,33 @@ import { PLACEMENT_ANNOTATION, placementWarning, risksOf, riskWarning } from '..
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import { withLeavingShards } from '../plan/core/activity/shardRemoval.ts';
-import {
-  advance,
-  applyOutcome,
-  cancelStep,
-  type Desired,
-  type Disruption,
-  desiredFrom,
-  disruptionsOf,
-  eventsFor,
-  guard,
-  INTENT_MATCHING,
-  initialState,
-  isInfrastructure,
-  knownStatus,
-  migrateState,
-  operationStatus,
-  type Plan,
-  plan,
-  type State,
-  type Step,
-  type StepResult,
-  startStep,
-  status,
-  targetOf,
-  underWay,
-  views,
-} from '../plan/index.ts';
+import type { Plan, Step, StepResult } from '../plan/core/decisions.ts';
+import { views } from '../plan/core/interpret.ts';
+import { migrateState } from '../plan/core/migrateState.ts';
+import { initialState, isInfrastructure } from '../plan/core/state.ts';
+import type { Disruption } from '../plan/core/stepDefinition.ts';
+import type { Desired, State } from '../plan/core/types.ts';
 import { failureEvents } from '../plan/lifecycle/provisioning/failureEvents.ts';
+import { plan } from '../plan/plan.ts';
 import { withoutBackupSteps } from '../plan/protection/backup/plan.ts';
 import { backupEvents, backupStatuses, backupWarnings } from '../plan/protection/backup/status.ts';
 import { drillSummary } from '../plan/protection/drill/summary.ts';
+import { desiredFrom } from '../plan/spec/desired.ts';
 import { diskReportOf, diskWarnings } from '../plan/status/diskReport.ts';
+import { eventsFor } from '../plan/status/events.ts';
+import { operationStatus } from '../plan/status/operationStatus.ts';
+import { knownStatus, status } from '../plan/status/status.ts';
+import {
+  applyOutcome,
+  cancelStep,
+  disruptionsOf,
+  guard,
+  INTENT_MATCHING,
+  startStep,
+  targetOf,
+  underWay,
+} from '../plan/steps.ts';
+import { advance } from '../plan/updateState.ts';
 import type { UserObject } from './changes/users/userObjects.ts';
 import { userStatus, userWarnings } from './changes/users/userStatus.ts';
 import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './core/names.ts';

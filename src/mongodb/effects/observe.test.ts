@@ -10,7 +10,7 @@ import {
 } from '../../../test/support/effects/rig.ts';
 import { BelayError } from '../../base/error.ts';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import type { State } from '../plan/index.ts';
+import type { State } from '../plan/core/types.ts';
 
 test('A7.1 a host whose agent does not answer is left out after 4 s; the cluster is placed on the others', async () => {
   const rig = makeRig(['db1', 'db2', 'db3', 'db4']);

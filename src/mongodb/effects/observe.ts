@@ -15,16 +15,16 @@ import { preflightsNeeded } from '../plan/changes/rollout/preflight.ts';
 import { isAdopting } from '../plan/core/activity/adoption.ts';
 import { leavingShards } from '../plan/core/activity/shardRemoval.ts';
 import { type MemberView, view } from '../plan/core/interpret.ts';
-import {
-  activeOverride,
-  type Desired,
-  type InMaintenance,
-  type MemberState,
-  type Observed,
-  type ObservedMember,
-  type State,
-  type StepDownRequest,
-} from '../plan/index.ts';
+import type {
+  Desired,
+  InMaintenance,
+  MemberState,
+  Observed,
+  ObservedMember,
+  State,
+  StepDownRequest,
+} from '../plan/core/types.ts';
+import { activeOverride } from '../plan/core/windows.ts';
 import { readPreflights } from './changes/rollout/preflight.ts';
 import { observeDrain } from './changes/shardRemoval/observe.ts';
 import type { SuppliedCertificates } from './changes/tls/supplied.ts';

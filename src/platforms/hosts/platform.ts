@@ -2,7 +2,7 @@ import type { Millis } from '../../base/units.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../engine/informer.ts';
 import { CAPABILITIES, type Capabilities } from '../../model/kinds/platforms.ts';
-import type { ObservedHost } from '../../mongodb/plan/index.ts';
+import type { ObservedHost } from '../../mongodb/plan/core/types.ts';
 import { AgentPlatform, type AgentPlatformDeps } from '../agentPlatform.ts';
 import type { HostQuery, Listing, Platform, PublicRoutes, ServiceQuery } from '../platform.ts';
 import type { ServicesByHost } from '../serviceCache.ts';

@@ -1,7 +1,8 @@
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import type { KubernetesSpec } from '../../model/kinds/kubernetes.ts';
 import { CAPABILITIES, type Capabilities } from '../../model/kinds/platforms.ts';
-import type { MemberSpec, Placement } from '../../mongodb/plan/index.ts';
+import type { Placement } from '../../mongodb/plan/lifecycle/provisioning/types.ts';
+import type { MemberSpec } from '../../protocol/goalConfig.ts';
 import { AgentPlatform } from '../agentPlatform.ts';
 import type { Attempt, HostQuery, Listing, Platform, ServiceQuery, Started } from '../platform.ts';
 import { type Pod, placeInPods } from './placement.ts';

@@ -3,7 +3,7 @@ import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import type { Agents, HostOperation, Precondition } from '../../channel/agents.ts';
-import type { MemberSpec } from '../../mongodb/plan/index.ts';
+import type { MemberSpec } from '../../protocol/goalConfig.ts';
 import type { ResourceRef, RuntimeRef } from '../platform.ts';
 import type { Job } from './jobs.ts';
 import { type ControlPlaneAddress, deployYaml } from './manifests.ts';

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
-import type { ServiceFacts } from '../../mongodb/plan/index.ts';
+import type { ServiceFacts } from '../../protocol/facts.ts';
 import { dataDirectory, hostOf, volumeName } from './names.ts';
 import { type Ownership, readOwnership, readVolumeOwnership } from './ownership.ts';
 import { isChanging, isUsable, type Project } from './project.ts';

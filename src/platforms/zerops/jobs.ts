@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { HOUR, SECOND } from '../../base/units.ts';
 import type { Fence } from '../../engine/store.ts';
-import type { OperationFacts } from '../../mongodb/plan/index.ts';
+import type { OperationFacts } from '../../protocol/facts.ts';
 import type { Attempt, Started } from '../platform.ts';
 import { Project } from './project.ts';
 

@@ -2,7 +2,7 @@
 import { stringify } from 'yaml';
 import { type Bytes, GIB } from '../../base/units.ts';
 import { findBuild, type PreparationCommand, preparationCommands } from '../../model/mongodb/catalog.ts';
-import type { MemberSpec } from '../../mongodb/plan/index.ts';
+import type { MemberSpec } from '../../protocol/goalConfig.ts';
 import type { RuntimeRef } from '../platform.ts';
 import { dataDirectory, runtimeName, volumeName } from './names.ts';
 import { encodeMarker, OWNER_VARIABLE, PORT_VARIABLE } from './ownership.ts';

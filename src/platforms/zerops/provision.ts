@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { BelayError, permanent } from '../../base/error.ts';
 import { type Bytes, GIB } from '../../base/units.ts';
-import type { MemberSpec } from '../../mongodb/plan/index.ts';
+import type { MemberSpec } from '../../protocol/goalConfig.ts';
 import type { ResourceRef } from '../platform.ts';
 import { failureText, ZeropsError } from './api.ts';
 import type { JobResult } from './jobs.ts';

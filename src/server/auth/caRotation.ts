@@ -16,12 +16,12 @@ import type { ObjectMetadata, Store } from '../../engine/store.ts';
 import { DATABASE_CAS } from '../../mongodb/effects/core/names.ts';
 import { watchSealed } from '../../mongodb/effects/core/sealedWatch.ts';
 import {
-  CERTIFICATE_RENEWAL,
   type CertificateHolder,
   holdersOf,
   outdatedHolders,
-  type State,
-} from '../../mongodb/plan/index.ts';
+} from '../../mongodb/plan/changes/tls/caRotation.ts';
+import { CERTIFICATE_RENEWAL } from '../../mongodb/plan/core/limits.ts';
+import type { State } from '../../mongodb/plan/core/types.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 import type { StoredDatabaseCas } from './databaseCas.ts';
 

@@ -23,7 +23,7 @@ import {
   DRILL_FINALIZER,
   USER_FINALIZER,
 } from '../../mongodb/effects/core/names.ts';
-import { fieldChangeWarnings, fieldWarnings, writeStallWarnings } from '../../mongodb/plan/index.ts';
+import { fieldChangeWarnings, fieldWarnings, writeStallWarnings } from '../../mongodb/plan/spec/warnings.ts';
 import { annotationsOf } from './annotations.ts';
 import { memoryProblems } from './memory.ts';
 import { secretProblems } from './secretDocuments.ts';

@@ -5,7 +5,10 @@ import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { inherited, shardSections } from '../../model/kinds/shards.ts';
-import { desiredFrom, groupsOf, knownStatus, type MemberRole } from '../../mongodb/plan/index.ts';
+import { groupsOf } from '../../mongodb/plan/core/topology.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
+import { knownStatus } from '../../mongodb/plan/status/status.ts';
+import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { ApiDeps } from '../deps.ts';
 import { matchesSelector } from './hostSelector.ts';
 

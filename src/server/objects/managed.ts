@@ -7,7 +7,7 @@ import { kubectl } from '../../model/remedies/kubectl.ts';
 import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import { scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
-import { desiredFrom } from '../../mongodb/plan/index.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 
 export const managerOf = (object: StoredObject | null): string | undefined =>
   object?.metadata.annotations[MANAGER_ANNOTATION];

@@ -7,8 +7,10 @@ import { type MongoDBSpec, parseBytes, type Warning } from '../../model/index.ts
 import { overrideSections } from '../../model/kinds/shards.ts';
 import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import type { ComponentKey } from '../../mongodb/plan/core/topology.ts';
-import { desiredFrom, groupsOf, knownStatus } from '../../mongodb/plan/index.ts';
+import { groupsOf } from '../../mongodb/plan/core/topology.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import { MEMORY_PATH, memoryWarnings } from '../../mongodb/plan/status/memory.ts';
+import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../deps.ts';
 import { matchesSelector } from './hostSelector.ts';
 

@@ -2,7 +2,7 @@
 import type { Problem } from '../../base/error.ts';
 import type { Store } from '../../engine/store.ts';
 import { MAX_SHARDS, type MongoDBSpec } from '../../model/index.ts';
-import { clusterOfGroup, groupNames, type NamedSpec, nameClash } from '../../mongodb/plan/index.ts';
+import { clusterOfGroup, groupNames, type NamedSpec, nameClash } from '../../mongodb/plan/spec/nameClash.ts';
 
 export interface PlacedSpec extends NamedSpec {
   readonly namespace: string;

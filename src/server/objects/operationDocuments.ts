@@ -16,13 +16,11 @@ import {
 import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
 import { withLeavingShards } from '../../mongodb/plan/core/activity/shardRemoval.ts';
 import { sameKindOfDomain } from '../../mongodb/plan/core/failureDomains.ts';
-import {
-  desiredFrom,
-  initialState,
-  migrateState,
-  operationIdle,
-  operationRefusal,
-} from '../../mongodb/plan/index.ts';
+import { migrateState } from '../../mongodb/plan/core/migrateState.ts';
+import { initialState } from '../../mongodb/plan/core/state.ts';
+import { operationIdle } from '../../mongodb/plan/lifecycle/removal/suspension.ts';
+import { operationRefusal } from '../../mongodb/plan/operations.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 import { invalid } from './admission.ts';
 import { annotationsOf } from './annotations.ts';

@@ -6,8 +6,9 @@ import { isKind } from '../../engine/store.ts';
 import type { BelayObject, MongoDBSpec } from '../../model/index.ts';
 import { backupKinds, pbmRefusal } from '../../model/mongodb/pbmSupport.ts';
 import { backupKeyOf } from '../../mongodb/effects/protection/restore/objects.ts';
-import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
 import { pbmPolicyRefusal, runningPbm } from '../../mongodb/plan/protection/backup/pbm/pbmVersions.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
+import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../deps.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;

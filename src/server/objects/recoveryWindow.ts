@@ -6,8 +6,9 @@ import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import { WINDOW_FIELD, windowOf, windowStorages } from '../../model/kinds/recoveryWindow.ts';
 import { noPasswordText } from '../../model/kinds/snapshotRules.ts';
 import { isMap, mapAt, textAt } from '../../model/schema/paths.ts';
-import { desiredFrom, groupsOf } from '../../mongodb/plan/index.ts';
+import { groupsOf } from '../../mongodb/plan/core/topology.ts';
 import { stallRefusal } from '../../mongodb/plan/protection/backup/snapshots/snapshots.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 import { keyOf } from './admission.ts';
 

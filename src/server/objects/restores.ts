@@ -18,7 +18,8 @@ import {
   restoreRequest,
   storageKeyOf,
 } from '../../mongodb/effects/protection/restore/objects.ts';
-import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
+import { views } from '../../mongodb/plan/core/interpret.ts';
+import { initialState } from '../../mongodb/plan/core/state.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
 import { type RestoreProblem, restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
 import { encryptionProblems } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
@@ -26,6 +27,7 @@ import { acceptRestore } from '../../mongodb/plan/protection/restore/method.ts';
 import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
 import { PREPARING } from '../../mongodb/plan/protection/restore/preparation.ts';
 import type { RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 import { recheckedBackup } from './missingBackups.ts';
 import { sceneOf } from './operationDocuments.ts';

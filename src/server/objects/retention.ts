@@ -2,8 +2,9 @@ import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { desiredFrom, views } from '../../mongodb/plan/index.ts';
+import { views } from '../../mongodb/plan/core/interpret.ts';
 import { retentionLoss } from '../../mongodb/plan/preview/retention.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 import { sceneOf } from './operationDocuments.ts';
 

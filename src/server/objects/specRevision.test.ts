@@ -4,7 +4,8 @@ import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import { enforcedMechanisms } from '../../model/mongodb/mechanisms.ts';
 import type { Loose } from '../../model/schema/paths.ts';
-import { type Desired, desiredFrom } from '../../mongodb/plan/index.ts';
+import type { Desired } from '../../mongodb/plan/core/types.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import { admit } from './admission.ts';
 
 const SET = { type: 'ReplicaSet', version: '8.0.32-14', members: 3 };

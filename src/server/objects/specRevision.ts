@@ -9,7 +9,8 @@ import {
   hasCurrentRevision,
   REVISION_ANNOTATION,
 } from '../../model/kinds/specRevision.ts';
-import { desiredFrom, groupsOf } from '../../mongodb/plan/index.ts';
+import { groupsOf } from '../../mongodb/plan/core/topology.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 
 interface Revised {
   readonly spec: MongoDBSpec;

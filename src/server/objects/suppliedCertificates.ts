@@ -12,13 +12,10 @@ import { checkMemberIdentity, issuedProblem } from '../../mongodb/effects/change
 import { type ReadSecret, readChains } from '../../mongodb/effects/changes/tls/sources.ts';
 import { isLeaving } from '../../mongodb/effects/changes/tls/supplied.ts';
 import { NAMED_SECRETS, namedSecret } from '../../mongodb/effects/core/names.ts';
-import {
-  type Desired,
-  desiredFrom,
-  initialState,
-  migrateState,
-  type State,
-} from '../../mongodb/plan/index.ts';
+import { migrateState } from '../../mongodb/plan/core/migrateState.ts';
+import { initialState } from '../../mongodb/plan/core/state.ts';
+import type { Desired, State } from '../../mongodb/plan/core/types.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 import { type Admitted, keyOf } from './admission.ts';
 

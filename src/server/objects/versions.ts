@@ -29,7 +29,7 @@ import { kubernetesSchema } from '../../model/kinds/kubernetes.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { cloneIcu } from '../../mongodb/effects/core/collation.ts';
-import { knownStatus } from '../../mongodb/plan/index.ts';
+import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import { podHosts } from '../../platforms/kubernetes/platform.ts';
 import { matchesSelector } from './hostSelector.ts';
 

@@ -6,7 +6,7 @@ import { hostPort } from '../../base/address.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Store } from '../../engine/store.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
-import { knownStatus } from '../../mongodb/plan/index.ts';
+import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import { AgentMonitor } from '../core/agentMonitor.ts';
 import { derivedId } from '../core/records.ts';
 import { ApiError, notFound, parse } from '../features/projects/errors.ts';

@@ -5,7 +5,7 @@ import { listAll } from '../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
-import { knownStatus } from '../../mongodb/plan/index.ts';
+import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import type { ProcessAddress, Project } from '../features/projects/projects.ts';
 import { managerOf } from '../objects/managed.ts';
 import { hasNewSource } from '../objects/restores.ts';

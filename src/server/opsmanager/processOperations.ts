@@ -6,7 +6,7 @@ import type { StoredObject } from '../../engine/store.ts';
 import type { OperationSpec } from '../../model/index.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
-import { operationRefusal } from '../../mongodb/plan/index.ts';
+import { operationRefusal } from '../../mongodb/plan/operations.ts';
 import { derivedId, ignoring } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
 import { createOperation } from '../features/operations/service.ts';

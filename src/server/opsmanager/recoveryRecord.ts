@@ -14,7 +14,7 @@ import type { Store, StoredObject } from '../../engine/store.ts';
 import { clusterSecrets, databaseCaSecrets, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { isRestoreOpen } from '../../mongodb/effects/protection/restore/objects.ts';
-import type { State } from '../../mongodb/plan/index.ts';
+import type { State } from '../../mongodb/plan/core/types.ts';
 import { keptBy } from '../../mongodb/plan/protection/restore/state.ts';
 import { markRestored } from '../../mongodb/plan/repair/restoredState.ts';
 import type { MasterKey } from '../../security/seal.ts';

@@ -15,8 +15,8 @@ import {
 import type { Health } from '../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
-import { knownStatus } from '../../mongodb/plan/index.ts';
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
+import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { ProcessAddress, Project } from '../features/projects/projects.ts';
 import { isSuspendedOutsideConfig } from '../features/projects/suspension.ts';

@@ -8,7 +8,7 @@
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import type { Operation } from '../../../src/model/index.ts';
-import type { State } from '../../../src/mongodb/plan/index.ts';
+import type { State } from '../../../src/mongodb/plan/core/types.ts';
 import {
   clusterByUid,
   clusterNamed,

@@ -1,5 +1,5 @@
 /** S13: No disruptive step is sent without a lock on its member, and the locks of a replica set leave it a majority. */
-import { disruptionsOf } from '../../../src/mongodb/plan/index.ts';
+import { disruptionsOf } from '../../../src/mongodb/plan/steps.ts';
 import { groupOf, membersOf, quorumOf } from '../groundTruth.ts';
 import { type Checker, isStopAllowed } from '../runContext.ts';
 

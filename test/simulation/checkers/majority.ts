@@ -5,7 +5,8 @@
  * count. When a control plane sends the step, it is checked against the reports that this control plane has received.
  */
 import { type Millis, SECOND } from '../../../src/base/units.ts';
-import type { State, Step } from '../../../src/mongodb/plan/index.ts';
+import type { Step } from '../../../src/mongodb/plan/core/decisions.ts';
+import type { State } from '../../../src/mongodb/plan/core/types.ts';
 import type { AgentEffect } from '../agentHooks.ts';
 import type { ControlPlane } from '../controlPlane.ts';
 import { groupOf, objectsOf, type Part, partOf, quorumOf, setsOf } from '../groundTruth.ts';

@@ -1,7 +1,7 @@
 /** A8.2: An upgrade takes the config servers, the shards and the routers in that order. Unregistered shards are exempt. */
 
 import type { StoredObject } from '../../../src/engine/store.ts';
-import type { ServiceSpec } from '../../../src/mongodb/plan/index.ts';
+import type { ServiceSpec } from '../../../src/protocol/goalConfig.ts';
 import {
   clusterByUid,
   configOf,

@@ -3,7 +3,8 @@
  * change. No such wave begins while a restarted member has not returned, or a mongod has been down for long enough to know.
  */
 import { type Millis, SECOND } from '../../../src/base/units.ts';
-import type { Desired, MemberGoalConfig, MemberState, State } from '../../../src/mongodb/plan/index.ts';
+import type { Desired, MemberState, State } from '../../../src/mongodb/plan/core/types.ts';
+import type { MemberGoalConfig } from '../../../src/protocol/goalConfig.ts';
 import { membersOf, objectsOf } from '../groundTruth.ts';
 import type { Checker } from '../runContext.ts';
 

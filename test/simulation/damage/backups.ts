@@ -4,7 +4,6 @@ import { BelayError } from '../../../src/base/error.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { Agents, MemberRef } from '../../../src/channel/agents.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
-import type { CommandOutcome, MemberCommand } from '../../../src/mongodb/plan/index.ts';
 import type { BackupInfo } from '../../../src/protocol/backupInfo.ts';
 import {
   type BackupCommand,
@@ -14,6 +13,7 @@ import {
   type BackupJobReport,
   isBackupCommand,
 } from '../../../src/protocol/backups.ts';
+import type { CommandOutcome, MemberCommand } from '../../../src/protocol/goalConfig.ts';
 import { storageLocation } from '../../../src/protocol/storage.ts';
 import { done, noServer } from '../commands.ts';
 import { mongodOf, objectsOf, primaryOf, setsOf } from '../groundTruth.ts';

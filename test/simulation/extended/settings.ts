@@ -3,7 +3,7 @@
 import type { Supervisor } from '../../../src/agent/core/process/supervisor.ts';
 import { refusedHere } from '../../../src/agent/features/commands/localRefusals.ts';
 import { settingsChange } from '../../../src/model/mongodb/runtimeSettings.ts';
-import type { CommandOutcome, MemberGoalConfig } from '../../../src/mongodb/plan/index.ts';
+import type { CommandOutcome, MemberGoalConfig } from '../../../src/protocol/goalConfig.ts';
 import {
   type ApplySettingsCommand,
   RESTART_REQUIRED,

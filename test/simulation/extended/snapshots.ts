@@ -8,7 +8,6 @@ import { refusedHere } from '../../../src/agent/features/commands/localRefusals.
 import { needOf } from '../../../src/agent/features/snapshot/lockWatch.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
-import type { CommandOutcome } from '../../../src/mongodb/plan/index.ts';
 import type { BackupInfo } from '../../../src/protocol/backupInfo.ts';
 import type {
   BackupCommand,
@@ -17,6 +16,7 @@ import type {
   BackupJob,
   BackupJobReport,
 } from '../../../src/protocol/backups.ts';
+import type { CommandOutcome } from '../../../src/protocol/goalConfig.ts';
 import type { SnapshotJob, SnapshotProgress } from '../../../src/protocol/snapshot.ts';
 import { storageLocation } from '../../../src/protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../../src/protocol/storageCommands.ts';

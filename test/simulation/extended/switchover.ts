@@ -1,7 +1,7 @@
 /** A model of the agent's `switchover`: it freezes the other candidates, steps the primary down and calls an election. */
 import type { Command } from '../../../simulator/src/member/index.ts';
 import { refusedHere } from '../../../src/agent/features/commands/localRefusals.ts';
-import type { CommandOutcome, MemberCommand } from '../../../src/mongodb/plan/index.ts';
+import type { CommandOutcome, MemberCommand } from '../../../src/protocol/goalConfig.ts';
 import { byServer, type CommandContext, done, noServer, unknown } from '../commands.ts';
 import type { Answer } from '../mongod.ts';
 

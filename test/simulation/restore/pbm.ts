@@ -2,8 +2,9 @@
 import { BelayError } from '../../../src/base/error.ts';
 import type { Rng } from '../../../src/base/rng.ts';
 import type { AgentChange, Agents, HostReport, MemberRef } from '../../../src/channel/agents.ts';
-import type { CommandOutcome, MemberCommand, MemberFacts } from '../../../src/mongodb/plan/index.ts';
 import type { BackupFacts, BackupGoal, BackupJob, BackupJobReport } from '../../../src/protocol/backups.ts';
+import type { MemberFacts } from '../../../src/protocol/facts.ts';
+import type { CommandOutcome, MemberCommand } from '../../../src/protocol/goalConfig.ts';
 import { storageLocation } from '../../../src/protocol/storage.ts';
 import { groupOf } from '../groundTruth.ts';
 import type { Simulation } from '../simulation.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { MINUTE } from '../../../src/base/units.ts';
-import type { State } from '../../../src/mongodb/plan/index.ts';
+import type { State } from '../../../src/mongodb/plan/core/types.ts';
 import { markRestored } from '../../../src/mongodb/plan/repair/restoredState.ts';
 import { objectsOf } from '../groundTruth.ts';
 import { BAD_OPTION } from '../process.ts';

@@ -11,18 +11,12 @@ import { singleCa } from '../../../src/mongodb/effects/core/databaseCas.ts';
 import { perform } from '../../../src/mongodb/effects/effects.ts';
 import type { Observation } from '../../../src/mongodb/effects/observe.ts';
 import { BackupIndex } from '../../../src/mongodb/effects/protection/backup/catalog/objects.ts';
-import {
-  type CommandOutcome,
-  type Desired,
-  desiredFrom,
-  initialState,
-  type MemberCommand,
-  type MemberGoalConfig,
-  type MemberState,
-  type State,
-  type Step,
-} from '../../../src/mongodb/plan/index.ts';
+import type { Step } from '../../../src/mongodb/plan/core/decisions.ts';
+import { initialState } from '../../../src/mongodb/plan/core/state.ts';
+import type { Desired, MemberState, State } from '../../../src/mongodb/plan/core/types.ts';
+import { desiredFrom } from '../../../src/mongodb/plan/spec/desired.ts';
 import type { Platform } from '../../../src/platforms/platform.ts';
+import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../../src/protocol/goalConfig.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';
 import { masterKeyFrom } from '../../../src/security/seal.ts';
 import { openSecrets } from '../../../src/security/secrets.ts';

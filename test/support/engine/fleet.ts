@@ -18,14 +18,8 @@ import type {
   Precondition,
 } from '../../../src/channel/agents.ts';
 import type { Fence } from '../../../src/engine/store.ts';
-import type {
-  CommandOutcome,
-  MemberCommand,
-  MemberFacts,
-  MemberGoalConfig,
-  OperationFacts,
-  ServiceFacts,
-} from '../../../src/mongodb/plan/index.ts';
+import type { MemberFacts, OperationFacts, ServiceFacts } from '../../../src/protocol/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../../src/protocol/goalConfig.ts';
 import type { Agent, MemberItem } from '../../simulation/agent.ts';
 import type { AgentHooks } from '../../simulation/agentHooks.ts';
 import type { StoredUser } from '../../simulation/data.ts';

@@ -1,19 +1,11 @@
 /** A healthy replica set or sharded cluster with PBM set up, for tests of the backup planner. */
 import { DAY, MINUTE } from '../../../src/base/units.ts';
+import type { Plan, Step } from '../../../src/mongodb/plan/core/decisions.ts';
+import { views } from '../../../src/mongodb/plan/core/interpret.ts';
 import type { PlannerInput } from '../../../src/mongodb/plan/core/planner.ts';
 import { initialState } from '../../../src/mongodb/plan/core/state.ts';
-import {
-  advance,
-  applyOutcome,
-  type Desired,
-  type Observed,
-  type Plan,
-  plan,
-  type State,
-  type Step,
-  startStep,
-  views,
-} from '../../../src/mongodb/plan/index.ts';
+import type { Desired, Observed, State } from '../../../src/mongodb/plan/core/types.ts';
+import { plan } from '../../../src/mongodb/plan/plan.ts';
 import { type DetailedPreview, detailedPreview } from '../../../src/mongodb/plan/preview/preview.ts';
 import { timeText } from '../../../src/mongodb/plan/protection/backup/catalog/backups.ts';
 import { expiredBackups } from '../../../src/mongodb/plan/protection/backup/catalog/retention.ts';
@@ -25,6 +17,8 @@ import type {
   DesiredBackup,
   ObservedStorage,
 } from '../../../src/mongodb/plan/protection/backup/types.ts';
+import { applyOutcome, startStep } from '../../../src/mongodb/plan/steps.ts';
+import { advance } from '../../../src/mongodb/plan/updateState.ts';
 import type { BackupFacts, BackupJobReport } from '../../../src/protocol/backups.ts';
 import type { VolumeFacts } from '../../../src/protocol/facts.ts';
 import type { Feature } from '../../../src/protocol/features.ts';

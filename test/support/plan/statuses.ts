@@ -3,7 +3,8 @@ import { DAY } from '../../../src/base/units.ts';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../../src/mongodb/plan/core/types.ts';
-import { plan, status } from '../../../src/mongodb/plan/index.ts';
+import { plan } from '../../../src/mongodb/plan/plan.ts';
+import { status } from '../../../src/mongodb/plan/status/status.ts';
 import type { MemberFacts, MemberStateName, ReplicationFacts } from '../../../src/protocol/facts.ts';
 import { desired, facts, host, observed, running } from './fixtures.ts';
 

@@ -4,16 +4,12 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { assert, expect, test } from 'vitest';
 import { secret } from '../../../src/base/secret.ts';
-import {
-  type Desired,
-  initialState,
-  type MemberGoalConfig,
-  type MemberSpec,
-  type OperationFacts,
-  type Placement,
-  type ServiceFacts,
-} from '../../../src/mongodb/plan/index.ts';
+import { initialState } from '../../../src/mongodb/plan/core/state.ts';
+import type { Desired } from '../../../src/mongodb/plan/core/types.ts';
+import type { Placement } from '../../../src/mongodb/plan/lifecycle/provisioning/types.ts';
 import type { Attempt, Platform, ResourceRef, RuntimeRef, Started } from '../../../src/platforms/platform.ts';
+import type { OperationFacts, ServiceFacts } from '../../../src/protocol/facts.ts';
+import type { MemberGoalConfig, MemberSpec } from '../../../src/protocol/goalConfig.ts';
 import { MONGODB_8 } from '../mongodb.ts';
 import { desired, observed } from '../plan/fixtures.ts';
 import { finished, type Site, WAIT } from './site.ts';

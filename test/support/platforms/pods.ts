@@ -10,8 +10,9 @@ import type { RunningAgent } from '../../../src/agent/agent.ts';
 import { asBelayError } from '../../../src/base/error.ts';
 import { ok } from '../../../src/base/result.ts';
 import type { HostOperation } from '../../../src/channel/agents.ts';
-import type { MemberSpec, OperationFacts, ServiceFacts } from '../../../src/mongodb/plan/index.ts';
 import type { Attempt, Platform, ResourceRef, Started } from '../../../src/platforms/platform.ts';
+import type { OperationFacts, ServiceFacts } from '../../../src/protocol/facts.ts';
+import type { MemberSpec } from '../../../src/protocol/goalConfig.ts';
 import { freePort } from '../engine/freePort.ts';
 import { finished, type Site, WAIT } from './site.ts';
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { vi } from 'vitest';
 import { type RunningAgent, runAgent } from '../../../src/agent/agent.ts';
 import { HOUR } from '../../../src/base/units.ts';
-import type { OperationFacts } from '../../../src/mongodb/plan/index.ts';
 import type { Platforms } from '../../../src/platforms/platform.ts';
+import type { OperationFacts } from '../../../src/protocol/facts.ts';
 import { masterKeyFrom } from '../../../src/security/seal.ts';
 import {
   type ControlPlane,

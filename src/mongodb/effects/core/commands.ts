@@ -1,6 +1,7 @@
 /** Runs commands on a member and converts the replies to outcomes. */
 import { unreachable } from '../../../base/error.ts';
-import type { CommandOutcome, Login, MemberCommand, StepOutcome } from '../../plan/index.ts';
+import type { CommandOutcome, Login, MemberCommand } from '../../../protocol/goalConfig.ts';
+import type { StepOutcome } from '../../plan/core/decisions.ts';
 import type { Effect } from './effect.ts';
 import type { SystemUsername } from './systemUsers.ts';
 import { COMMAND_LIMIT } from './within.ts';

@@ -2,7 +2,9 @@ import { expect, test } from 'vitest';
 import { admitted, replicaSet } from '../../../../test/support/effects/rig.ts';
 import { secret } from '../../../base/secret.ts';
 import type { MongoDBSpec } from '../../../model/index.ts';
-import { type Desired, desiredFrom, initialState, type State } from '../../plan/index.ts';
+import { initialState } from '../../plan/core/state.ts';
+import type { Desired, State } from '../../plan/core/types.ts';
+import { desiredFrom } from '../../plan/spec/desired.ts';
 import { encodeUserInfo, userConnectionString } from './connection.ts';
 
 const spec = admitted('MongoDB', 'orders', replicaSet({ members: 1 })) as MongoDBSpec;

@@ -1,7 +1,8 @@
 /** Connection strings with credentials. */
 import { type Secret, secret } from '../../../base/secret.ts';
 import { EXTERNAL_DB } from '../../../model/index.ts';
-import { connectionString, type Desired, type State } from '../../plan/index.ts';
+import { connectionString } from '../../plan/core/topology.ts';
+import type { Desired, State } from '../../plan/core/types.ts';
 
 export interface ConnectionUser {
   readonly username: string;

@@ -12,18 +12,14 @@ import { DAY, type Millis } from '../../../base/units.ts';
 import { isDnsName, SYSTEM_USERNAMES } from '../../../model/index.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
 import { parseKeyfile, renderKeyfile } from '../../../model/mongodb/keyfile.ts';
+import type { OwnerMarker } from '../../../protocol/facts.ts';
+import type { Login } from '../../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../../protocol/trust.ts';
 import type { CertificateAuthority, Secrets } from '../../../security/types.ts';
 import { requiredNames } from '../../plan/changes/tls/names.ts';
 import { IMPORTED_KEY, ORIGINAL_KEY } from '../../plan/core/keyIds.ts';
-import {
-  type AssignedCertificate,
-  type Desired,
-  type Login,
-  type MemberState,
-  type OwnerMarker,
-  serviceHostname,
-} from '../../plan/index.ts';
+import { serviceHostname } from '../../plan/core/topology.ts';
+import type { AssignedCertificate, Desired, MemberState } from '../../plan/core/types.ts';
 import type { DatabaseCas } from './databaseCas.ts';
 import {
   clusterSecrets,

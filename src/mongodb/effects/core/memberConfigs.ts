@@ -3,20 +3,16 @@
 import type { Precondition } from '../../../channel/agents.ts';
 import { requiresClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
 import { lacks } from '../../../protocol/features.ts';
+import type { CommandOutcome, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import { agentCredentialPhase } from '../../plan/core/activity/passwordRotation.ts';
+import { certificateNeed } from '../../plan/core/certificates/need.ts';
 import { certifiedNames } from '../../plan/core/certificates/publicNames.ts';
 import { assignedAuthMode, authModeField, clusterAuthModeOf } from '../../plan/core/clusterAuth.ts';
 import { parseConfigHash } from '../../plan/core/configHash.ts';
+import { assignedConfig, configInputs } from '../../plan/core/configInputs.ts';
 import { keysIn, keysOf } from '../../plan/core/keyIds.ts';
 import { withMember } from '../../plan/core/state.ts';
-import {
-  agentCredentialPhase,
-  assignedConfig,
-  type CommandOutcome,
-  certificateNeed,
-  configInputs,
-  type MemberGoalConfig,
-  type MemberState,
-} from '../../plan/index.ts';
+import type { MemberState } from '../../plan/core/types.ts';
 import type { DataSwitch } from '../../plan/seeding/types.ts';
 import { notConfirmed, outcomeOf, run, runAs } from './commands.ts';
 import type { MemberCertificate } from './credentials.ts';

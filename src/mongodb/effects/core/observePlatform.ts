@@ -7,18 +7,10 @@ import type { Subject } from '../../../engine/provider.ts';
 import type { Fence } from '../../../engine/store.ts';
 import type { TaskView } from '../../../maintenance/service/ports.ts';
 import { type HostQuery, type Listing, type Platforms, platformOf } from '../../../platforms/platform.ts';
-import {
-  type Desired,
-  everyMember,
-  memberOf,
-  type Observed,
-  type ObservedHost,
-  type OperationFacts,
-  type PendingOperation,
-  type ServiceFacts,
-  type State,
-  serviceHostname,
-} from '../../plan/index.ts';
+import type { OperationFacts, ServiceFacts } from '../../../protocol/facts.ts';
+import { everyMember, memberOf } from '../../plan/core/state.ts';
+import { serviceHostname } from '../../plan/core/topology.ts';
+import type { Desired, Observed, ObservedHost, PendingOperation, State } from '../../plan/core/types.ts';
 import type { Credentials } from './credentials.ts';
 import { OBSERVATION_LIMIT, within } from './within.ts';
 

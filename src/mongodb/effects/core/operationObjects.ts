@@ -4,7 +4,7 @@ import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import { isChangeOf } from '../../../engine/informer.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { isOperationOver } from '../../../model/index.ts';
-import type { OperationRequest } from '../../plan/index.ts';
+import type { OperationRequest } from '../../plan/core/operations/types.ts';
 import { CANCEL_ANNOTATION, REQUESTED_BY_ANNOTATION } from './names.ts';
 
 export function operationTarget(operation: StoredObject<'Operation'>): ObjectKey<'MongoDB'> {

@@ -2,7 +2,8 @@
 
 import type { Secret } from '../../../base/secret.ts';
 import { compareSeries, inheritanceOrder, type SYSTEM_USERNAMES } from '../../../model/index.ts';
-import type { Desired, ManagedRole, ManagedUser } from '../../plan/index.ts';
+import type { ManagedRole, ManagedUser } from '../../../protocol/goalConfig.ts';
+import type { Desired } from '../../plan/core/types.ts';
 
 export type SystemUsername = (typeof SYSTEM_USERNAMES)[number];
 

@@ -6,17 +6,10 @@ import type { Agents, MemberRef, Precondition } from '../../../channel/agents.ts
 import type { Informer } from '../../../engine/informer.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import type { Platforms } from '../../../platforms/platform.ts';
-import {
-  type Desired,
-  type MemberState,
-  memberOf,
-  type State,
-  type Step,
-  type StepOf,
-  type StepOutcome,
-  stateOf,
-  views,
-} from '../../plan/index.ts';
+import type { Step, StepOf, StepOutcome } from '../../plan/core/decisions.ts';
+import { stateOf, views } from '../../plan/core/interpret.ts';
+import { memberOf } from '../../plan/core/state.ts';
+import type { Desired, MemberState, State } from '../../plan/core/types.ts';
 import type { SuppliedCertificates } from '../changes/tls/supplied.ts';
 import type { UserSecrets } from '../changes/users/userObjects.ts';
 import type { Observation } from '../observe.ts';

@@ -1,6 +1,6 @@
 import { recoveryOf } from '../../plan/core/agentJob.ts';
+import { views } from '../../plan/core/interpret.ts';
 import { memberHost } from '../../plan/core/topology.ts';
-import { views } from '../../plan/index.ts';
 import { backupsOf } from '../../plan/protection/backup/catalog/backups.ts';
 import { causeOf } from '../../plan/protection/backup/catalog/releasedCauses.ts';
 import { sourceOf } from '../../plan/protection/restore/source.ts';

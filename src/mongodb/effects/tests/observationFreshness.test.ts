@@ -3,7 +3,7 @@ import { clusterKey, create, makeRig, replicaSet } from '../../../../test/suppor
 import { BelayError } from '../../../base/error.ts';
 import { SECOND } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import type { State } from '../../plan/index.ts';
+import type { State } from '../../plan/core/types.ts';
 
 /** A running set, and how the provider reads the world around it. */
 async function input() {

@@ -12,7 +12,7 @@ import {
 } from '../../../../test/support/effects/rig.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
 import type { Store } from '../../../engine/store.ts';
-import type { MemberState, State } from '../../plan/index.ts';
+import type { MemberState, State } from '../../plan/core/types.ts';
 
 let rig: Rig;
 let control: Running;

@@ -3,7 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { DONE, passwordOf, placed, refused, scene } from '../../../../test/support/effects/steps.ts';
 import { BelayError } from '../../../base/error.ts';
 import { DAY } from '../../../base/units.ts';
-import type { CommandOutcome, MemberState, OperationWork, State, Step } from '../../plan/index.ts';
+import type { CommandOutcome } from '../../../protocol/goalConfig.ts';
+import type { Step } from '../../plan/core/decisions.ts';
+import type { OperationWork } from '../../plan/core/operations/types.ts';
+import type { MemberState, State } from '../../plan/core/types.ts';
 
 describe('rotation of system users', () => {
   const rotation = (

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../test/support/plan/backups.ts';
 import { DAY, MINUTE } from '../../../base/units.ts';
-import { applyOutcome } from '../index.ts';
 import { timeText } from '../protection/backup/catalog/backups.ts';
 import {
   historyWarnings,
@@ -12,6 +11,7 @@ import { missingDataConditions, searchWarnings } from '../protection/backup/cata
 import { backupCondition, backupSummary, backupWarnings } from '../protection/backup/status.ts';
 import { finish } from '../protection/restore/outcome.ts';
 import type { ActiveRestore } from '../protection/restore/types.ts';
+import { applyOutcome } from '../steps.ts';
 
 function backedUp(): BackupFixture {
   const f = new BackupFixture({

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, running } from '../../../../test/support/plan/fixtures.ts';
-import { type Desired, initialState } from '../../../mongodb/plan/index.ts';
+import { initialState } from '../../../mongodb/plan/core/state.ts';
+import type { Desired } from '../../../mongodb/plan/core/types.ts';
 import { placementWarnings } from '../../../mongodb/plan/status/statusWarnings.ts';
 import type { Machine } from './machine.ts';
 import { placeAll } from './place.ts';

@@ -10,13 +10,11 @@ import { suppliedCaPem } from '../../../mongodb/effects/changes/tls/supplied.ts'
 import { clusterKeyOf, passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import { userConnectionString, withCredentials } from '../../../mongodb/effects/core/connection.ts';
 import { systemPasswordSecret, userPrefixSecret } from '../../../mongodb/effects/core/names.ts';
-import {
-  connectionString,
-  desiredFrom,
-  knownStatus,
-  migrateState,
-  type State,
-} from '../../../mongodb/plan/index.ts';
+import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
+import { connectionString } from '../../../mongodb/plan/core/topology.ts';
+import type { State } from '../../../mongodb/plan/core/types.ts';
+import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
+import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { refuseWatched } from '../../objects/watched.ts';
 

@@ -16,7 +16,7 @@ import { secretNames } from '../../../mongodb/plan/external/discovery/document.t
 import { discoveryReport } from '../../../mongodb/plan/external/discovery/report.ts';
 import { forKubernetes } from '../../../mongodb/plan/external/discovery/resource.ts';
 import { blocker, type DiscoveryInput } from '../../../mongodb/plan/external/discovery/types.ts';
-import { knownStatus } from '../../../mongodb/plan/index.ts';
+import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { applySecret } from '../../objects/secretDocuments.ts';
 import { parseAccess } from './access.ts';

@@ -19,13 +19,15 @@ import { timingFrom } from '../../../model/kinds/timing.ts';
 import { isWatched, WATCH_KEYS } from '../../../model/kinds/watch.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { CLUSTER_FINALIZER, namedSecret } from '../../../mongodb/effects/core/names.ts';
+import type { FreshHealth } from '../../../mongodb/plan/core/freshHealth.ts';
 import {
   freshWatchedHealth,
   type WatchObservation,
   watchedName,
 } from '../../../mongodb/plan/external/watch/health.ts';
 import { knownHosts, watchedStatus } from '../../../mongodb/plan/external/watch/status.ts';
-import { eventsFor, type FreshHealth, knownStatus } from '../../../mongodb/plan/index.ts';
+import { eventsFor } from '../../../mongodb/plan/status/events.ts';
+import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';
 import type { ApiDeps } from '../../deps.ts';
 import type { SetProbe } from './probe.ts';

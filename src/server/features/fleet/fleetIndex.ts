@@ -5,7 +5,7 @@ import type { StoredObject } from '../../../engine/store.ts';
 import { HEALTH_LEVELS, type HealthLevel, levelOf } from '../../../model/display/fleet.ts';
 import { summarize } from '../../../model/display/summary.ts';
 import type { MongoDB } from '../../../model/index.ts';
-import { knownStatus } from '../../../mongodb/plan/index.ts';
+import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 
 type Related = StoredObject<(typeof RELATED_KINDS)[number]>;
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { type ApiRig, app, type Json, makeApi, ORDERS, orders } from '../../../../test/support/server/rig.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
-import { migrateState } from '../../../mongodb/plan/index.ts';
+import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
 import { type Caller, resolveAccess } from './access.ts';
 import { McpInstallation } from './installation.ts';
 import { MAX_SESSIONS_PER_TOKEN } from './limits.ts';

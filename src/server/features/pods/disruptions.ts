@@ -7,7 +7,7 @@ import type { StoredObject } from '../../../engine/store.ts';
 import { memberKey, type TaskReply, type TaskSpec } from '../../../maintenance/availability/index.ts';
 import { readMember } from '../../../mongodb/effects/observe.ts';
 import { type MemberView, view } from '../../../mongodb/plan/core/interpret.ts';
-import { desiredFrom, knownStatus, migrateState } from '../../../mongodb/plan/index.ts';
+import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
 import {
   databaseObstacle,
   failedPeer,
@@ -17,6 +17,8 @@ import {
   restartRank,
   windowObstacle,
 } from '../../../mongodb/plan/lifecycle/pods/disruptions.ts';
+import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
+import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../../deps.ts';
 import type { PodIndex } from './podIndex.ts';
 

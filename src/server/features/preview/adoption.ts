@@ -9,7 +9,8 @@ import {
   adoptionFindings,
   settingsDifferences,
 } from '../../../mongodb/plan/external/discovery/comparison.ts';
-import { advance, type DetailedPreview } from '../../../mongodb/plan/index.ts';
+import type { DetailedPreview } from '../../../mongodb/plan/preview/preview.ts';
+import { advance } from '../../../mongodb/plan/updateState.ts';
 import type { ApiDeps } from '../../deps.ts';
 
 const warningsOf = (messages: readonly string[]): readonly Warning[] =>

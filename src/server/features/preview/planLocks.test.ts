@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type ApiRig, type Json, makeApi, ORDERS, orders } from '../../../../test/support/server/rig.ts';
 import { SECOND } from '../../../base/units.ts';
-import { migrateState } from '../../../mongodb/plan/index.ts';
+import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
 import { waitsForLocks } from './planLocks.ts';
 
 let api: ApiRig;

@@ -3,14 +3,10 @@
 import type { StoredObject } from '../../../engine/store.ts';
 import { ENGINE_OWNER, memberKey, type Refusal } from '../../../maintenance/availability/index.ts';
 import type { HostView } from '../../../maintenance/service/index.ts';
-import {
-  type DetailedPreview,
-  type MemberState,
-  memberOf,
-  type Preview,
-  type State,
-  taskText,
-} from '../../../mongodb/plan/index.ts';
+import { taskText } from '../../../mongodb/plan/core/maintenanceLocks.ts';
+import { memberOf } from '../../../mongodb/plan/core/state.ts';
+import type { MemberState, State } from '../../../mongodb/plan/core/types.ts';
+import type { DetailedPreview, Preview } from '../../../mongodb/plan/preview/preview.ts';
 import type { ApiDeps } from '../../deps.ts';
 
 interface Held {

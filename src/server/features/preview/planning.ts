@@ -4,17 +4,14 @@ import type { PlanAnswer, PlannedSteps } from '../../../api/preview.ts';
 import { isKind, type StoredObject } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { shardRemovalPlanWarnings } from '../../../mongodb/plan/changes/shardRemoval/status.ts';
+import { views } from '../../../mongodb/plan/core/interpret.ts';
 import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
+import type { State } from '../../../mongodb/plan/core/types.ts';
 import { clientWarnings, finishWarnings } from '../../../mongodb/plan/external/adoption/status.ts';
-import {
-  type DetailedPreview,
-  detailedPreview,
-  operationWait,
-  type State,
-  views,
-} from '../../../mongodb/plan/index.ts';
+import { operationWait } from '../../../mongodb/plan/operations.ts';
 import { rangeWarnings } from '../../../mongodb/plan/preview/archive.ts';
 import { withBackupPreview } from '../../../mongodb/plan/preview/backup.ts';
+import { type DetailedPreview, detailedPreview } from '../../../mongodb/plan/preview/preview.ts';
 import { uncheckedWarnings } from '../../../mongodb/plan/status/buildWarnings.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { asAdoptionWarning } from '../../objects/adoption.ts';

@@ -8,13 +8,14 @@ import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.
 import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
 import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
-import { disruptionsOf, views } from '../../../mongodb/plan/index.ts';
+import { views } from '../../../mongodb/plan/core/interpret.ts';
 import { canBeUndone, describeLoss, previewRestore } from '../../../mongodb/plan/preview/restore.ts';
 import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/progress.ts';
 import { previewCollection } from '../../../mongodb/plan/protection/collectionRestore/status.ts';
 import { acceptRestore } from '../../../mongodb/plan/protection/restore/method.ts';
 import { externalObstacle } from '../../../mongodb/plan/protection/restore/queue.ts';
 import type { AcceptedRestore } from '../../../mongodb/plan/protection/restore/types.ts';
+import { disruptionsOf } from '../../../mongodb/plan/steps.ts';
 import { supports } from '../../../protocol/features.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';

@@ -11,7 +11,7 @@ import { newestOfSeries } from '../../../model/mongodb/catalog.ts';
 import { compareVersions, seriesOf } from '../../../model/mongodb/series.ts';
 import { kubectlCreate } from '../../../model/remedies/kubectl.ts';
 import { backUpText } from '../../../mongodb/plan/core/remedyScope.ts';
-import { groupsOf } from '../../../mongodb/plan/index.ts';
+import { groupsOf } from '../../../mongodb/plan/core/topology.ts';
 import {
   change,
   describe,

@@ -5,7 +5,7 @@ import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { booleanAt, listAt } from '../../../model/schema/paths.ts';
 import { KEPT_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
 import { scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
-import { desiredFrom } from '../../../mongodb/plan/index.ts';
+import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../../deps.ts';
 import type { AdmittedOperation } from '../../objects/operationDocuments.ts';
 import { type Project, readProject } from './projects.ts';

@@ -4,7 +4,7 @@ import { listAll } from '../../../engine/listAll.ts';
 import { withTransitionTimes } from '../../../engine/status.ts';
 import type { Store } from '../../../engine/store.ts';
 import type { Health } from '../../../model/kinds/health.ts';
-import { knownStatus } from '../../../mongodb/plan/index.ts';
+import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 
 export const ROLLED_BACK = 'StoreRolledBack';
 const ADOPT = "belay state adopt --data DIR on a control plane's machine";

@@ -1,7 +1,7 @@
 import { BelayError } from '../../../../base/error.ts';
 import { type PublicRoutes, platformOf } from '../../../../platforms/platform.ts';
 import type { ExposureStep } from '../../../plan/changes/exposure/types.ts';
-import { everyMember } from '../../../plan/index.ts';
+import { everyMember } from '../../../plan/core/state.ts';
 import { resource } from '../../core/infrastructure.ts';
 import { done, type EffectTable, member, notPlaced, type Work } from '../../core/work.ts';
 

@@ -2,8 +2,9 @@
 
 import type { Clock } from '../../../../base/clock.ts';
 import type { Agents } from '../../../../channel/agents.ts';
+import type { OperationFacts } from '../../../../protocol/facts.ts';
 import { preflightsNeeded } from '../../../plan/changes/rollout/preflight.ts';
-import type { Desired, Observed, OperationFacts, State } from '../../../plan/index.ts';
+import type { Desired, Observed, State } from '../../../plan/core/types.ts';
 import { OBSERVATION_LIMIT, within } from '../../core/within.ts';
 
 /** An unanswered request is `unknown`, which holds the rollout. */

@@ -6,7 +6,7 @@ import { lacks } from '../../../../protocol/features.ts';
 import { drainFacts } from '../../../../protocol/shardRemoval.ts';
 import { leavingShards } from '../../../plan/core/activity/shardRemoval.ts';
 import type { MemberView } from '../../../plan/core/interpret.ts';
-import type { Desired, Observed, State } from '../../../plan/index.ts';
+import type { Desired, Observed, State } from '../../../plan/core/types.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { within } from '../../core/within.ts';
 

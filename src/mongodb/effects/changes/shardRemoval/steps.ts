@@ -1,6 +1,6 @@
 import { hasDrainCommands } from '../../../plan/changes/shardRemoval/moves.ts';
 import type { ShardRemovalStep } from '../../../plan/changes/shardRemoval/types.ts';
-import type { StepOf } from '../../../plan/index.ts';
+import type { StepOf } from '../../../plan/core/decisions.ts';
 import { commandAs } from '../../core/commands.ts';
 import type { EffectTable, StepEffect } from '../../core/work.ts';
 

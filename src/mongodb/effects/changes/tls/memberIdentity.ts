@@ -11,7 +11,7 @@ import type { Secrets } from '../../../../security/types.ts';
 import { hasExpired } from '../../../plan/core/certificates/need.ts';
 import { usesTls } from '../../../plan/core/certificates/supplied.ts';
 import { assignedAuthMode } from '../../../plan/core/clusterAuth.ts';
-import type { Desired, MemberState, State } from '../../../plan/index.ts';
+import type { Desired, MemberState, State } from '../../../plan/core/types.ts';
 import { allows, type Chain } from './chain.ts';
 import type { MemberChain } from './sources.ts';
 import { heldChain } from './storedChains.ts';

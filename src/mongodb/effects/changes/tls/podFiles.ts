@@ -7,7 +7,7 @@ import type { Agents } from '../../../../channel/agents.ts';
 import { requiredNames } from '../../../plan/changes/tls/names.ts';
 import { holdsSupplied } from '../../../plan/core/certificates/supplied.ts';
 import { groupsOf, processOf } from '../../../plan/core/topology.ts';
-import type { Desired, MemberState } from '../../../plan/index.ts';
+import type { Desired, MemberState } from '../../../plan/core/types.ts';
 import { type ClusterFiles, covers, verifyMemberChain } from './chain.ts';
 import type { MemberChain } from './sources.ts';
 

@@ -5,7 +5,7 @@ import type { Millis } from '../../../../base/units.ts';
 import { requiredNames } from '../../../plan/changes/tls/names.ts';
 import { certificateSecret, clusterCertificateSecret } from '../../../plan/core/certificates/supplied.ts';
 import type { CertificateProblem, CertificateSource } from '../../../plan/core/certificates/types.ts';
-import type { Desired, MemberState } from '../../../plan/index.ts';
+import type { Desired, MemberState } from '../../../plan/core/types.ts';
 import { type Chain, type ClusterFiles, covers, verifyMemberChain } from './chain.ts';
 
 /** Reads one key of a Secret in the database's namespace. */

@@ -1,7 +1,7 @@
 /** The copies of the supplied certificates that members have. One secret holds a chain and its cluster certificate. */
 import { Secret } from '../../../../base/secret.ts';
 import type { Secrets } from '../../../../security/types.ts';
-import type { MemberState } from '../../../plan/index.ts';
+import type { MemberState } from '../../../plan/core/types.ts';
 import type { MemberCertificate } from '../../core/credentials.ts';
 import { memberSecrets } from '../../core/names.ts';
 import type { Chain } from './chain.ts';

@@ -9,7 +9,7 @@ import { DAY } from '../../../../base/units.ts';
 import { openCertificateAuthority } from '../../../../security/ca.ts';
 import { masterKeyFrom } from '../../../../security/seal.ts';
 import { openSecrets } from '../../../../security/secrets.ts';
-import type { Desired } from '../../../plan/index.ts';
+import type { Desired } from '../../../plan/core/types.ts';
 import { Credentials } from '../../core/credentials.ts';
 import { singleCa } from '../../core/databaseCas.ts';
 import { namedSecret } from '../../core/names.ts';

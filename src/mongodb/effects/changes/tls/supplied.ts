@@ -20,7 +20,7 @@ import type {
 } from '../../../plan/core/certificates/types.ts';
 import { assignedAuthMode } from '../../../plan/core/clusterAuth.ts';
 import { isBeingReplaced } from '../../../plan/core/topology.ts';
-import type { Desired, MemberState, Observed, State } from '../../../plan/index.ts';
+import type { Desired, MemberState, Observed, State } from '../../../plan/core/types.ts';
 import type { Credentials, MemberCertificate } from '../../core/credentials.ts';
 import { clusterSecrets, namedSecret, namedSecretPrefix } from '../../core/names.ts';
 import {

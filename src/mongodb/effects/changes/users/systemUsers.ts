@@ -1,14 +1,10 @@
 /** Effects on the system users in the database. */
 
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
+import type { ManagedUser, MemberCommand } from '../../../../protocol/goalConfig.ts';
+import { oldestVersion, systemUsersHash } from '../../../plan/changes/users/users.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
-import {
-  type ManagedUser,
-  type MemberCommand,
-  oldestVersion,
-  type Step,
-  systemUsersHash,
-} from '../../../plan/index.ts';
+import type { Step } from '../../../plan/core/decisions.ts';
 import { command, commandAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { stagedPasswords } from '../../core/names.ts';

@@ -1,6 +1,8 @@
 /** Routers cache users and roles for 30 seconds by default, so a change is followed by an invalidation. */
 import { asBelayError } from '../../../../base/error.ts';
-import { type CommandOutcome, type StepOutcome, views } from '../../../plan/index.ts';
+import type { CommandOutcome } from '../../../../protocol/goalConfig.ts';
+import type { StepOutcome } from '../../../plan/core/decisions.ts';
+import { views } from '../../../plan/core/interpret.ts';
 import { runAs } from '../../core/commands.ts';
 import { USER_ADMIN } from '../../core/systemUsers.ts';
 import type { Work } from '../../core/work.ts';

@@ -11,8 +11,9 @@ import { type Informer, isChangeOf, keyOf, type ObjectChanged } from '../../../.
 import { isKind, type ObjectKey, type StoredObject } from '../../../../engine/store.ts';
 import { type DataSource, EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import type { Secrets } from '../../../../security/types.ts';
+import type { DesiredUser } from '../../../plan/changes/users/types.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
-import type { Desired, DesiredUser, State } from '../../../plan/index.ts';
+import type { Desired, State } from '../../../plan/core/types.ts';
 import { cloneRestoreName } from '../../../plan/protection/restore/source.ts';
 import { userConnectionString } from '../../core/connection.ts';
 import { newPassword } from '../../core/credentials.ts';

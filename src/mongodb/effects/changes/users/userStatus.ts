@@ -2,16 +2,13 @@
 
 import type { StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
+import { enablesMechanism } from '../../../plan/changes/users/mechanisms.ts';
 import { unprovenOf } from '../../../plan/changes/users/steps.ts';
-import {
-  type AppliedUser,
-  type Desired,
-  enablesMechanism,
-  type Plan,
-  type State,
-  UNCONFIRMED,
-  userHash,
-} from '../../../plan/index.ts';
+import type { AppliedUser } from '../../../plan/changes/users/types.ts';
+import { userHash } from '../../../plan/changes/users/users.ts';
+import type { Plan } from '../../../plan/core/decisions.ts';
+import { UNCONFIRMED } from '../../../plan/core/limits.ts';
+import type { Desired, State } from '../../../plan/core/types.ts';
 import { connectionSecretName, type UserObject } from './userObjects.ts';
 
 export interface UserCluster {

@@ -3,7 +3,7 @@ import { desired } from '../../../../../test/support/plan/fixtures.ts';
 import type { Informer } from '../../../../engine/informer.ts';
 import type { TaskView } from '../../../../maintenance/service/ports.ts';
 import { NEW_ADOPTION } from '../../../plan/core/activity/adoption.ts';
-import { initialState } from '../../../plan/index.ts';
+import { initialState } from '../../../plan/core/state.ts';
 import { externalLocks } from './locks.ts';
 
 test('a lock on a watched member applies to the same process in an adoption', () => {

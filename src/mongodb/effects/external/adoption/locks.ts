@@ -4,8 +4,9 @@ import type { Informer } from '../../../../engine/informer.ts';
 import { memberKey } from '../../../../maintenance/availability/index.ts';
 import type { TaskView } from '../../../../maintenance/service/ports.ts';
 import { isWatched } from '../../../../model/kinds/watch.ts';
+import type { Desired, InMaintenance, State } from '../../../plan/core/types.ts';
 import { sharesReplicaSet } from '../../../plan/external/adoption/state.ts';
-import { type Desired, type InMaintenance, knownStatus, type State } from '../../../plan/index.ts';
+import { knownStatus } from '../../../plan/status/status.ts';
 
 /** A lock is on the member itself, or on the same process in a database that watches the replica set. */
 export function externalLocks(

@@ -10,10 +10,11 @@ import type { DatabaseFacts } from '../../../../protocol/facts.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { isAdoptionAt, isTakingOver } from '../../../plan/core/activity/adoption.ts';
 import { configOf, view } from '../../../plan/core/interpret.ts';
+import { memberHost } from '../../../plan/core/topology.ts';
+import type { Desired, Observed, State } from '../../../plan/core/types.ts';
 import { minOplogWindow } from '../../../plan/external/adoption/oplogWindow.ts';
 import { externalHosts } from '../../../plan/external/adoption/status.ts';
 import type { AdoptionState, ObservedAdoption } from '../../../plan/external/adoption/types.ts';
-import { type Desired, memberHost, type Observed, type State } from '../../../plan/index.ts';
 import type { Credentials } from '../../core/credentials.ts';
 import { externalAccess, podOf, type ReadNamed } from './access.ts';
 

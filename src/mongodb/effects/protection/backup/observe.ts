@@ -10,7 +10,7 @@ import type { TaskView } from '../../../../maintenance/service/ports.ts';
 import { worksWithPbm } from '../../../../model/kinds/storageTypes.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
-import type { Desired, State } from '../../../plan/index.ts';
+import type { Desired, State } from '../../../plan/core/types.ts';
 import { timeOf } from '../../../plan/protection/backup/catalog/backups.ts';
 import type {
   BackupRequest,

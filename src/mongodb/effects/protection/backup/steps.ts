@@ -7,7 +7,7 @@ import type { BackupGoal, BackupJob } from '../../../../protocol/backups.ts';
 import type { SnapshotRepository } from '../../../../protocol/snapshot.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { leavesMongodToPbm, recoveryLogin } from '../../../plan/core/activity/restore.ts';
-import type { StepOf } from '../../../plan/index.ts';
+import type { StepOf } from '../../../plan/core/decisions.ts';
 import { discoveredBackups, ownBackup } from '../../../plan/protection/backup/catalog/discovery.ts';
 import { isDeletedWithDatabase } from '../../../plan/protection/backup/catalog/histories.ts';
 import { backupState } from '../../../plan/protection/backup/state.ts';

@@ -2,8 +2,8 @@
 
 import { BelayError } from '../../../../base/error.ts';
 import type { RouterAccess } from '../../../../protocol/recovery.ts';
+import { views } from '../../../plan/core/interpret.ts';
 import { memberHost } from '../../../plan/core/topology.ts';
-import { views } from '../../../plan/index.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { requestIdOf, sourceOf } from '../../../plan/protection/collectionRestore/checks.ts';
 import type { CollectionRestoreStep } from '../../../plan/protection/collectionRestore/types.ts';

@@ -5,7 +5,7 @@ import type { Report } from '../../../../engine/provider.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import { isRehearsalOpen } from '../../../../model/kinds/rehearsal.ts';
 import type { PlannerInput } from '../../../plan/core/planner.ts';
-import type { State } from '../../../plan/index.ts';
+import type { State } from '../../../plan/core/types.ts';
 import { rehearsalStatus } from '../../../plan/protection/rehearsal/status.ts';
 import type { RehearsalRequest } from '../../../plan/protection/rehearsal/types.ts';
 import { CANCEL_ANNOTATION } from '../../core/names.ts';

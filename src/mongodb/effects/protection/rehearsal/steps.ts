@@ -3,8 +3,8 @@
 import { check } from '../../../../base/error.ts';
 import { SECOND } from '../../../../base/units.ts';
 import type { RecoveryJob } from '../../../../protocol/recovery.ts';
+import type { StepOf } from '../../../plan/core/decisions.ts';
 import { memberHost } from '../../../plan/core/topology.ts';
-import type { StepOf } from '../../../plan/index.ts';
 import { requestIdOf } from '../../../plan/protection/rehearsal/progress.ts';
 import type { RehearsalStep } from '../../../plan/protection/rehearsal/types.ts';
 import { command } from '../../core/commands.ts';

@@ -1,11 +1,12 @@
 /** Effects that start members on their data directories and make that data usable. */
 
 import { lacks } from '../../../../protocol/features.ts';
+import type { MemberCommand } from '../../../../protocol/goalConfig.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import { formatConfigHash, parseConfigHash } from '../../../plan/core/configHash.ts';
 import { configServerList } from '../../../plan/core/configInputs.ts';
 import { isRouter } from '../../../plan/core/topology.ts';
-import type { MemberCommand, MemberState, State } from '../../../plan/index.ts';
+import type { MemberState, State } from '../../../plan/core/types.ts';
 import type { DataStep } from '../../../plan/protection/restore/types.ts';
 import { systemUsers } from '../../changes/users/systemUsers.ts';
 import { command, commandAs } from '../../core/commands.ts';

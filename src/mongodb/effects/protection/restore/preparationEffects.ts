@@ -5,8 +5,8 @@ import { JOURNAL_COMPRESSOR } from '../../../../model/mongodb/serverOptions.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../protocol/recovery.ts';
 import { usesRclone } from '../../../../protocol/storage.ts';
-import type { MemberState } from '../../../plan/index.ts';
-import { views } from '../../../plan/index.ts';
+import { views } from '../../../plan/core/interpret.ts';
+import type { MemberState } from '../../../plan/core/types.ts';
 import { agentProblems } from '../../../plan/protection/restore/checks.ts';
 import { clusterSeedOf, preparedDirectory } from '../../../plan/protection/restore/preparation.ts';
 import {

@@ -1,7 +1,7 @@
 /** Finds the election terms that running applications may have seen, and exceeds them. */
 
 import { parseDirectory } from '../../../plan/core/backupDirectory.ts';
-import type { StepOf } from '../../../plan/index.ts';
+import type { StepOf } from '../../../plan/core/decisions.ts';
 import { command } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { done, type Work } from '../../core/work.ts';

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../../test/support/plan/fixtures.ts';
 import type { MemberStateName } from '../../../../protocol/facts.ts';
-import type { Desired, Plan, StepDownRequest } from '../../index.ts';
+import type { Plan } from '../../core/decisions.ts';
+import type { Desired, StepDownRequest } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
 import { disruptionsOf } from '../../steps.ts';
 

@@ -3,7 +3,10 @@ import { desired, running, seen } from '../../../../../test/support/plan/fixture
 import { GIB } from '../../../../base/units.ts';
 import { cacheGb } from '../../core/configInputs.ts';
 import { withFailure } from '../../core/state.ts';
-import { advance, plan, preview, type State } from '../../index.ts';
+import type { State } from '../../core/types.ts';
+import { plan } from '../../plan.ts';
+import { preview } from '../../preview/preview.ts';
+import { advance } from '../../updateState.ts';
 
 const before = desired({ memoryBytes: 4 * GIB });
 const state: State = {

@@ -8,7 +8,7 @@ import { epochAt, withPredecessor } from '../../core/activity/clients.ts';
 import type { StepOutcome } from '../../core/decisions.ts';
 import { warningText } from '../../core/notices.ts';
 import type { RunningOperation } from '../../core/operations/types.ts';
-import { applyOutcome } from '../../index.ts';
+import { applyOutcome } from '../../steps.ts';
 import { restartWarnings } from './applicationRestarts.ts';
 import { nextEpoch } from './memberData.ts';
 import { trackTerms } from './terms.ts';

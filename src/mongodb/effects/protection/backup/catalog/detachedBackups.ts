@@ -6,7 +6,7 @@ import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
-import type { State } from '../../../../plan/index.ts';
+import type { State } from '../../../../plan/core/types.ts';
 import { isUnfinished, timeText, withChecks } from '../../../../plan/protection/backup/catalog/backups.ts';
 import {
   withListedRange,

@@ -1,5 +1,5 @@
 /** Finds the backups that a database's name had before it began. They may be known only to the storage. */
-import type { StepOf } from '../../../../plan/index.ts';
+import type { StepOf } from '../../../../plan/core/decisions.ts';
 import { discoveredBackups } from '../../../../plan/protection/backup/catalog/discovery.ts';
 import {
   byReach,

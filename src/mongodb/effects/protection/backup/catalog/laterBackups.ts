@@ -6,7 +6,7 @@ import { listAll } from '../../../../../engine/listAll.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { parseDirectory } from '../../../../plan/core/backupDirectory.ts';
-import type { StepOf } from '../../../../plan/index.ts';
+import type { StepOf } from '../../../../plan/core/decisions.ts';
 import { isUnfinished, timeOf, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
 import {
   type DiscoveredBackup,

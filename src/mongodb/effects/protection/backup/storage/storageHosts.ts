@@ -2,7 +2,7 @@
 
 import { isDedicatedHost } from '../../../../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
-import type { State } from '../../../../plan/index.ts';
+import type { State } from '../../../../plan/core/types.ts';
 import type { StorageUser } from '../catalog/objects.ts';
 import { databaseKeyOf } from '../catalog/objects.ts';
 

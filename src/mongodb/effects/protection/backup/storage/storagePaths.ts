@@ -4,7 +4,7 @@ import type { Informer } from '../../../../../engine/informer.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { supports } from '../../../../../protocol/features.ts';
 import type { StorageMarker } from '../../../../../protocol/storage.ts';
-import type { State } from '../../../../plan/index.ts';
+import type { State } from '../../../../plan/core/types.ts';
 import type { ObservedBackups } from '../../../../plan/protection/backup/types.ts';
 import { folderOf, identityOf, markerFileOf } from './storages.ts';
 
