@@ -6,7 +6,7 @@ await build({
     main: 'src/cli/features/daemons/containerAgent.ts',
     communityWorker: 'src/install/communityWorker.ts',
     fileWorker: 'src/backup/storage/fileWorker.ts',
-    unlockGuard: 'src/agent/features/snapshot/unlockGuard.ts',
+    unlockGuard: 'src/agent/features/backup/snapshots/unlockGuard.ts',
   },
   platform: 'node',
   // Optional dependencies of the driver and of ws, which both load inside try blocks.

@@ -14,7 +14,7 @@ import {
   FenceGate,
 } from '../channel/index.ts';
 import { type Installer, UNUSABLE_FIX } from '../install/installer.ts';
-import { obtainPbm, type PbmBuild } from '../install/pbm.ts';
+import { obtainPbm, type PbmBuild } from '../install/pbm/installer.ts';
 import { useRclone } from '../install/rclone.ts';
 import { obtainRestic, type ResticBuild } from '../install/restic.ts';
 import { UNKNOWN_ICU } from '../model/mongodb/collation.ts';

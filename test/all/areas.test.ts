@@ -20,7 +20,7 @@ test('each area is a tag, and its pattern matches a file', () => {
 test('the area that most commits changed is first', () => {
   const commits = [
     ['src/web/a.tsx', 'src/web/b.tsx', 'src/web/c.tsx'],
-    ['src/agent/features/archive/archiver.ts', 'src/base/units.ts'],
+    ['src/agent/features/backup/archive/archiver.ts', 'src/base/units.ts'],
     ['test/real/archive/archive.test.ts', 'src/operator/operator.ts'],
   ];
   expect(changedAreas(commits)).toEqual(['archive', 'console', 'kubernetes']);

@@ -2,7 +2,7 @@
 import { globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { zstdCompressSync, zstdDecompressSync } from 'node:zlib';
-import type { PbmBuild } from '../../src/install/pbm.ts';
+import type { PbmBuild } from '../../src/install/pbm/installer.ts';
 
 /** The order in which the thirds of the oplog are replayed. */
 const FAULTS = { none: [0, 1, 2], skip: [0, 2], reorder: [0, 2, 1] };

@@ -1,6 +1,6 @@
 /** Real PBM for the tests that need it. The first use builds it with Go, which takes a few minutes; later uses find it cached. */
 import { delimiter } from 'node:path';
-import { findPbm, type PbmBuild, pbmInstaller } from '../../src/install/pbm.ts';
+import { findPbm, type PbmBuild, pbmInstaller } from '../../src/install/pbm/installer.ts';
 import { resticEnvironment } from './restic.ts';
 
 const installer = pbmInstaller({ installSources: 'mirror,go' }, process.env);

@@ -4,7 +4,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { vi } from 'vitest';
 import { runPodAgent } from '../../src/agent/pod/podAgent.ts';
-import { pbmInstaller } from '../../src/install/pbm.ts';
+import { pbmInstaller } from '../../src/install/pbm/installer.ts';
 import { resticInstaller } from '../../src/install/restic.ts';
 import { createProject, newAgentKey } from '../../src/server/features/projects/projects.ts';
 import { type RunningServer, startServer } from '../../src/server/start.ts';

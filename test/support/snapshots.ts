@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { runRestic } from '../../src/backup/restic/cli.ts';
+import { runRestic } from '../../src/backup/snapshots/cli.ts';
 import { secret } from '../../src/base/secret.ts';
 import { MIB } from '../../src/base/units.ts';
 import type { MemberStatus } from '../../src/model/kinds/mongodbStatus.ts';

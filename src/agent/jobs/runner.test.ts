@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { BackupQueue } from './backupQueue.ts';
+import { BackupQueue } from '../features/backup/queue/queue.ts';
 import { JobRunner, type RetryRules } from './runner.ts';
 import { jobStore } from './store.ts';
 

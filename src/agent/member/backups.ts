@@ -8,18 +8,18 @@ import { backupGoal } from '../../protocol/backups.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../core/database/commandContext.ts';
-import type { MemberStop } from '../features/archive/lastWrites.ts';
-import { MemberArchive } from '../features/archive/memberArchive.ts';
+import type { MemberStop } from '../features/backup/archive/lastWrites.ts';
+import { MemberArchive } from '../features/backup/archive/memberArchive.ts';
+import { KeptConfig } from '../features/backup/pbm/keptConfig.ts';
+import { runPbmJob } from '../features/backup/pbm/run.ts';
+import { Sidecar, type SidecarOptions } from '../features/backup/pbm/sidecar.ts';
+import { BackupQueue, type JobResult, type QueuedJob } from '../features/backup/queue/queue.ts';
+import { DataClone } from '../features/backup/snapshots/clone.ts';
+import { completeSnapshot } from '../features/backup/snapshots/complete.ts';
+import type { SnapshotMember } from '../features/backup/snapshots/context.ts';
+import { FsyncLock } from '../features/backup/snapshots/fsyncLock.ts';
+import { takeSnapshot } from '../features/backup/snapshots/take.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
-import { KeptConfig } from '../features/pbm/keptConfig.ts';
-import { runPbmJob } from '../features/pbm/run.ts';
-import { Sidecar, type SidecarOptions } from '../features/pbm/sidecar.ts';
-import { DataClone } from '../features/snapshot/clone.ts';
-import { completeSnapshot } from '../features/snapshot/complete.ts';
-import type { SnapshotMember } from '../features/snapshot/context.ts';
-import { FsyncLock } from '../features/snapshot/fsyncLock.ts';
-import { takeSnapshot } from '../features/snapshot/take.ts';
-import { BackupQueue, type JobResult, type QueuedJob } from '../jobs/backupQueue.ts';
 
 interface Options
   extends SidecarOptions,

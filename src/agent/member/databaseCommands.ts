@@ -5,6 +5,7 @@ import type { Millis } from '../../base/units.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
 import { type CommandContext, tryLogin } from '../core/database/commandContext.ts';
 import { mayHaveHappened, refusal } from '../core/database/mongo.ts';
+import { claimPbm, returnPbm } from '../features/backup/pbm/existing.ts';
 import { rotateCertificates } from '../features/commands/certificates.ts';
 import { checkData } from '../features/commands/checkData.ts';
 import { initiate } from '../features/commands/initiate.ts';
@@ -26,7 +27,6 @@ import { switchover } from '../features/commands/switchover.ts';
 import { createFirstUser, reconcileUsers } from '../features/commands/users.ts';
 import { checkRestore } from '../features/databaseSettings/check.ts';
 import { restoreClusterSettings, restoreConfigSettings } from '../features/databaseSettings/commands.ts';
-import { claimPbm, returnPbm } from '../features/pbm/existing.ts';
 import { awaitMark, markOplog } from '../features/seeding/mark.ts';
 import { changeShard } from '../features/shardRemoval/changeShard.ts';
 

@@ -6,7 +6,7 @@ import type { VolumeFacts } from '../../protocol/facts.ts';
 import type { Inventory } from '../core/host/inventory.ts';
 import { readSpace, steadySpace, usedBytes } from '../core/host/space.ts';
 import { COUNT_EVERY, USED_STEP } from '../core/limits.ts';
-import { supportsReflinks } from '../features/snapshot/clone.ts';
+import { supportsReflinks } from '../features/backup/snapshots/clone.ts';
 
 interface Options {
   readonly serviceId: string;

@@ -3,10 +3,10 @@
 import { SECOND } from '../../base/units.ts';
 import { SEGMENT_LOST } from '../../protocol/archive.ts';
 import { OPLOG_NOT_SAVED, type OplogRange } from '../../protocol/oplogRanges.ts';
-import { splitRanges, UNCHECKED } from '../oplog/breaks.ts';
 import { FCV_CHANGED, RESTORED } from '../oplog/operation.ts';
 import { timestampAt } from '../oplog/space.ts';
-import { timeOf } from '../storage/layout.ts';
+import { splitRanges, UNCHECKED } from '../pbm/breaks.ts';
+import { timeOf } from '../pbm/layout.ts';
 import { clockMarkOf, uncertainPeriods } from './clockSkew.ts';
 import { type Position, type Segment, samePosition } from './layout.ts';
 

@@ -4,8 +4,8 @@
  */
 import { CLOCK_TOLERANCE, joinPeriods, type Period } from '../../base/uncertainTimes.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { timeOf } from '../pbm/layout.ts';
 import type { RawDocument } from '../rawDocument.ts';
-import { timeOf } from '../storage/layout.ts';
 import type { Segment, SegmentBreak, SegmentContents } from './layout.ts';
 
 /**

@@ -4,8 +4,8 @@
  */
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 import type { Cursor } from '../oplog/cursor.ts';
+import { timeOf } from '../pbm/layout.ts';
 import type { StoredFile } from '../storage/files.ts';
-import { timeOf } from '../storage/layout.ts';
 
 export const ARCHIVE = 'oplog/';
 /** Captures the database's directory and the replica set. */

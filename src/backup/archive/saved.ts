@@ -3,13 +3,13 @@
 import { Timestamp } from 'mongodb';
 import type { Secret } from '../../base/secret.ts';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
-import { readOplogCheck } from '../oplog/breaks.ts';
 import { type Cursor, entriesAfter } from '../oplog/cursor.ts';
 import { replaySpace, timestampAt } from '../oplog/space.ts';
+import { readOplogCheck } from '../pbm/breaks.ts';
+import { chunkSizes, listFiles, oplogFiles, parseOplogFiles } from '../pbm/layout.ts';
 import type { RawDocument } from '../rawDocument.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import { inBatches, type StorageFiles } from '../storage/files.ts';
-import { chunkSizes, listFiles, oplogFiles, parseOplogFiles } from '../storage/layout.ts';
 import { segmentsAfter } from './chains.ts';
 import { segmentEntries } from './frames.ts';
 import { ArchiveKeys } from './keys.ts';

@@ -1,9 +1,9 @@
 /** Reads consecutive oplog files of one replica set, each entry once. */
 import { BSON } from 'mongodb';
+import type { OplogFile } from '../pbm/layout.ts';
 import { RawDocument } from '../rawDocument.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
-import type { OplogFile } from '../storage/layout.ts';
 
 /** The file comes from another history than the one before it. */
 export class Discontinuity extends Error {

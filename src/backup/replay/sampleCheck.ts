@@ -2,8 +2,8 @@
 import { BSON, type Document, type MongoClient } from 'mongodb';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import { isBuckets, publicName } from '../oplog/operation.ts';
+import { timeOf } from '../pbm/layout.ts';
 import { RawDocument, type RawField } from '../rawDocument.ts';
-import { timeOf } from '../storage/layout.ts';
 import { type OplogSample, type SampledDocument, sameValue } from './sample.ts';
 
 const BOUNDED = { timeoutMS: MINUTE };

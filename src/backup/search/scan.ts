@@ -9,10 +9,10 @@ import type { Progress } from '../../system/progress.ts';
 import { skewedWallOf } from '../archive/clockSkew.ts';
 import { type SavedFile, savedFiles } from '../archive/saved.ts';
 import { timestampAt } from '../oplog/space.ts';
+import { timeOf } from '../pbm/layout.ts';
 import type { RawDocument } from '../rawDocument.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
-import { timeOf } from '../storage/layout.ts';
 import { Detector } from './detector.ts';
 import { type Finding, Findings, overlaps } from './findings.ts';
 

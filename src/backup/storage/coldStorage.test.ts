@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { secret } from '../../base/secret.ts';
 import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
 import type { StorageTarget } from '../../protocol/storage.ts';
-import { snapshotFile, writeSnapshotMetadata } from '../restic/metadata.ts';
+import { snapshotFile, writeSnapshotMetadata } from '../snapshots/metadata.ts';
 import { listBackups } from '../stored/backups.ts';
 import { runStorageCommand } from '../stored/run.ts';
 

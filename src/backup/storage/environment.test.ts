@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { secret } from '../../base/secret.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import type { StorageTarget } from '../../protocol/storage.ts';
-import { runRestic } from '../restic/cli.ts';
+import { runRestic } from '../snapshots/cli.ts';
 
 const BUCKET = { type: 's3', bucket: 'b', region: 'r', prefix: '', forcePathStyle: true } as const;
 const IDENTITY = {

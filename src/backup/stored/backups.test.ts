@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
 import { SECOND } from '../../base/units.ts';
 import { RawDocument } from '../rawDocument.ts';
-import { writeSnapshotMetadata } from '../restic/metadata.ts';
+import { writeSnapshotMetadata } from '../snapshots/metadata.ts';
 import { directoryFiles, type StorageFiles } from '../storage/files.ts';
 import { listBackups } from './backups.ts';
 

@@ -14,18 +14,18 @@ import {
   type OplogCheck,
   readOplogCheck,
   withChangedChunks,
-} from '../oplog/breaks.ts';
-import { type BackupMetadata, backupOf, mergeChunks, rangesOf } from '../pbmMetadata.ts';
+} from '../pbm/breaks.ts';
+import { type OplogFile, parseOplogFiles, readMetadata, sizesByKey } from '../pbm/layout.ts';
+import { changedFiles, readManifest } from '../pbm/manifest.ts';
+import { type BackupMetadata, backupOf, mergeChunks, rangesOf } from '../pbm/metadata.ts';
 import { Redactor } from '../redact.ts';
-import { REPOSITORY } from '../restic/cli.ts';
-import { resticIdsOf, SNAPSHOT_FILE } from '../restic/metadata.ts';
-import { describeSnapshot, type Verdict } from '../restic/stored.ts';
+import { REPOSITORY } from '../snapshots/cli.ts';
+import { resticIdsOf, SNAPSHOT_FILE } from '../snapshots/metadata.ts';
+import { describeSnapshot, type Verdict } from '../snapshots/stored.ts';
 import { archivedText, sampleArchived } from '../storage/coldStorage.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import { inBatches, type StorageFiles, type StoredFile } from '../storage/files.ts';
-import { type OplogFile, parseOplogFiles, readMetadata, sizesByKey } from '../storage/layout.ts';
-import { changedFiles, readManifest } from '../storage/manifest.ts';
-import { archivedBackup, ListingCache } from './listingCache.ts';
+import { archivedBackup, ListingCache } from '../storage/listingCache.ts';
 
 const NAME = String.raw`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`;
 const METADATA = new RegExp(String.raw`^(?:(.*)/)?${NAME}\.pbm\.json$`);

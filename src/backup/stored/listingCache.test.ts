@@ -2,10 +2,10 @@ import { Timestamp } from 'mongodb';
 import { beforeEach, expect, test } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
 import { DAY, SECOND } from '../../base/units.ts';
+import { chunkSizes } from '../pbm/layout.ts';
 import { directoryFiles, type StorageFiles } from '../storage/files.ts';
-import { chunkSizes } from '../storage/layout.ts';
+import { ListingCache } from '../storage/listingCache.ts';
 import { listBackups } from './backups.ts';
-import { ListingCache } from './listingCache.ts';
 
 let files: StorageFiles;
 let cache: ListingCache;

@@ -5,10 +5,10 @@ import { gzipSync } from 'node:zlib';
 import { BSON } from 'mongodb';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DAY, HOUR, MINUTE } from '../../base/units.ts';
+import * as verify from '../pbm/verify.ts';
 import { documentsOf } from '../storage/documents.ts';
 import { directoryFiles, type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { runStorageCommand } from './run.ts';
-import * as verify from './verify.ts';
 
 let path: string;
 

@@ -9,17 +9,17 @@ import type { StorageCommand, StorageResult } from '../../protocol/storageComman
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
 import { pruneOplog, savedSpace } from '../archive/saved.ts';
-import type { ResticRun } from '../restic/cli.ts';
-import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
+import { verifyBackup } from '../pbm/verify.ts';
 import { searchOplog } from '../search/searches.ts';
+import type { ResticRun } from '../snapshots/cli.ts';
+import { checkSnapshots, deleteSnapshot, type ResticTools } from '../snapshots/stored.ts';
 import { storageFailure } from '../storage/failure.ts';
 import { inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
+import { listingCacheOf } from '../storage/listingCache.ts';
 import { requireMarker, runMarkerCommand } from '../storage/marker.ts';
 import { openStorage, withStorage, withStorageProgress } from '../storage/open.ts';
 import { deleteBackups, listBackups } from './backups.ts';
 import { checkFiles, tryRestic } from './check.ts';
-import { listingCacheOf } from './listingCache.ts';
-import { verifyBackup } from './verify.ts';
 
 export { openStorage, withStorage, withStorageProgress };
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { chooseBuild, resolveVersion, SERIES, upgradePath } from '../index.ts';
 import { changeProblems } from '../kinds/mongodbChange.ts';
-import { pbmRefusal, pbmVersionFor, pbmWarnings } from './pbmSupport.ts';
+import { pbmRefusal, pbmVersionFor, pbmWarnings } from './pbm/support.ts';
 
 const NAMES = SERIES.map(({ name }) => name).reverse();
 const refusal = (from: string, to: string, fcv = from, newestRun = from) =>

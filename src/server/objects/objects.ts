@@ -26,7 +26,8 @@ import { hostMemoryWarnings } from './memory.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
-import { pbmProblems } from './pbmVersions.ts';
+import { storageTypeProblems } from './pbm/storageTypes.ts';
+import { pbmProblems } from './pbm/versions.ts';
 import { presentObject } from './present.ts';
 import { windowProblems, withBackupType } from './recoveryWindow.ts';
 import { newRehearsalProblems, upgradeWarnings } from './rehearsals.ts';
@@ -35,7 +36,6 @@ import { hasNewSource, newRestoreProblems, refuseRunningRestore } from './restor
 import { deletedByChange, deletionWarnings } from './retention.ts';
 import { applySecret } from './secretDocuments.ts';
 import { recordSpecChange } from './specChanges.ts';
-import { storageTypeProblems } from './storageTypes.ts';
 import {
   certificateProblems,
   lacksCertificates,

@@ -5,7 +5,13 @@ import { promisify } from 'node:util';
 import { create } from 'tar';
 import { expect, onTestFinished, test } from 'vitest';
 import { Installer } from '../../../src/install/installer.ts';
-import { findPbm, installPbm, PBM, pbmInstaller, pbmVendorSource } from '../../../src/install/pbm.ts';
+import {
+  findPbm,
+  installPbm,
+  PBM,
+  pbmInstaller,
+  pbmVendorSource,
+} from '../../../src/install/pbm/installer.ts';
 import { scratch } from '../../support/agent/scratch.ts';
 import { checksumLine, startSite } from '../../support/agent/site.ts';
 import { pbmBuild } from '../../support/pbm.ts';

@@ -2,9 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { changeManifest } from '../../../src/backup/pbm/manifest.ts';
+import { verifyBackup } from '../../../src/backup/pbm/verify.ts';
 import { directoryFiles } from '../../../src/backup/storage/files.ts';
-import { changeManifest } from '../../../src/backup/storage/manifest.ts';
-import { verifyBackup } from '../../../src/backup/stored/verify.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';

@@ -1,7 +1,7 @@
 /** A logical restore in a container whose memory runs out. */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
-import { anonymousBytes } from '../../../src/agent/features/pbm/memory.ts';
+import { anonymousBytes } from '../../../src/agent/features/backup/pbm/memory.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { MEMORY_RESERVE } from '../../../src/protocol/recovery.ts';
 import { Database } from '../../support/database.ts';

@@ -5,14 +5,14 @@ import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { type Restic, runRestic } from '../../../src/backup/restic/cli.ts';
-import { writeSnapshotMetadata } from '../../../src/backup/restic/metadata.ts';
+import { type Restic, runRestic } from '../../../src/backup/snapshots/cli.ts';
+import { writeSnapshotMetadata } from '../../../src/backup/snapshots/metadata.ts';
 import {
   damagedSnapshots,
   repairRepository,
   runReading,
   runUnlocked,
-} from '../../../src/backup/restic/repository.ts';
+} from '../../../src/backup/snapshots/repository.ts';
 import { directoryFiles } from '../../../src/backup/storage/files.ts';
 import { runStorageCommand } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';

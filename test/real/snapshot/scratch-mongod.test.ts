@@ -10,7 +10,7 @@ import { insertRaw } from '../../../src/agent/features/snapshotRestore/rawInsert
 import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
 import { configOf, OWN_ADDRESS } from '../../../src/agent/jobs/scratchConfig.ts';
 import { withMongod } from '../../../src/agent/jobs/scratchMongod.ts';
-import { runRestic } from '../../../src/backup/restic/cli.ts';
+import { runRestic } from '../../../src/backup/snapshots/cli.ts';
 import { directoryFiles } from '../../../src/backup/storage/files.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { GIB, MIB, SECOND } from '../../../src/base/units.ts';

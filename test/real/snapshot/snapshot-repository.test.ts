@@ -14,8 +14,8 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { runRestic } from '../../../src/backup/restic/cli.ts';
-import { damagedSnapshots, repairRepository } from '../../../src/backup/restic/repository.ts';
+import { runRestic } from '../../../src/backup/snapshots/cli.ts';
+import { damagedSnapshots, repairRepository } from '../../../src/backup/snapshots/repository.ts';
 import { directoryFiles } from '../../../src/backup/storage/files.ts';
 import { deleteBackups } from '../../../src/backup/stored/backups.ts';
 import { secret } from '../../../src/base/secret.ts';

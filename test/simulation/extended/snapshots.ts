@@ -4,8 +4,8 @@
  */
 import { voters } from '../../../simulator/src/member/config.ts';
 import { reached } from '../../../simulator/src/member/optime.ts';
+import { needOf } from '../../../src/agent/features/backup/snapshots/lockWatch.ts';
 import { refusedHere } from '../../../src/agent/features/commands/localRefusals.ts';
-import { needOf } from '../../../src/agent/features/snapshot/lockWatch.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import type { BackupInfo } from '../../../src/protocol/backupInfo.ts';

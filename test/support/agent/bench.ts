@@ -17,7 +17,7 @@ import {
   createJoinHandler,
 } from '../../../src/channel/index.ts';
 import { systemClock } from '../../../src/engine/systemClock.ts';
-import { pbmInstaller } from '../../../src/install/pbm.ts';
+import { pbmInstaller } from '../../../src/install/pbm/installer.ts';
 import { resticInstaller } from '../../../src/install/restic.ts';
 import type { MemberFacts, OperationFacts, OwnerMarker } from '../../../src/protocol/facts.ts';
 import type {

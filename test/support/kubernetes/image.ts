@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import type { PbmBuild } from '../../../src/install/pbm.ts';
+import type { PbmBuild } from '../../../src/install/pbm/installer.ts';
 import type { ResticBuild } from '../../../src/install/restic.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';

@@ -1,8 +1,8 @@
 /** Inspects and changes a replica set over the network, for an adoption. */
 
 import type { Db, Document } from 'mongodb';
+import { readEffectiveSettings } from '../../../backup/effectiveSettings.ts';
 import { readCollations } from '../../../backup/settings/collations.ts';
-import { readEffectiveSettings } from '../../../backup/settings/effective.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { readClients, readConnected, type SeenClients } from '../../../driver/clients.ts';
@@ -25,10 +25,10 @@ import { backgroundReading } from '../../core/database/backgroundReading.ts';
 import { type Connection, unless } from '../../core/database/commandContext.ts';
 import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../../core/database/mongo.ts';
 import { probe } from '../../core/database/peers.ts';
+import { returnPbm } from '../backup/pbm/existing.ts';
 import { reconfig, stepDown } from '../commands/members.ts';
 import { setDefaultConcerns } from '../commands/restore.ts';
 import { reconcileUsers } from '../commands/users.ts';
-import { returnPbm } from '../pbm/existing.ts';
 
 const MEMBER_TIMEOUT: Millis = 6 * SECOND;
 /** Listing the connections of a busy member is expensive. */

@@ -1,6 +1,6 @@
 /** Turns a snapshot into a data directory from which a new member can catch up. Its oplog and checkpoint stay as they are. */
 import { type Document, Long, type MongoClient, Timestamp } from 'mongodb';
-import { readSnapshotMetadata } from '../../../backup/restic/metadata.ts';
+import { readSnapshotMetadata } from '../../../backup/snapshots/metadata.ts';
 import { withStorage } from '../../../backup/stored/run.ts';
 import { type Bytes, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { oplogEdge, oplogOf, STORAGE_STATS } from '../../../driver/oplog.ts';

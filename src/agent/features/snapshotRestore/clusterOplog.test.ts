@@ -7,11 +7,11 @@ import {
   checkedRanges,
   splitRanges,
   UNCHECKED,
-} from '../../../backup/oplog/breaks.ts';
-import { rangesOf } from '../../../backup/pbmMetadata.ts';
+} from '../../../backup/pbm/breaks.ts';
+import { oplogFiles } from '../../../backup/pbm/layout.ts';
+import { rangesOf } from '../../../backup/pbm/metadata.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
 import { directoryFiles, type StorageFiles } from '../../../backup/storage/files.ts';
-import { oplogFiles } from '../../../backup/storage/layout.ts';
 import { SECOND } from '../../../base/units.ts';
 import { withShardNames } from './clusterIdentity.ts';
 import { clusterEntries } from './clusterOplog.ts';

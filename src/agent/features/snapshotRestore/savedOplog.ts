@@ -5,10 +5,10 @@ import { type SavedFile, type SavedOplog, savedFiles } from '../../../backup/arc
 import { type Cursor, Discontinuity } from '../../../backup/oplog/cursor.ts';
 import { isAnotherHistory, RESTORED, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
 import { timestampAt } from '../../../backup/oplog/space.ts';
+import { timeOf } from '../../../backup/pbm/layout.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
-import { timeOf } from '../../../backup/storage/layout.ts';
 import { formatPoint, type RestorePoint } from '../../../base/oplogPosition.ts';
 import { formatMoment, SECOND } from '../../../base/units.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';

@@ -5,7 +5,7 @@ import { takeOverVolume } from '../../../agent/core/host/container.ts';
 import { asBelayError, usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
-import { pbmInstaller } from '../../../install/pbm.ts';
+import { pbmInstaller } from '../../../install/pbm/installer.ts';
 import { rcloneInstaller } from '../../../install/rclone.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';

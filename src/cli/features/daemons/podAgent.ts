@@ -27,7 +27,7 @@ export async function podAgent(flags: Flags): Promise<void> {
   ] = await Promise.all([
     import('../../../agent/pod/podAgent.ts'),
     import('../../../install/mongodb.ts'),
-    import('../../../install/pbm.ts'),
+    import('../../../install/pbm/installer.ts'),
     import('../../../install/restic.ts'),
     import('../../../install/rclone.ts'),
     import('../../../security/log.ts'),

@@ -11,7 +11,7 @@ import { runAgent } from '../../../agent/index.ts';
 import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
-import { pbmInstaller } from '../../../install/pbm.ts';
+import { pbmInstaller } from '../../../install/pbm/installer.ts';
 import { rcloneInstaller } from '../../../install/rclone.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';

@@ -14,7 +14,7 @@ import { isDiskFull, permanent } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import type { Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
-import { pbmInstaller } from '../../../install/pbm.ts';
+import { pbmInstaller } from '../../../install/pbm/installer.ts';
 import { rcloneInstaller } from '../../../install/rclone.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { CATALOG } from '../../../model/index.ts';

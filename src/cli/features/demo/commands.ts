@@ -11,7 +11,7 @@ import { Secret } from '../../../base/secret.ts';
 import { formatDuration } from '../../../base/units.ts';
 import { INSTALL_TIMEOUT, type Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
-import { pbmInstaller } from '../../../install/pbm.ts';
+import { pbmInstaller } from '../../../install/pbm/installer.ts';
 import { rcloneInstaller } from '../../../install/rclone.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { preferConda } from '../../../install/settings.ts';

@@ -5,7 +5,7 @@ import { openExecutables } from '../../../agent/core/host/executables.ts';
 import { BelayError, usage } from '../../../base/error.ts';
 import type { Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
-import { installPbm, pbmInstaller } from '../../../install/pbm.ts';
+import { installPbm, pbmInstaller } from '../../../install/pbm/installer.ts';
 import { RCLONE, rcloneInstaller } from '../../../install/rclone.ts';
 import { RESTIC, resticInstaller } from '../../../install/restic.ts';
 import { chooseBuild, resolveVersion } from '../../../model/index.ts';

@@ -1,6 +1,6 @@
 /** Reads what discovery needs from an external deployment. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
-import { readEffectiveSettings } from '../../../backup/settings/effective.ts';
+import { readEffectiveSettings } from '../../../backup/effectiveSettings.ts';
 import { type Bytes, SECOND } from '../../../base/units.ts';
 import { readConnected } from '../../../driver/clients.ts';
 import { plainConfig, readHello, readStatus } from '../../../driver/replies.ts';

@@ -1,7 +1,7 @@
 import { asBelayError, BelayError } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import type { ObjectChange, StoredObject } from '../../../../engine/store.ts';
-import { profileName } from '../../../../model/mongodb/pbmSupport.ts';
+import { profileName } from '../../../../model/mongodb/pbm/support.ts';
 import type { ArchiveGoal } from '../../../../protocol/archive.ts';
 import type { BackupGoal, BackupJob } from '../../../../protocol/backups.ts';
 import type { SnapshotRepository } from '../../../../protocol/snapshot.ts';

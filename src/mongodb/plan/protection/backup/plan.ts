@@ -1,7 +1,7 @@
 /** Adds backup steps to a plan. They run beside the other planners' steps, and leave the database Ready. */
 
 import { timingOf } from '../../../../model/kinds/timing.ts';
-import { storageOfProfile } from '../../../../model/mongodb/pbmSupport.ts';
+import { storageOfProfile } from '../../../../model/mongodb/pbm/support.ts';
 import { sentJobs } from '../../core/activity/backup.ts';
 import { awaitsTerm } from '../../core/activity/clients.ts';
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';

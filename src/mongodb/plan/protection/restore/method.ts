@@ -2,7 +2,7 @@
 
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
-import { backupKinds, pbmRefusal } from '../../../../model/mongodb/pbmSupport.ts';
+import { backupKinds, pbmRefusal } from '../../../../model/mongodb/pbm/support.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { adoptionObstacle } from '../../core/activity/adoption.ts';
 import { awaitsClone, damageOf } from '../../core/activity/restore.ts';

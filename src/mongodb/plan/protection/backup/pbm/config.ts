@@ -2,7 +2,7 @@
 import { equalValues } from '../../../../../base/equal.ts';
 import { MINUTE } from '../../../../../base/units.ts';
 import { withoutPbmText } from '../../../../../model/kinds/storageTypes.ts';
-import { profileName, storageOfProfile } from '../../../../../model/mongodb/pbmSupport.ts';
+import { profileName, storageOfProfile } from '../../../../../model/mongodb/pbm/support.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { retryOf } from '../../../core/state.ts';
 import { backupsOf, hasBase, mainBackups, storageOf } from '../catalog/backups.ts';

@@ -4,7 +4,7 @@ import {
   listsUnordered,
   pbmRefusal,
   pbmWarnings,
-} from '../../../../../model/mongodb/pbmSupport.ts';
+} from '../../../../../model/mongodb/pbm/support.ts';
 import { lacks } from '../../../../../protocol/features.ts';
 import type { MemberView } from '../../../core/interpret.ts';
 import type { Desired } from '../../../core/types.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { sharded } from '../../../../../../test/support/plan/fixtures.ts';
-import { snapshotBackup } from '../../../../../backup/restic/metadata.ts';
+import { snapshotBackup } from '../../../../../backup/snapshots/metadata.ts';
 import { HOUR, MINUTE } from '../../../../../base/units.ts';
 import type { BackupJobReport } from '../../../../../protocol/backups.ts';
 import type { SnapshotMetadata } from '../../../../../protocol/snapshot.ts';

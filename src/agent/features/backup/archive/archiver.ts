@@ -1,0 +1,418 @@
+/**
+ * Archives the oplog for one goal. The primary uploads. A secondary takes over while the archive does not advance, and stops
+ * when it sees another member's segment. Readers skip duplicates, so the members need no lock and no control plane.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { MongoClient } from 'mongodb';
+import { ArchiveKeys } from '../../../../backup/archive/keys.ts';
+import type { Position, Segment } from '../../../../backup/archive/layout.ts';
+import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
+import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
+import { Redactor } from '../../../../backup/redact.ts';
+import type { StorageFiles } from '../../../../backup/storage/files.ts';
+import { requireMarker } from '../../../../backup/storage/marker.ts';
+import { openStorage, withStorage } from '../../../../backup/stored/run.ts';
+import { equalValues } from '../../../../base/equal.ts';
+import { asBelayError } from '../../../../base/error.ts';
+import type { Log } from '../../../../base/log.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import type { ArchiveFacts, ArchiveGoal } from '../../../../protocol/archive.ts';
+import { storageLocation } from '../../../../protocol/storage.ts';
+import { abortable, bounded, systemClock } from '../../../../system/clock.ts';
+import { Backlog } from './backlog.ts';
+import { Housekeeping } from './housekeeping.ts';
+import { appendNote, ProgressNotes } from './notes.ts';
+import { firstUnrestorable, nextAction, type RoundState, type UploaderRole } from './round.ts';
+import { commitPoint, hasWritesFrom } from './source.ts';
+import type { StoppedWrites } from './stopWrites.ts';
+import { continueTimeline, uploadOplog } from './upload.ts';
+
+const TICK: Millis = 250;
+const RETRY: Millis = 5 * SECOND;
+const LEAST_PATIENCE: Millis = 8 * SECOND;
+const LAST_UPLOAD_LIMIT: Millis = 30 * SECOND;
+const LAST_UPLOAD_ATTEMPTS = 3;
+/** How long an upload or a final report waits for a listing that it can do without. */
+const OPTIONAL_LISTING_LIMIT: Millis = SECOND;
+/** The backlog is measured when the archive has not reached the commit point for this long. */
+const BEHIND_AFTER: Millis = MINUTE;
+/** A suspension or deletion removes the goal before it stops the members, which accept writes until then. */
+const STOP_FOLLOWS_WITHIN: Millis = 10 * MINUTE;
+
+/** A primary or secondary. Addresses are `host:port`. */
+export interface Role {
+  readonly isPrimary: boolean;
+  readonly primary: string | null;
+  readonly members: readonly string[];
+}
+
+export interface ArchiveMember {
+  readonly replicaSet: string;
+  readonly sharded: boolean;
+  /** Null while the member cannot be read. */
+  readonly role: () => Role | null;
+  /** Without an address, a client of the member itself. */
+  readonly client: (peer?: string) => MongoClient;
+  readonly changed: () => void;
+  readonly log: Log;
+}
+
+/** Its times are those of `performance.now`, so a jump of the host's clock does not affect it. */
+export class Archiver {
+  facts: ArchiveFacts;
+  readonly #member: ArchiveMember;
+  readonly #goal: ArchiveGoal;
+  readonly #housekeeping: Housekeeping;
+  readonly #writer: ArchiveWriter;
+  readonly #notes: ProgressNotes;
+  readonly #backlog = new Backlog();
+  readonly #closed = new AbortController();
+  /** Its random part keeps two secondaries from taking over together. */
+  readonly #patience: Millis;
+  readonly #loop: Promise<void>;
+  #storage: { readonly files: StorageFiles; readonly close: () => void } | null = null;
+  #uploaderRole: UploaderRole | null = null;
+  #isFirstUpload = true;
+  /** The tip that this member last uploaded or saw, and when. */
+  #seen: { readonly key: string | undefined; readonly at: Millis } = {
+    key: undefined,
+    at: performance.now(),
+  };
+  #dueSince: Millis | null = null;
+  #caughtUpAt: Millis = performance.now();
+  /** The backlog begins here while no tip is known. */
+  #firstCommitted: bigint | undefined;
+  #isLookingForOthers = false;
+  #failures = 0;
+  #problem: Pick<ArchiveFacts, 'error' | 'backlogShare'> = {};
+  #stoppedAt: Millis | null = null;
+
+  constructor(member: ArchiveMember, goal: ArchiveGoal) {
+    this.#member = member;
+    this.#goal = goal;
+    this.facts = { location: storageLocation(goal.storage), state: 'starting' };
+    this.#housekeeping = new Housekeeping({
+      goal,
+      keys: new ArchiveKeys(member.replicaSet, goal.password),
+      listed: () => this.#report(),
+      log: member.log,
+      describe: this.#describe,
+    });
+    this.#writer = this.#housekeeping.writer;
+    this.#notes = new ProgressNotes(this.#writer, this.facts.location);
+    this.#patience = Math.max(LEAST_PATIENCE, goal.intervalMillis) * (1.2 + Math.random());
+    this.#loop = this.#run();
+  }
+
+  /** Uploads the writes until now, if this member is the one that uploads. */
+  async finish(): Promise<void> {
+    if (this.#stopping) return;
+    this.#stoppedAt = performance.now();
+    const last = async (): Promise<void> => {
+      // A restore to a time needs an entry of a later second.
+      await Promise.all([this.#loop, sleep(SECOND - (Date.now() % SECOND))]);
+      const role = this.#member.role();
+      if (role === null || !(role.isPrimary || this.#uploaderRole !== null)) return;
+      if (this.#member.sharded && role.isPrimary) await endLastSecond(this.#member.client());
+      await this.#round(role, performance.now());
+      if (this.#uploaderRole === null || this.#writer.isComplete) return;
+      await Promise.race([this.#writer.listAll(await this.#open()).catch(() => {}), sleep(RETRY)]);
+    };
+    const error = await bounded(systemClock, last(), LAST_UPLOAD_LIMIT).then(() => '', this.#describe);
+    this.close();
+    this.facts = {
+      location: this.facts.location,
+      state: 'stopped',
+      ...this.#ranges,
+      ...(error && { error }),
+    };
+    this.#member.changed();
+  }
+
+  close(): void {
+    this.#stoppedAt ??= performance.now();
+    this.#closed.abort();
+    this.#housekeeping.stop();
+    this.#closeStorage();
+  }
+
+  /** Whether a stop of the member must be preceded by `uploadBeforeStop`. */
+  get expectsLastWrites(): boolean {
+    return this.#stoppedAt === null || performance.now() - this.#stoppedAt < STOP_FOLLOWS_WITHIN;
+  }
+
+  /**
+   * Uploads the rest of the oplog of a member that no longer accepts writes. It does not wait for a running round, and only
+   * continues the archive, so it adds nothing to one that has been deleted. Never rejects.
+   */
+  async uploadBeforeStop(member: MongoClient, { until, primary }: StoppedWrites): Promise<void> {
+    if (primary === 'another member' && this.#uploaderRole !== 'secondary') return;
+    const signal = AbortSignal.timeout(LAST_UPLOAD_LIMIT);
+    const upload = (files: StorageFiles): Promise<void> => this.#uploadRest(files, member, until);
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await abortable(withStorage(this.#goal.storage, signal, upload), signal);
+        break;
+      } catch (error) {
+        if (signal.aborted || attempt === LAST_UPLOAD_ATTEMPTS)
+          return this.#member.log.warn('cannot archive the last writes', { error: this.#describe(error) });
+        await sleep(SECOND);
+      }
+    }
+    if (this.facts.state !== 'stopped') return this.#report();
+    this.facts = { ...this.facts, ...this.#ranges };
+    this.#member.changed();
+  }
+
+  async #uploadRest(files: StorageFiles, member: MongoClient, until: Position): Promise<void> {
+    const writer = this.#writer;
+    await this.#notes.read(member, until);
+    if (this.#stopping) {
+      // The archive may have been deleted since, and a full listing would put its key back.
+      if (!(await writer.followTip(files))) return;
+    } else if (writer.tip === undefined || writer.tip.key !== this.#notes.ownKey) await this.#findTip(files);
+    const { sharded } = this.#member;
+    await continueTimeline({
+      writer,
+      files,
+      member,
+      sharded,
+      until,
+      readConcern: 'local',
+      peers: () => [],
+      uploaded: async () => true,
+    });
+  }
+
+  get #stopping(): boolean {
+    return this.#stoppedAt !== null;
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#stopping) {
+      const [began, role] = [performance.now(), this.#member.role()];
+      if (role === null) this.#standBy(null, began);
+      else await this.#round(role, began).catch((error: unknown) => this.#fail(error));
+      this.#startHousekeeping();
+      const retries = this.#failures > 0 || (this.#uploaderRole !== null && this.#isFirstUpload);
+      const due = began + Math.min(this.#goal.intervalMillis, retries ? RETRY : Number.POSITIVE_INFINITY);
+      while (!this.#stopping && performance.now() < due && this.#member.role()?.isPrimary === role?.isPrimary)
+        await sleep(Math.min(TICK, due - performance.now() + 1), undefined, { ref: false });
+    }
+  }
+
+  /** Carries out the decisions of `nextAction`. */
+  async #round(role: Role, now: Millis): Promise<void> {
+    const member = this.#member.client();
+    const isSteadyPrimary = role.isPrimary && this.#uploaderRole === 'primary' && this.#failures === 0;
+    if (!isSteadyPrimary) await this.#notes.read(member, await commitPoint(member));
+    const progress: { checkedStorage: boolean; note: RoundState['note'] } = {
+      checkedStorage: false,
+      note: 'none',
+    };
+    for (;;) {
+      const committed = await commitPoint(member);
+      const state = { ...(await this.#observe(role, committed)), ...progress, now };
+      const action = nextAction(state);
+      switch (action.kind) {
+        case 'findTip':
+          await this.#findTip(await this.#open());
+          progress.checkedStorage = true;
+          break;
+        case 'lookForOtherUploader':
+          await this.#lookForOtherUploader();
+          progress.checkedStorage = true;
+          break;
+        case 'takeOver':
+          this.#uploaderRole = state.role;
+          this.#isFirstUpload = true;
+          this.#dueSince = null;
+          this.#startHousekeeping();
+          break;
+        case 'appendNote':
+          progress.note = (await appendNote(this.#primary(role))) ? 'committed' : 'failed';
+          break;
+        case 'upload':
+          return this.#upload(role, committed, now);
+        case 'rest':
+          return this.#caughtUp(now);
+        case 'standBy':
+          return this.#standBy(action.dueSince, now);
+      }
+    }
+  }
+
+  async #observe(
+    role: Role,
+    { ts: committed }: Position,
+  ): Promise<Omit<RoundState, 'now' | 'checkedStorage' | 'note'>> {
+    this.#firstCommitted ??= committed;
+    const { tip } = this.#writer;
+    const archived = tip?.end.ts;
+    return {
+      interval: this.#goal.intervalMillis,
+      patience: this.#patience,
+      sharded: this.#member.sharded,
+      role: role.isPrimary ? 'primary' : 'secondary',
+      uploaderRole: this.#uploaderRole,
+      isFirstOrLastUpload: this.#isFirstUpload || this.#stopping,
+      committed,
+      archived,
+      advancedAt: tip?.key === this.#seen.key ? this.#seen.at : performance.now(),
+      advancedByOther: tip?.key !== this.#seen.key,
+      hasWrites:
+        archived === undefined ||
+        (await hasWritesFrom(this.#member.client(), firstUnrestorable(archived, committed))),
+      dueSince: this.#dueSince,
+    };
+  }
+
+  #standBy(dueSince: Millis | null, now: Millis): void {
+    const advanced = this.#recordTip(now);
+    this.#uploaderRole = null;
+    this.#dueSince = dueSince;
+    this.#housekeeping.stop();
+    this.#closeStorage();
+    this.#writer.forgetHistory();
+    this.#housekeeping.copyKey(this.#closed.signal);
+    if (advanced || dueSince === null) this.#caughtUp(now);
+    else this.#report();
+  }
+
+  async #findTip(files: StorageFiles): Promise<void> {
+    if (!(await this.#writer.followTip(files))) await this.#writer.listAll(files);
+  }
+
+  async #lookForOtherUploader(): Promise<void> {
+    if (this.#isLookingForOthers) return;
+    const listing = this.#writer.followTip(await this.#open()).catch(() => {});
+    this.#isLookingForOthers = true;
+    void listing.then(() => {
+      this.#isLookingForOthers = false;
+    });
+    await Promise.race([listing, sleep(OPTIONAL_LISTING_LIMIT, undefined, { ref: false })]);
+  }
+
+  async #upload(role: Role, until: Position, now: Millis): Promise<void> {
+    const { client, sharded } = this.#member;
+    const uploaded = async (segment: Segment): Promise<boolean> => {
+      this.#isFirstUpload = false;
+      this.#seen = { key: segment.key, at: now };
+      void this.#notes.announce(this.#primary(role), segment);
+      if (segment.end.ts >= until.ts) {
+        this.#caughtUp(now);
+        return true;
+      }
+      this.#failures = 0;
+      this.#problem = performance.now() - this.#caughtUpAt > BEHIND_AFTER ? await this.#measureBacklog() : {};
+      this.#report();
+      this.#startHousekeeping();
+      if (role.isPrimary) return true;
+      await this.#notes.read(client(), await commitPoint(client()));
+      return this.#writer.tip?.key === segment.key;
+    };
+    await uploadOplog({
+      writer: this.#writer,
+      files: await this.#open(),
+      member: client(),
+      peers: () => role.members.map(client),
+      readConcern: 'majority',
+      sharded,
+      until,
+      uploaded,
+    });
+  }
+
+  #primary({ isPrimary, primary }: Role): MongoClient {
+    return this.#member.client(isPrimary ? undefined : (primary ?? undefined));
+  }
+
+  /** Returns whether the tip has changed. */
+  #recordTip(now: Millis): boolean {
+    const key = this.#writer.tip?.key;
+    if (key === this.#seen.key) return false;
+    this.#seen = { key, at: now };
+    return true;
+  }
+
+  #caughtUp(now: Millis): void {
+    this.#recordTip(now);
+    this.#caughtUpAt = now;
+    this.#failures = 0;
+    this.#problem = {};
+    this.#report();
+  }
+
+  #startHousekeeping(): void {
+    if (this.#uploaderRole !== null && !this.#stopping) this.#housekeeping.startIfDue();
+  }
+
+  async #open(): Promise<StorageFiles> {
+    await requireMarker(this.#goal.storage);
+    this.#closed.signal.throwIfAborted();
+    if (this.#storage === null) {
+      const ended = new AbortController();
+      const files = await openStorage(
+        this.#goal.storage,
+        AbortSignal.any([this.#closed.signal, ended.signal]),
+      );
+      const close = (): void => {
+        ended.abort();
+        files.close?.();
+      };
+      this.#storage = { files, close };
+    }
+    return this.#storage.files;
+  }
+
+  #closeStorage(): void {
+    this.#storage?.close();
+    this.#storage = null;
+  }
+
+  async #measureBacklog(): Promise<Pick<ArchiveFacts, 'backlogShare'>> {
+    const saved = this.#writer.tip?.end.ts ?? this.#firstCommitted;
+    if (saved === undefined) return {};
+    return { backlogShare: await this.#backlog.shareAfter(this.#member.client(), saved).catch(() => 0) };
+  }
+
+  /** A primary tries again from the known tip. If the failed upload has arrived, readers skip its duplicate. */
+  async #fail(failure: unknown): Promise<void> {
+    this.#closeStorage();
+    // A secondary waits again, so that the primary is the first to try after an outage.
+    if (this.#uploaderRole !== 'primary') this.#standBy(performance.now(), performance.now());
+    if (this.#stopping || ++this.#failures === 1) return;
+    const error = this.#describe(failure);
+    if (error !== this.#problem.error) this.#member.log.warn('cannot archive the oplog', { error });
+    this.#problem = { error, ...(await this.#measureBacklog()) };
+    this.#report();
+  }
+
+  readonly #describe = (error: unknown): string =>
+    new Redactor().add(this.#goal).message(asBelayError(error).message || String(error));
+
+  get #ranges(): Pick<ArchiveFacts, 'ranges'> {
+    const { tip, isComplete, ranges } = this.#writer;
+    return tip !== undefined || isComplete ? { ranges } : {};
+  }
+
+  /** The control plane takes the ranges of an active member for the whole archive. */
+  get #state(): ArchiveFacts['state'] {
+    if (this.#uploaderRole === null || this.#problem.error !== undefined) return 'standby';
+    return this.#writer.isComplete && !this.#isFirstUpload ? 'active' : 'starting';
+  }
+
+  #report(): void {
+    const { error } = this.#housekeeping;
+    const facts: ArchiveFacts = {
+      location: this.facts.location,
+      state: this.#state,
+      ...this.#ranges,
+      ...(error !== undefined && { error }),
+      ...this.#problem,
+    };
+    if (this.#closed.signal.aborted || equalValues(facts, this.facts)) return;
+    this.facts = facts;
+    this.#member.changed();
+  }
+}

@@ -1,0 +1,100 @@
+/** Reads the majority-committed oplog of a member, or of one of its peers. */
+import { type Document, Long, type MongoClient, Timestamp } from 'mongodb';
+import { type Batch, positionOf } from '../../../../backup/archive/frames.ts';
+import type { Position, Segment } from '../../../../backup/archive/layout.ts';
+import { readEntries } from '../../../../backup/oplog/live.ts';
+import { trackPrepared } from '../../../../backup/oplog/prepared.ts';
+import { timestampAt } from '../../../../backup/oplog/space.ts';
+import { RawDocument } from '../../../../backup/rawDocument.ts';
+import { type Bytes, MIB, MINUTE } from '../../../../base/units.ts';
+import { OPLOG, oplogOf } from '../../../../driver/oplog.ts';
+
+const BOUNDED = { timeoutMS: MINUTE, readPreference: 'primaryPreferred' } as const;
+export const LOCAL = { ...BOUNDED, readConcern: { level: 'local' } } as const;
+const POSITION = { ...LOCAL, projection: { ts: 1, t: 1 } } as const;
+const BATCH_BYTES: Bytes = 2 * MIB;
+/** The server limits a batch only by its number of entries, and to 16 MiB. */
+const FIRST_BATCH = 100;
+
+/** The first entry of a replica set has no term. */
+export const position = ({ ts, t }: Document): Position => ({
+  ts: ts.toBigInt(),
+  term: BigInt(Math.max(0, Number(t ?? 0))),
+});
+
+export async function commitPoint(client: MongoClient): Promise<Position> {
+  const { lastWrite } = await client.db('admin').command({ hello: 1 }, BOUNDED);
+  if (lastWrite?.majorityOpTime === undefined) throw new Error('the member has no majority-committed write');
+  return position(lastWrite.majorityOpTime);
+}
+
+export async function hasEntry(client: MongoClient, { ts, term }: Position): Promise<boolean> {
+  const filter = { ts: new Timestamp(ts), t: Long.fromBigInt(term) };
+  return (await oplogOf(client).findOne(filter, POSITION)) !== null;
+}
+
+/** Whether an entry other than a no-op has this timestamp or a later one. */
+export async function hasWritesFrom(client: MongoClient, ts: bigint): Promise<boolean> {
+  const filter = { ts: { $gte: new Timestamp(ts) }, op: { $ne: 'n' } };
+  return (await oplogOf(client).findOne(filter, POSITION)) !== null;
+}
+
+/** The oldest entry, or the last one before a position. */
+export async function findPosition(client: MongoClient, before?: Position): Promise<Position | null> {
+  const filter = { t: { $gt: 0 }, ...(before && { ts: { $lt: new Timestamp(before.ts) } }) };
+  const entry = await oplogOf(client).findOne(filter, { ...POSITION, sort: { $natural: before ? -1 : 1 } });
+  return entry && position(entry);
+}
+
+/** The prepared transactions without an outcome at the end of a segment. */
+export async function openTransactions(
+  client: MongoClient,
+  { openSince, end }: Segment,
+): Promise<Set<bigint>> {
+  const open = new Set<bigint>();
+  if (openSince === undefined) return open;
+  const filter = {
+    ts: { $gte: new Timestamp(timestampAt(openSince)), $lte: new Timestamp(end.ts) },
+    op: 'c',
+    $or: [{ 'o.prepare': true }, { 'o.applyOps': { $exists: false } }],
+  };
+  for await (const entry of readEntries(client, filter, { ...LOCAL, projection: { 'o.applyOps': 0 } }))
+    trackPrepared(open, entry);
+  return open;
+}
+
+/** Moves the documents of a BSON array together, in place. */
+function joinEntries(array: Buffer): { entries: Buffer; lastAt: number; count: number } {
+  let [filled, lastAt, count] = [0, 0, 0];
+  for (let at = 4; at < array.length - 1; count++) {
+    while (array[at++] !== 0);
+    const end = at + array.readInt32LE(at);
+    array.copyWithin(filled, at, end);
+    lastAt = filled;
+    filled += end - at;
+    at = end;
+  }
+  return { entries: array.subarray(0, filled), lastAt, count };
+}
+
+/** The entries after `from`, up to `until`. The driver's cursor would need several times the memory and CPU. */
+export async function* batchesOf(
+  client: MongoClient,
+  from: Position,
+  until: Position,
+  level: 'majority' | 'local',
+): AsyncGenerator<Batch> {
+  for (let [start, batchSize] = [from, FIRST_BATCH]; start.ts < until.ts; ) {
+    const filter = { ts: { $gt: new Timestamp(start.ts), $lte: new Timestamp(until.ts) } };
+    const find = { find: OPLOG, filter, batchSize, singleBatch: true, readConcern: { level } };
+    const { cursor } = await client.db('local').command(find, { ...BOUNDED, raw: true });
+    const reply = new RawDocument(Buffer.from(cursor.buffer, cursor.byteOffset, cursor.length));
+    const { entries, lastAt, count } = joinEntries(reply.rawField('firstBatch')!.value);
+    if (count === 0) return;
+    // mongod does not report that the beginning of a range is gone.
+    if (!(await hasEntry(client, start))) throw new Error('the oplog was overwritten before it was archived');
+    const end = positionOf(new RawDocument(entries.subarray(lastAt)));
+    yield { start, end, entries };
+    [start, batchSize] = [end, Math.min(8 * batchSize, Math.ceil((count * BATCH_BYTES) / entries.length))];
+  }
+}

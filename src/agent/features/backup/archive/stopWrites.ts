@@ -1,0 +1,102 @@
+/**
+ * Ends a member's writes before it shuts down, so that its last upload misses none. A stepdown and a freeze do that while the oplog
+ * stays readable, and unlike a write block they leave nothing behind in the data.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Document, MongoClient } from 'mongodb';
+import type { Position } from '../../../../backup/archive/layout.ts';
+import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
+import { type Millis, SECOND } from '../../../../base/units.ts';
+import { codeOf } from '../../../../driver/command.ts';
+import { appendNote } from './notes.ts';
+import { position } from './source.ts';
+
+/** Covers the last upload and the quiesce period. If the agent dies meanwhile, the member can be elected again after this time. */
+const UNELECTABLE_SECONDS = 90;
+const CATCH_UP_SECONDS = 10;
+const FORCED_CATCH_UP_SECONDS = 2;
+const COMMAND_LIMIT: Millis = 5 * SECOND;
+/** A member cannot be frozen while it stands for election. */
+const ATTEMPTS = 10;
+const ATTEMPT_PAUSE: Millis = 300;
+const NOT_WRITABLE_PRIMARY = 10107;
+const [PRIMARY, SECONDARY] = [1, 2];
+
+export interface StoppedWrites {
+  /** The member's last entry that cannot be rolled back. */
+  readonly until: Position;
+  /** Which member was primary. */
+  readonly primary: 'this member' | 'another member' | 'none';
+}
+
+/** How long a member continues before it stops. */
+export interface Delays {
+  readonly asPrimary: Millis;
+  readonly asSecondary: Millis;
+}
+
+const run = (client: MongoClient, command: Document, extraSeconds = 0): Promise<Document> =>
+  client.db('admin').command(command, { timeoutMS: COMMAND_LIMIT + extraSeconds * SECOND });
+
+const succeeds = (command: Promise<unknown>): Promise<boolean> =>
+  command.then(
+    () => true,
+    () => false,
+  );
+
+const hasMemberIn = (status: Document, state: number): boolean =>
+  status['members'].some((member: Document) => !member['self'] && member['state'] === state);
+
+/** Returns null for a member that is neither primary nor secondary. */
+export async function stopWrites(client: MongoClient, delays: Delays): Promise<StoppedWrites | null> {
+  let wasPrimary = false;
+  let majorityHasAll = false;
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const status = await run(client, { replSetGetStatus: 1 });
+    if (status['myState'] === PRIMARY) {
+      if (!wasPrimary) await sleep(delays.asPrimary);
+      if (delays.asPrimary > 0) await endLastSecond(client);
+      wasPrimary = true;
+      majorityHasAll = await stepDown(client, status);
+    } else if (status['myState'] !== SECONDARY) return null;
+    else if (await succeeds(run(client, { replSetFreeze: UNELECTABLE_SECONDS }))) {
+      if (!wasPrimary) await sleep(delays.asSecondary);
+      return describeEnd(client, wasPrimary, majorityHasAll);
+    } else await sleep(ATTEMPT_PAUSE);
+  }
+  throw new Error('the member could not be kept from accepting writes');
+}
+
+/** Returns whether a majority has all of the member's entries. */
+async function stepDown(client: MongoClient, status: Document): Promise<boolean> {
+  await appendNote(client);
+  const command = (seconds: number, force: boolean): Promise<Document> =>
+    run(
+      client,
+      { replSetStepDown: UNELECTABLE_SECONDS, secondaryCatchUpPeriodSecs: seconds, force },
+      seconds,
+    );
+  const hasSecondary = hasMemberIn(status, SECONDARY);
+  // Only a stepdown without `force` hands over to a secondary at once.
+  if (hasSecondary && (await succeeds(command(CATCH_UP_SECONDS, false)))) return true;
+  await command(hasSecondary ? FORCED_CATCH_UP_SECONDS : 0, true).catch((error: unknown) => {
+    // It may have lost its majority meanwhile.
+    if (codeOf(error) !== NOT_WRITABLE_PRIMARY) throw error;
+  });
+  return false;
+}
+
+/** The commit point stops with the stepdown, and may precede the last writes that were acknowledged with `w: 1`. */
+async function describeEnd(
+  client: MongoClient,
+  wasPrimary: boolean,
+  majorityHasAll: boolean,
+): Promise<StoppedWrites> {
+  const status = await run(client, { replSetGetStatus: 1 });
+  const primary = wasPrimary ? 'this member' : hasMemberIn(status, PRIMARY) ? 'another member' : 'none';
+  const { appliedOpTime, lastCommittedOpTime } = status['optimes'];
+  const isOnlyVoter = wasPrimary && status['votingMembersCount'] === 1;
+  const isFinal = majorityHasAll || (isOnlyVoter && (await succeeds(run(client, { fsync: 1 }))));
+  return { primary, until: position(isFinal ? appliedOpTime : lastCommittedOpTime) };
+}

@@ -1,0 +1,77 @@
+/** Brings the archive up to a member's commit point. */
+import type { MongoClient } from 'mongodb';
+import { SegmentDraft } from '../../../../backup/archive/draft.ts';
+import type { Position, Segment } from '../../../../backup/archive/layout.ts';
+import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
+import type { StorageFiles } from '../../../../backup/storage/files.ts';
+import { type Bytes, MIB } from '../../../../base/units.ts';
+import { batchesOf, findPosition, hasEntry, openTransactions } from './source.ts';
+
+/** A segment is held in memory until it is uploaded. */
+const SEGMENT_BYTES: Bytes = 4 * MIB;
+
+interface Upload {
+  readonly writer: ArchiveWriter;
+  readonly files: StorageFiles;
+  readonly member: MongoClient;
+  readonly peers: () => readonly MongoClient[];
+  readonly sharded: boolean;
+  readonly until: Position;
+  /** `local` reads past the commit point. The caller must know that the entries up to `until` cannot be rolled back. */
+  readonly readConcern: 'majority' | 'local';
+  /** Called after each segment. Returns whether to continue. */
+  readonly uploaded: (segment: Segment) => Promise<boolean>;
+}
+
+/** A member that has had an initial sync lacks entries that its peers still have. */
+async function serverWith(entry: Position, { member, peers }: Upload): Promise<MongoClient | undefined> {
+  if (await hasEntry(member, entry)) return member;
+  const oldest = await findPosition(member);
+  if (oldest === null || oldest.ts <= entry.ts) return undefined;
+  // A peer with both entries proves that they belong to one history.
+  const links = async (peer: MongoClient): Promise<MongoClient | undefined> =>
+    (await hasEntry(peer, entry)) && (await hasEntry(peer, oldest)) ? peer : undefined;
+  return (await Promise.all(peers().map((peer) => links(peer).catch(() => undefined)))).find(Boolean);
+}
+
+/** Uploads the entries after the known tip. Returns false if no member has the tip's last entry. */
+export async function continueTimeline(upload: Upload): Promise<boolean> {
+  const { tip } = upload.writer;
+  const server = tip && (await serverWith(tip.end, upload));
+  if (tip === undefined || server === undefined) return false;
+  await copy(upload, server, tip.timeline, tip.end, await openTransactions(server, tip));
+  return true;
+}
+
+/** Continues the archive, or else begins a new timeline, whose number must follow all others in the storage. */
+export async function uploadOplog(upload: Upload): Promise<void> {
+  const { writer, files, member, until } = upload;
+  const { tip } = writer;
+  if (await continueTimeline(upload)) return;
+  await writer.listAll(files);
+  const start = writer.tip?.key === tip?.key ? await findPosition(member, until) : null;
+  if (start !== null) await copy(upload, member, (tip?.timeline ?? 0) + 1, start, new Set());
+}
+
+/** One segment is uploaded while the next is compressed, and the server reads a batch meanwhile. */
+async function copy(
+  { writer, files, sharded, until, readConcern, uploaded }: Upload,
+  server: MongoClient,
+  timeline: number,
+  start: Position,
+  open: Set<bigint>,
+): Promise<void> {
+  let draft = new SegmentDraft(timeline, start, open);
+  let uploading = Promise.resolve(true);
+  const batches = batchesOf(server, start, until, readConcern);
+  for (let next = await batches.next(); !next.done; ) {
+    [next] = await Promise.all([batches.next(), draft.add(next.value, sharded)]);
+    if (!next.done && draft.plainBytes < SEGMENT_BYTES) continue;
+    if (!(await uploading)) return;
+    uploading = writer.add(files, draft).then(uploaded);
+    // Its failure is thrown when it is awaited.
+    uploading.catch(() => {});
+    draft = new SegmentDraft(timeline, draft.end, open);
+  }
+  await uploading;
+}

@@ -1,0 +1,118 @@
+/** What a PBM job works with, and the waits that all jobs share. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { asBelayError, type BelayError } from '../../../../base/error.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import type { BackupJob } from '../../../../protocol/backups.ts';
+import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
+import type { QueuedJob } from '../queue/queue.ts';
+import type { PbmAccess } from './access.ts';
+import type { PbmCollections } from './collections.ts';
+import type { PbmProcess } from './process.ts';
+
+const POLL: Millis = 250;
+/** Long enough for the lock of a dead pbm-agent to become stale. */
+const READY_TIMEOUT: Millis = MINUTE;
+/** How long PBM may leave a command without a lock or a result. */
+export const PICKUP_TIMEOUT: Millis = 45 * SECOND;
+/** How long a heartbeat must stay stale. All of them look stale just after an outage of the database. */
+export const STALE_TIMEOUT: Millis = 10 * SECOND;
+export const UNREADABLE_TIMEOUT: Millis = 5 * MINUTE;
+/** pbm's error when it finds a lock. */
+const BUSY = 'another operation in progress';
+const BUSY_ATTEMPTS = 40;
+
+export interface JobContext extends QueuedJob {
+  readonly collections: PbmCollections;
+  readonly access: PbmAccess;
+  readonly process: PbmProcess;
+  readonly member: { readonly config: () => MemberGoalConfig | null };
+}
+
+export type { JobResult } from '../queue/queue.ts';
+
+/** A wait without a limit is bounded by PBM's heartbeat. */
+export type Polled<T> = { readonly value: T } | { readonly waiting: string; readonly limit?: Millis };
+
+/** Polls until there is a value. Throws the reason of a wait once the same limit has applied for its whole duration. */
+export async function poll<T>(
+  context: JobContext,
+  check: () => Promise<Polled<T>>,
+  errorLimit: Millis = UNREADABLE_TIMEOUT,
+): Promise<T> {
+  let limit: Millis | undefined;
+  let since = performance.now();
+  for (;;) {
+    const result = await check().catch((error: unknown) => ({
+      waiting: `cannot read PBM's state: ${asBelayError(error).message}`,
+      limit: errorLimit,
+    }));
+    context.signal.throwIfAborted();
+    if ('value' in result) return result.value;
+    if (result.limit !== limit) [limit, since] = [result.limit, performance.now()];
+    if (limit !== undefined && performance.now() - since > limit) throw new Error(result.waiting);
+    context.progress(result.waiting);
+    await sleep(POLL, undefined, { signal: context.signal });
+  }
+}
+
+/** PBM accepts a command that no agent can run, and then never reports on it. */
+export function waitUntilReady(context: JobContext, kind: BackupJob['kind']): Promise<null> {
+  return poll(
+    context,
+    async () => {
+      const waiting = context.entry().cancel ? null : await obstacle(context, kind);
+      return waiting === null ? { value: null } : { waiting, limit: READY_TIMEOUT };
+    },
+    READY_TIMEOUT,
+  );
+}
+
+async function obstacle(
+  { collections, process, replicaSet }: JobContext,
+  kind: BackupJob['kind'],
+): Promise<string | null> {
+  if (!process.ready) return `pbm-agent is not running: ${process.status.message || 'starting'}`;
+  const busy = (await collections.locks()).find(({ type, stale }) => type !== 'pitr' && !stale);
+  if (busy) return `another PBM operation is running: ${busy.type} on ${busy.replset}`;
+  if (kind !== 'backup' && kind !== 'restore') return null;
+  const nodes = await collections.nodes();
+  for (const name of [replicaSet, ...(await collections.shards())]) {
+    const alive = nodes.filter((node) => node.replicaSet === name && node.alive);
+    if (kind === 'restore' && !alive.some(({ primary }) => primary))
+      return `no pbm-agent runs on the primary of ${name}`;
+    if (kind === 'backup' && !alive.some(({ ok }) => ok))
+      return `no pbm-agent of ${name} is ready: ${alive[0]?.error ?? 'no heartbeat'}`;
+  }
+  return null;
+}
+
+/** Journals the end of PBM's command queue, so that the command sent next can be found after a crash. */
+async function markSending(context: JobContext): Promise<string> {
+  const last = (await context.collections.commands()).at(-1);
+  // PBM ignores a second command of the same kind within one second.
+  if (last?.ts === Math.floor(Date.now() / SECOND)) await sleep(SECOND - (Date.now() % SECOND));
+  const sentAfter = String(last?._id ?? '');
+  context.save({ sentAfter });
+  return sentAfter;
+}
+
+/**
+ * Runs a pbm command that queues work, and returns the previous end of the queue and pbm's error, if any. pbm queues
+ * nothing while it sees a lock, which can appear after `waitUntilReady`: a pbm-agent that reads a command late takes
+ * its lock for a moment, although another has already finished it.
+ */
+export async function sendCommand(
+  context: JobContext,
+  args: readonly string[],
+  file?: object,
+): Promise<{ readonly after: string; readonly error: BelayError | null }> {
+  for (let attempt = 1; ; attempt++) {
+    const after = await markSending(context);
+    const error = await context.process.cli(args, file).then(() => null, asBelayError);
+    if (!error?.message.includes(BUSY) || attempt === BUSY_ATTEMPTS) return { after, error };
+    context.progress(error.message);
+    await sleep(POLL, undefined, { signal: context.signal });
+    if (context.entry().cancel) return { after, error };
+  }
+}

@@ -1,0 +1,186 @@
+/** PBM jobs that are safe to repeat after an interruption. */
+import { requireMarker } from '../../../../backup/storage/marker.ts';
+import { mountOf } from '../../../../backup/storage/mount.ts';
+import { withStorage } from '../../../../backup/stored/run.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { profileName, RESERVED_PROFILE } from '../../../../model/mongodb/pbm/support.ts';
+import type { BackupJob } from '../../../../protocol/backups.ts';
+import type { ClusterSnapshotJob, SnapshotJob } from '../../../../protocol/snapshot.ts';
+import { type StorageTarget, storageLocation } from '../../../../protocol/storage.ts';
+import { whileProgressing } from '../../../../system/progress.ts';
+import { pbmTime, type TransferJob } from './cli.ts';
+import {
+  type JobContext,
+  PICKUP_TIMEOUT,
+  poll,
+  STALE_TIMEOUT,
+  sendCommand,
+  UNREADABLE_TIMEOUT,
+} from './context.ts';
+import { saveRestOfOplog } from './oplogEnd.ts';
+import { continuesSavedOplog, replicaSetsOf, startOplogRange } from './oplogStart.ts';
+import {
+  hasLongHistory,
+  knowsRecordsOf,
+  presetStorage,
+  recordAll,
+  recordForRestore,
+  UnknownFormat,
+} from './records.ts';
+import { storageConfig } from './storageConfig.ts';
+
+const RESYNC = ['config', '--force-resync'];
+
+export async function runRepeatable(
+  context: JobContext,
+  job: Exclude<BackupJob, TransferJob | SnapshotJob | ClusterSnapshotJob>,
+): Promise<unknown> {
+  switch (job.kind) {
+    case 'configure':
+      return configure(context, job);
+    case 'setPitr':
+      await send(context, ['config', `--set=pitr.enabled=${job.enabled}`]);
+      if (job.saveRest) return saveRestOfOplog(context, () => slicingStopped(context));
+      return job.enabled || slicingStopped(context);
+    case 'addProfile':
+      if (job.name === profileName(RESERVED_PROFILE)) await removeProfile(context, RESERVED_PROFILE);
+      await removeProfile(context, job.name);
+      await send(context, ['profile', 'add', job.name], { storage: await prepare(context, job.storage) });
+      return send(context, ['profile', 'sync', job.name]);
+    case 'removeProfile':
+      return removeProfile(context, job.name);
+    case 'resync':
+      return send(context, job.profile === undefined ? RESYNC : ['profile', 'sync', job.profile]);
+    case 'deleteBackup':
+      return deleteBackup(context, job.name);
+    case 'deletePitr':
+      return deletePitr(context, job);
+  }
+}
+
+/** PBM may delete every chunk that begins before the given time, including the one that a snapshot continues in. */
+async function deletePitr(
+  context: JobContext,
+  job: Extract<BackupJob, { kind: 'deletePitr' }>,
+): Promise<unknown> {
+  const before = (time: Millis): Promise<boolean> =>
+    send(context, ['delete-pitr', '--yes', `--older-than=${pbmTime(time)}`]);
+  if (job.olderThan === undefined) return send(context, ['delete-pitr', '--yes', '--all']);
+  if (!job.snapshot) return before(job.olderThan);
+  const starts: Millis[] = [];
+  for (const rs of await replicaSetsOf(context)) {
+    const needed = await context.collections.lastChunk(rs, job.olderThan / SECOND);
+    if (needed !== undefined) starts.push(needed.start_ts.t * SECOND);
+  }
+  return starts.length > 0 && before(Math.min(...starts));
+}
+
+async function configure(context: JobContext, job: Extract<BackupJob, { kind: 'configure' }>): Promise<void> {
+  const unchanged = await context.collections.usesStorage(job.storage);
+  const { enabled, oplogSpanMin, compression } = job.pitr;
+  const { oplogOnly } = job;
+  const resync = job.resync || context.retry || !unchanged;
+  const paused = oplogOnly && (resync || oplogOnly.restart || !(await continuesSavedOplog(context)));
+  const config = {
+    storage: await prepare(context, job.storage),
+    pitr: { enabled: enabled && !paused, oplogSpanMin, compression, ...(oplogOnly && { oplogOnly: true }) },
+  };
+  const recorded = resync && (await writeRecords(context, job, config.storage));
+  const resynced = await send(context, ['config', '--file'], config);
+  // Newer versions skip the resync when only the keys change, but restore with the keys in each backup's record.
+  if (!resynced && resync && !(recorded && (await readsRecords(context, job.only?.backup))))
+    await send(context, RESYNC);
+  if (!paused) return;
+  await slicingStopped(context);
+  await startOplogRange(context, oplogOnly);
+  await send(context, ['config', `--set=pitr.enabled=${enabled}`]);
+}
+
+/** Whether PBM accepts the records that Belay wrote. */
+const readsRecords = ({ process }: JobContext, backup: string | undefined): Promise<boolean> =>
+  process.cli(backup === undefined ? ['list'] : ['describe-backup', backup]).then(
+    () => true,
+    () => false,
+  );
+
+/** Does the work of a resync for a restore, and on a storage with a long history. Returns whether it did. */
+async function writeRecords(
+  context: JobContext,
+  { storage, only }: Extract<BackupJob, { kind: 'configure' }>,
+  store: object,
+): Promise<boolean> {
+  const { collections } = context;
+  if (!knowsRecordsOf((await context.process.build()).version)) return false;
+  const limit = { what: 'reading the storage', limit: UNREADABLE_TIMEOUT, signal: context.signal };
+  return whileProgressing(limit, ({ signal, advance }) =>
+    withStorage(storage, signal, async (files) => {
+      const progress = (message: string): void => {
+        advance();
+        context.progress(message);
+      };
+      if (only === undefined && !(await hasLongHistory(files))) return false;
+      const moved = (await collections.location()) !== storageLocation(storage);
+      await collections.withPrimary(async (client) => {
+        const records = { admin: client.db('admin'), files, store, progress };
+        await presetStorage(records, moved);
+        await (only ? recordForRestore(records, only.backup, only.time) : recordAll(records));
+      });
+      return true;
+    }),
+  ).catch((error: unknown) => (error instanceof UnknownFormat ? false : Promise.reject(error)));
+}
+
+/** PBM writes world-readable files, so a new directory is made private. */
+async function prepare({ process }: JobContext, storage: StorageTarget): Promise<object> {
+  await requireMarker(storage);
+  if (storage.type === 'filesystem') await mountOf(storage).calls.makeDirectory(storage.path);
+  return storageConfig(storage, (await process.build()).version);
+}
+
+async function removeProfile(context: JobContext, name: string): Promise<void> {
+  if (!(await context.collections.hasProfile(name))) return;
+  // An earlier Belay created it, and a newer PBM does not accept its name.
+  if (name === RESERVED_PROFILE) await context.collections.deleteProfile(name);
+  else await send(context, ['profile', 'remove', name]);
+}
+
+async function deleteBackup(context: JobContext, name: string): Promise<void> {
+  const { collections } = context;
+  const [backup] = await collections.backups({ name });
+  if (backup === undefined) return;
+  if (backup.state === 'failed') await collections.markFailed(name);
+  await send(context, ['delete-backup', '--yes', name]);
+  if ((await collections.backups({ name })).length > 0) throw new Error(`PBM did not delete backup ${name}`);
+}
+
+const slicingStopped = (context: JobContext): Promise<null> =>
+  poll(context, async () =>
+    (await context.collections.locks()).some(({ type, stale }) => type === 'pitr' && !stale)
+      ? { waiting: 'oplog slicing has not stopped', limit: 2 * MINUTE }
+      : { value: null },
+  );
+
+/** Runs pbm and waits for the commands it queued; returns whether there were any. `--wait` can return before they start. */
+async function send(context: JobContext, args: readonly string[], file?: object): Promise<boolean> {
+  const { collections } = context;
+  const sent = await sendCommand(context, args, file);
+  if (sent.error !== null) throw sent.error;
+  const commands = await collections.commands(sent.after);
+  for (const { _id, cmd } of commands) {
+    const opid = String(_id);
+    const error = await poll(context, async () => {
+      const acquired = await collections.wasAcquired(opid);
+      const lock = (await collections.locks()).find((held) => held.opid === opid);
+      if (lock?.stale) return { waiting: `pbm-agent stopped responding during ${cmd}`, limit: STALE_TIMEOUT };
+      if (lock) return { waiting: `${cmd} is running` };
+      const logged = await collections.lastError(opid);
+      if (!acquired) return { waiting: logged ?? `no pbm-agent has started ${cmd}`, limit: PICKUP_TIMEOUT };
+      // A resync logs an error for a damaged backup and still succeeds.
+      return {
+        value: logged !== null && (await collections.lastLog({ opid, msg: 'succeed' })) ? null : logged,
+      };
+    });
+    if (error !== null) throw new Error(error);
+  }
+  return commands.length > 0;
+}

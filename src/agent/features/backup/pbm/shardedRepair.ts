@@ -1,0 +1,112 @@
+/** After PBM has restored a sharded cluster: removes the documents and the metadata that no shard owns. */
+
+import type { Document, MongoClient } from 'mongodb';
+import { splitNamespace } from '../../../../backup/oplog/operation.ts';
+import type { Fields } from '../../../../backup/rawDocument.ts';
+import {
+  type ChunkRange,
+  chunkRanges,
+  fieldsOf,
+  rangeQuery,
+  shardKeyIndex,
+} from '../../../core/database/chunks.ts';
+import type { PbmAccess } from './access.ts';
+
+const SESSIONS = 'config.system.sessions';
+const MAJORITY = { writeConcern: { w: 'majority' } } as const;
+const LOCAL = { readConcern: { level: 'local' } } as const;
+const BATCH = 1_000;
+
+async function deleteRange(
+  shard: MongoClient,
+  namespace: string,
+  index: Fields,
+  range: ChunkRange,
+): Promise<void> {
+  const [db, name] = splitNamespace(namespace);
+  const find = {
+    find: name,
+    ...rangeQuery(index, range),
+    projection: { _id: 1 },
+    limit: BATCH,
+    batchSize: BATCH,
+    singleBatch: true,
+  };
+  for (;;) {
+    const reply = await shard.db(db).command(find, { fieldsAsRaw: { firstBatch: true } });
+    const ids = (reply['cursor'].firstBatch as readonly unknown[]).map((raw) => fieldsOf(raw).get('_id'));
+    if (ids.length === 0) return;
+    const filter: Document = { _id: { $in: ids } };
+    const { deletedCount } = await shard.db(db).collection(name).deleteMany(filter, MAJORITY);
+    if (deletedCount === 0) throw new Error(`cannot delete the orphaned documents of ${namespace}`);
+  }
+}
+
+/** A donor keeps a migrated chunk for 15 minutes. PBM restores those documents, but not the task that deletes them. */
+async function deleteOrphans(
+  config: MongoClient,
+  shard: MongoClient,
+  name: string,
+  includes: (namespace: string) => boolean,
+): Promise<void> {
+  const collections = await config
+    .db('config')
+    .collection('collections')
+    .find({}, { ...LOCAL, raw: true })
+    .toArray();
+  for (const collection of collections.map(fieldsOf)) {
+    const namespace = String(collection.get('_id'));
+    if (namespace === SESSIONS || !includes(namespace)) continue;
+    const index = await shardKeyIndex(shard, namespace, collection.get('key') as Fields);
+    if (index === undefined) continue;
+    for (const range of await chunkRanges(config, collection.get('uuid'), (owner) => owner !== name))
+      await deleteRange(shard, namespace, index, range);
+  }
+}
+
+const sessionsUuid = async (client: MongoClient): Promise<string | undefined> => {
+  const [found] = await client
+    .db('config')
+    .listCollections({ name: 'system.sessions' }, { nameOnly: false })
+    .toArray();
+  return found?.info?.uuid?.toString('hex');
+};
+
+/** Older PBM releases restore the source's entry for the sessions collection, which no shard has. The config servers create it again. */
+async function resetSessions(
+  { withPrimary }: PbmAccess,
+  config: MongoClient,
+  shards: readonly string[],
+): Promise<void> {
+  const collections = config.db('config').collection<{ _id: string; uuid?: Document }>('collections');
+  const entry = await collections.findOne({ _id: SESSIONS }, LOCAL);
+  if (entry === null) return;
+  const uuids = await Promise.all(shards.map((shard) => withPrimary(shard, sessionsUuid)));
+  const recorded = entry.uuid?.['toString']('hex') ?? '';
+  if (uuids.includes(recorded) && uuids.every((uuid) => (uuid ?? recorded) === recorded)) return;
+  // The entry goes last, so that a repetition finds it, and the config servers do not create the collection meanwhile.
+  for (const shard of shards)
+    await withPrimary(shard, (client) => client.db('config').dropCollection('system.sessions', MAJORITY));
+  await config
+    .db('config')
+    .collection('chunks')
+    .deleteMany({ uuid: entry.uuid ?? null }, MAJORITY);
+  await collections.deleteOne({ _id: SESSIONS }, MAJORITY);
+  const flush = (client: MongoClient): Promise<unknown> =>
+    client.db('admin').command({ flushRouterConfig: SESSIONS });
+  await Promise.all([flush(config), ...shards.map((shard) => withPrimary(shard, flush))]);
+}
+
+/** Idempotent. `includes` is absent for a full restore. */
+export function repairShards(
+  access: PbmAccess,
+  configServers: string,
+  shards: readonly string[],
+  includes?: (namespace: string) => boolean,
+): Promise<void> {
+  return access.withPrimary(configServers, async (config) => {
+    if (includes === undefined) await resetSessions(access, config, shards);
+    for (const name of shards)
+      await access.withPrimary(name, (shard) => deleteOrphans(config, shard, name, includes ?? (() => true)));
+  });
+}

@@ -1,0 +1,48 @@
+/** What the jobs that take and complete a snapshot share. */
+import { snapshotBackup } from '../../../../backup/snapshots/metadata.ts';
+import type { Millis } from '../../../../base/units.ts';
+import type { ResticBuild } from '../../../../install/restic.ts';
+import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
+import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
+import type { JobResult, QueuedJob } from '../queue/queue.ts';
+import type { DataClone } from './clone.ts';
+import type { FsyncLock } from './fsyncLock.ts';
+
+const CANCEL_POLL: Millis = 100;
+
+/** The member, as a snapshot needs it. */
+export interface SnapshotMember {
+  readonly config: () => MemberGoalConfig | null;
+  readonly pid: () => number | null;
+  readonly dataPath: () => string;
+  readonly restic: () => Promise<ResticBuild>;
+  readonly workDirectory: string;
+  readonly lock: FsyncLock;
+  readonly clone: DataClone;
+  /** Points the secondaries that replicate from this member at the primary. */
+  readonly redirectSecondaries: () => Promise<void>;
+  /** Restores the profiler after a rehearsal, and erases its samples. It only logs a failure, which must not prevent a snapshot. */
+  readonly endSampling: () => Promise<void>;
+}
+
+export interface SnapshotContext extends QueuedJob {
+  readonly member: SnapshotMember;
+}
+
+/** Gives `work` a signal that aborts when the job is cancelled or the agent stops. */
+export async function unlessCancelled(
+  context: QueuedJob,
+  work: (signal: AbortSignal) => Promise<SnapshotMetadata>,
+): Promise<JobResult> {
+  const cancelled = new AbortController();
+  const timer = setInterval(() => context.entry().cancel && cancelled.abort(), CANCEL_POLL);
+  try {
+    const metadata = await work(AbortSignal.any([context.signal, cancelled.signal]));
+    return { state: 'succeeded', message: '', backup: snapshotBackup(metadata) };
+  } catch (error) {
+    if (cancelled.signal.aborted) return { state: 'cancelled', message: '' };
+    throw error;
+  } finally {
+    clearInterval(timer);
+  }
+}

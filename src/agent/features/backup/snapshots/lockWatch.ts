@@ -1,0 +1,74 @@
+/** Decides whether a member can stay under `fsyncLock`. It needs no control plane. */
+import type { Timestamp } from 'mongodb';
+import { type Bytes, SECOND } from '../../../../base/units.ts';
+import type { OplogLimits, ReplicationStatus, SnapshotServer } from './server.ts';
+
+/** The rest of the oplog is the margin within which the member catches up. */
+const OPLOG_SHARE = 0.5;
+
+export const primaryIn = ({ members }: ReplicationStatus): ReplicationStatus['members'][number] | undefined =>
+  members.find(({ stateStr }) => stateStr === 'PRIMARY');
+
+/** Why the replica set needs this member to keep replicating; null if it does not. */
+export function needOf(
+  status: ReplicationStatus,
+  voters: readonly string[],
+  interrupts: boolean,
+): string | null {
+  const primary = primaryIn(status);
+  if (primary === undefined) return 'the replica set has no primary';
+  if (interrupts) return null;
+  if (primary.self) return 'the member has become primary';
+  const others = status.members.filter(
+    ({ name, self, stateStr }) =>
+      !self && voters.includes(name) && ['PRIMARY', 'SECONDARY'].includes(stateStr),
+  );
+  return others.length < status.writeMajorityCount
+    ? 'majority writes need the member, because another is down'
+    : null;
+}
+
+/** mongod removes an oplog entry only when the oplog exceeds its size and the entry is older than the minimum retention. */
+export const nearsOplogEnd = (behind: Bytes, lastWrite: Timestamp, oplog: OplogLimits): boolean =>
+  behind > OPLOG_SHARE * oplog.size &&
+  (oplog.minRetention === 0 || oplog.now - lastWrite.t * SECOND > OPLOG_SHARE * oplog.minRetention);
+
+export class LockWatch {
+  readonly #server: SnapshotServer;
+  readonly #interrupts: boolean;
+  readonly #lastWrite: Timestamp;
+  #counted: Timestamp;
+  #behind: Bytes = 0;
+
+  constructor(server: SnapshotServer, interrupts: boolean, lastWrite: Timestamp) {
+    this.#server = server;
+    this.#interrupts = interrupts;
+    this.#lastWrite = lastWrite;
+    this.#counted = lastWrite;
+  }
+
+  /** Why the snapshot must give up; null if it can continue. Throws if a server does not answer. */
+  async check(): Promise<string | null> {
+    const server = this.#server;
+    if (!(await server.isLocked())) return 'the member restarted, or was unlocked';
+    const status = await server.status();
+    const need = needOf(status, await server.voters(), this.#interrupts);
+    const primary = primaryIn(status);
+    if (need !== null || primary === undefined || primary.self) return need;
+    await redirectFollowers(server, status);
+    const added = await server.oplogAfter(primary.name, this.#counted);
+    this.#counted = added?.end ?? this.#counted;
+    this.#behind += added?.bytes ?? 0;
+    return nearsOplogEnd(this.#behind, this.#lastWrite, await server.oplogLimits(primary.name))
+      ? 'the member was half an oplog behind; enlarge the oplog, or take the snapshot while there are fewer writes'
+      : null;
+  }
+}
+
+/** A secondary that replicates from the locked member would receive no writes. */
+async function redirectFollowers(server: SnapshotServer, status: ReplicationStatus): Promise<void> {
+  const self = status.members.find((member) => member.self)?.name;
+  for (const { name, stateStr, syncSourceHost } of status.members)
+    if (stateStr === 'SECONDARY' && syncSourceHost === self)
+      await server.syncFrom(name, primaryIn(status)?.name ?? '');
+}

@@ -1,0 +1,157 @@
+/** What a snapshot asks of its member and of the primary. */
+
+import type { Document, MongoClient, Timestamp } from 'mongodb';
+import { type Bytes, HOUR, type Millis, SECOND } from '../../../../base/units.ts';
+import { OPLOG, STORAGE_STATS } from '../../../../driver/oplog.ts';
+import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
+import { dropClient, internalLogin, memberEndpoint, openClient } from '../../../core/database/mongo.ts';
+import { NO_TIMEOUT } from './checkpoint.ts';
+
+const TIMEOUT: Millis = 10 * SECOND;
+
+export interface Position {
+  readonly ts: Timestamp;
+  readonly t: number;
+}
+
+/** The parts of `replSetGetStatus` that are used. */
+export interface ReplicationStatus {
+  readonly writeMajorityCount: number;
+  readonly optimes: {
+    readonly appliedOpTime: Position;
+    /** From MongoDB 8.0, which writes the oplog ahead of applying it. */
+    readonly writtenOpTime?: Position;
+    readonly readConcernMajorityOpTime?: Position;
+  };
+  readonly members: readonly {
+    readonly name: string;
+    readonly stateStr: string;
+    readonly self?: boolean;
+    readonly syncSourceHost?: string;
+  }[];
+}
+
+export interface OplogLimits {
+  readonly size: Bytes;
+  readonly minRetention: Millis;
+  /** By the clock of the oplog's server. */
+  readonly now: Millis;
+}
+
+export class SnapshotServer {
+  readonly #config: () => MemberGoalConfig;
+  /** By `host:port`; the member itself has the empty key. */
+  readonly #clients = new Map<string, MongoClient>();
+
+  constructor(config: () => MemberGoalConfig) {
+    this.#config = config;
+  }
+
+  status(): Promise<ReplicationStatus> {
+    return this.#run('', 'admin', { replSetGetStatus: 1 }) as Promise<ReplicationStatus>;
+  }
+
+  /** The members that acknowledge majority writes without a delay. */
+  async voters(): Promise<readonly string[]> {
+    const { config } = await this.#run('', 'admin', { replSetGetConfig: 1 });
+    return (config.members as readonly Document[])
+      .filter(
+        ({ votes, arbiterOnly, secondaryDelaySecs }) => votes > 0 && !arbiterOnly && !secondaryDelaySecs,
+      )
+      .map(({ host }) => host);
+  }
+
+  async isLocked(): Promise<boolean> {
+    // The filter matches no operation; only the flag is needed.
+    return (await this.#run('', 'admin', { currentOp: 1, opid: null, active: null }))['fsyncLock'] === true;
+  }
+
+  /** Writes the cache to the data files. */
+  flush(): Promise<unknown> {
+    return this.#run('', 'admin', { fsync: 1 }, NO_TIMEOUT);
+  }
+
+  async versions(): Promise<{ readonly mongodbVersion: string; readonly fcv: string }> {
+    const { version } = await this.#run('', 'admin', { buildInfo: 1 });
+    const reply = await this.#run('', 'admin', { getParameter: 1, featureCompatibilityVersion: 1 });
+    const { version: fcv, targetVersion } = reply['featureCompatibilityVersion'];
+    if (targetVersion !== undefined) throw new Error('the feature compatibility version is being changed');
+    return { mongodbVersion: version, fcv };
+  }
+
+  /** The newest entry of the member's oplog. */
+  async lastWrite(): Promise<Position> {
+    const { appliedOpTime, writtenOpTime = appliedOpTime } = (await this.status()).optimes;
+    const { ts, t } = writtenOpTime.ts.greaterThan(appliedOpTime.ts) ? writtenOpTime : appliedOpTime;
+    return { ts, t: Number(t) };
+  }
+
+  async lastWriteOf(peer: string): Promise<Timestamp> {
+    return (await this.#run(peer, 'admin', { hello: 1 }))['lastWrite'].opTime.ts;
+  }
+
+  async hasEntry({ ts, t }: Position): Promise<boolean> {
+    const find = { find: OPLOG, filter: { ts, t }, projection: { ts: 1 }, limit: 1, singleBatch: true };
+    return (await this.#run('', 'local', find))['cursor'].firstBatch.length > 0;
+  }
+
+  async oplogLimits(peer: string): Promise<OplogLimits> {
+    const stats = await this.#first(peer, [STORAGE_STATS]);
+    const { oplogTruncation, localTime } = await this.#run(peer, 'admin', { serverStatus: 1 });
+    return {
+      size: Number(stats?.['storageStats'].maxSize),
+      minRetention: Number(oplogTruncation?.oplogMinRetentionHours ?? 0) * HOUR,
+      now: Number(localTime),
+    };
+  }
+
+  /** The size and the end of a peer's oplog entries after `ts`; null if there are none. */
+  async oplogAfter(
+    peer: string,
+    ts: Timestamp,
+  ): Promise<{ readonly bytes: Bytes; readonly end: Timestamp } | null> {
+    const total = await this.#first(peer, [
+      { $match: { ts: { $gt: ts } } },
+      { $group: { _id: null, bytes: { $sum: { $bsonSize: '$$ROOT' } }, end: { $max: '$ts' } } },
+    ]);
+    return total ? { bytes: Number(total['bytes']), end: total['end'] } : null;
+  }
+
+  syncFrom(peer: string, source: string): Promise<unknown> {
+    return this.#run(peer, 'admin', { replSetSyncFrom: source });
+  }
+
+  /** Runs `work` on a connection of its own to the member. */
+  withMember<T>(work: (client: MongoClient) => Promise<T>): Promise<T> {
+    const client = this.#open('');
+    return work(client).finally(() => dropClient(client));
+  }
+
+  close(): void {
+    for (const client of this.#clients.values()) dropClient(client);
+    this.#clients.clear();
+  }
+
+  async #first(peer: string, pipeline: readonly Document[]): Promise<Document | undefined> {
+    return (await this.#run(peer, 'local', { aggregate: OPLOG, pipeline, cursor: {} }))['cursor']
+      .firstBatch[0];
+  }
+
+  async #run(peer: string, db: string, command: Document, timeoutMS = TIMEOUT): Promise<Document> {
+    const client = this.#clients.get(peer) ?? this.#open(peer);
+    this.#clients.set(peer, client);
+    try {
+      return await client.db(db).command(command, { timeoutMS, readPreference: 'primaryPreferred' });
+    } catch (error) {
+      // A client whose first connection fails never reconnects.
+      this.#clients.delete(peer);
+      dropClient(client);
+      throw error;
+    }
+  }
+
+  #open(peer: string): MongoClient {
+    const config = this.#config();
+    return openClient(memberEndpoint(config, peer), internalLogin(config));
+  }
+}

@@ -1,0 +1,483 @@
+/**
+ * Takes a snapshot. On a volume with reflinks, the files are cloned under `fsyncLock`, and restic reads the clone afterwards.
+ * Otherwise a first pass stores the files of the running member, and the second, under the lock, those that have changed.
+ */
+
+import { realpath } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { listFiles } from '../../../../backup/pbm/layout.ts';
+import {
+  REPOSITORY,
+  type Restic,
+  type ResticMessage,
+  type ResticRun,
+  runRestic,
+} from '../../../../backup/snapshots/cli.ts';
+import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../../backup/snapshots/metadata.ts';
+import { forget, hasFailed, repairRepository, runUnlocked } from '../../../../backup/snapshots/repository.ts';
+import { WRONG_PASSWORD } from '../../../../backup/snapshots/stored.ts';
+import { archivedText, sampleArchived } from '../../../../backup/storage/coldStorage.ts';
+import type { StorageFiles } from '../../../../backup/storage/files.ts';
+import { withStorage } from '../../../../backup/stored/run.ts';
+import { asBelayError } from '../../../../base/error.ts';
+import {
+  type Bytes,
+  formatBytes,
+  formatDuration,
+  MINUTE,
+  type Millis,
+  SECOND,
+} from '../../../../base/units.ts';
+import type { DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
+import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
+import {
+  type MethodFields,
+  SNAPSHOT_LOCK_LIMIT,
+  type SnapshotJob,
+  type SnapshotMetadata,
+  type SnapshotProgress,
+} from '../../../../protocol/snapshot.ts';
+import { abortable, bounded, systemClock } from '../../../../system/clock.ts';
+import { NoProgress, whileProgressing } from '../../../../system/progress.ts';
+import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
+import { removeRecordFile, writeRecordFile } from '../../databaseSettings/snapshot.ts';
+import type { JobResult } from '../queue/queue.ts';
+import { whileWriting } from './checkpoint.ts';
+import { CloneFailure } from './clone.ts';
+import { type SnapshotContext, type SnapshotMember, unlessCancelled } from './context.ts';
+import { exclusionOptions, markChanged } from './files.ts';
+import { startUnlockGuard } from './guardProcess.ts';
+import { needOf, primaryIn } from './lockWatch.ts';
+import { type Position, SnapshotServer } from './server.ts';
+import { type Locked, type LockOptions, underLock, unlock } from './underLock.ts';
+
+const POLL: Millis = 100;
+const RETRY: Millis = 500;
+/** Rollouts and repairs wait for a running backup, so it must not wait long for its maintenance lock. */
+const PERMISSION_LIMIT: Millis = 3 * MINUTE;
+/** This limit and the next three are times without progress. */
+const REPLICATION_LIMIT: Millis = 5 * MINUTE;
+const FLUSH_LIMIT: Millis = 10 * MINUTE;
+/** restic retries a failed upload for 15 minutes, which is too long for a locked member. */
+const STALL_LIMIT: Millis = 2 * MINUTE;
+/** Above the longest wait for the lock of the repository. */
+const UNLOCKED_STALL_LIMIT: Millis = 45 * MINUTE;
+const STORAGE_LIMIT: Millis = MINUTE;
+const CLEANUP_LIMIT: Millis = 20 * SECOND;
+/** The coarsest modification time of a file system. */
+const TIME_RESOLUTION: Millis = SECOND;
+
+/** A storage that has failed for this long makes the database's backups not ready. */
+const ERROR_PATIENCE: Millis = 15 * SECOND;
+/** Above the time that restic gets to stop. */
+const ABORT_GRACE: Millis = 12 * SECOND;
+const QUICK_FLUSH: Millis = 20;
+const QUICK_CATCH_UP: Millis = 5 * SECOND;
+/** A round that took more than this share of the previous one is the last. */
+const ROUND_GAIN = 0.8;
+
+export const FIRST_PASS = 'first-pass';
+
+export const withStorageError = (activity: string, error: string | null): string =>
+  error === null ? activity : `${activity}; retrying after a storage error: ${error}`;
+
+interface Pass {
+  readonly id: string;
+  readonly addedBytes: Bytes;
+  readonly restoredBytes: Bytes;
+}
+
+/** Runs restic with these arguments and the files to store. */
+type Backup = (args: readonly string[], run: ResticRun) => Promise<unknown>;
+
+type Copy = Pass & Locked & MethodFields & { readonly settings: DatabaseSettings | undefined };
+
+export const takeSnapshot = (context: SnapshotContext, job: SnapshotJob): Promise<JobResult> =>
+  unlessCancelled(context, async (signal) => {
+    const snapshot = new Snapshot(context, job, signal);
+    try {
+      return await snapshot.take();
+    } catch (error) {
+      throw hasFailed(error, 'wrongPassword') ? new Error(WRONG_PASSWORD) : error;
+    } finally {
+      await snapshot.cleanUp();
+    }
+  });
+
+/** Repeats work of which each round leaves only what has arrived during that round. */
+async function untilQuick(quick: Millis, round: () => Promise<unknown>): Promise<void> {
+  for (let previous = Number.POSITIVE_INFINITY; ; ) {
+    const began = performance.now();
+    await round();
+    const took = performance.now() - began;
+    if (took < quick || took > ROUND_GAIN * previous) return;
+    previous = took;
+  }
+}
+
+class Snapshot {
+  readonly #context: SnapshotContext;
+  readonly #member: SnapshotMember;
+  readonly #job: SnapshotJob;
+  readonly #signal: AbortSignal;
+  readonly #server = new SnapshotServer(() => this.#config);
+  #progress: SnapshotProgress = { stage: 'copying', doneBytes: 0, totalBytes: 0 };
+  #activity = '';
+  /** Set while restic retries a request. */
+  #failing: { readonly error: string; readonly since: Millis } | null = null;
+  /** The restic snapshots to forget in the end. */
+  #leftovers: { readonly restic: Restic; readonly tags: readonly string[] } | null = null;
+
+  constructor(context: SnapshotContext, job: SnapshotJob, signal: AbortSignal) {
+    this.#context = context;
+    this.#member = context.member;
+    this.#job = job;
+    this.#signal = signal;
+  }
+
+  async take(): Promise<SnapshotMetadata> {
+    const { name, repository, source } = this.#job;
+    const { request, sentAfter } = this.#context.entry();
+    this.#report('looking for restic, and installing it if necessary');
+    const build = await this.#member.restic();
+    const restic = { ...repository, build, workDirectory: this.#member.workDirectory };
+    if (sentAfter !== undefined) return this.#recover(restic);
+    this.#context.save({ sentAfter: '', request: { ...request, name } });
+    const path = await realpath(this.#member.dataPath());
+    if (await this.#server.isLocked()) throw new Error('the member is already under fsyncLock');
+    await this.#endSampling();
+    this.#report('writing the cache to the data files');
+    await this.#flush();
+    // The files that the flush wrote must look older than the first pass.
+    await Promise.all([this.#prepare(restic), sleep(TIME_RESOLUTION + POLL)]);
+    this.#leftovers = { restic, tags: [name] };
+    const { lastWrite, settings, ...copy } = await this.#copy(restic, path);
+    const metadata: SnapshotMetadata = {
+      ...copy,
+      name,
+      path,
+      lastWrite: { seconds: lastWrite.ts.t, increment: lastWrite.ts.i, term: lastWrite.t },
+      replicaSet: this.#config.replicaSet,
+      member: this.#config.member,
+      source,
+      ...(settings && { settings }),
+      startedAt: request.startedAt,
+      finishedAt: Date.now(),
+    };
+    this.#signal.throwIfAborted();
+    // From here on the metadata may exist, even if writing it fails.
+    this.#leftovers = { restic, tags: [name, FIRST_PASS] };
+    if (this.#job.part === undefined)
+      await this.#withFiles((files) => writeSnapshotMetadata(files, metadata));
+    // Its lag is expected only while the job runs.
+    if (copy.method === 'twoPass') await this.#catchUp(REPLICATION_LIMIT).catch(() => {});
+    return metadata;
+  }
+
+  /** Best effort: deleting the Backup removes whatever remains. */
+  async cleanUp(): Promise<void> {
+    this.#server.close();
+    await this.#member.clone.discard().catch(() => {});
+    await removeRecordFile(this.#member.dataPath()).catch(() => {});
+    // restic would lock the repository against the other parts.
+    if (this.#leftovers === null || this.#job.part === 'later') return;
+    const { restic, tags } = this.#leftovers;
+    const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(CLEANUP_LIMIT)]);
+    await forget(restic, tags, signal).catch(() => {});
+  }
+
+  get #config(): MemberGoalConfig {
+    const config = this.#member.config();
+    if (config === null) throw new Error('the member has no configuration');
+    return config;
+  }
+
+  /** The profiler keeps the samples of a rehearsal in the data files. */
+  #endSampling(): Promise<void> {
+    return abortable(this.#member.endSampling(), this.#signal);
+  }
+
+  /** The previous agent stopped during this job. */
+  async #recover(restic: Restic): Promise<SnapshotMetadata> {
+    const { name } = this.#job;
+    await unlock(this.#member);
+    this.#reportUnlocked();
+    const metadata = await this.#withFiles((files) => readSnapshotMetadata(files, name));
+    this.#leftovers = { restic, tags: metadata === null ? [name] : [name, FIRST_PASS] };
+    if (metadata === null) throw new Error('the agent restarted during the snapshot');
+    return metadata;
+  }
+
+  async #prepare(restic: Restic): Promise<void> {
+    if (this.#job.part === 'later') return;
+    this.#report('checking the repository');
+    if (this.#job.readData) await this.#refuseArchived();
+    try {
+      await repairRepository(restic, this.#job.readData, this.#waitingRun);
+    } catch (error) {
+      if (!hasFailed(error, 'noRepository')) throw error;
+      await this.#removeUnfinishedRepository();
+      await runRestic(restic, ['init'], this.#waitingRun);
+    }
+  }
+
+  /** The new snapshot would depend on the archived files, or a repair would drop them from the index. */
+  async #refuseArchived(): Promise<void> {
+    const { storage } = this.#job.repository;
+    if (storage.type !== 's3' && storage.type !== 'azure') return;
+    const archived = await withStorage(storage, this.#signal, async (files) =>
+      sampleArchived(files, await listFiles(files, `${REPOSITORY}/`)),
+    );
+    if (archived !== undefined) throw new Error(archivedText(archived));
+  }
+
+  /** An interrupted `restic init` leaves a key without a config, which makes the next one fail. */
+  #removeUnfinishedRepository(): Promise<void> {
+    return this.#withFiles(async (files) => {
+      const keys: string[] = [];
+      for await (const { key } of files.list(`${REPOSITORY}/`)) {
+        if (!key.startsWith(`${REPOSITORY}/keys/`))
+          throw new Error(
+            `${REPOSITORY}/config is missing; put it back, or move the directory ${REPOSITORY} away`,
+          );
+        keys.push(key);
+      }
+      for (const key of keys) await files.remove(key);
+    });
+  }
+
+  async #copy(restic: Restic, path: string): Promise<Copy> {
+    let obstacle = await this.#member.clone.obstacle();
+    try {
+      if (obstacle === null) return await this.#copyClone(restic, path);
+    } catch (error) {
+      if (!(error instanceof CloneFailure)) throw error;
+      obstacle = error.message;
+      await this.#member.clone.discard();
+    }
+    if (this.#job.stallLimit !== undefined && (await this.#stallsWrites()))
+      throw new Error(`${obstacle}; two passes would stall writes for too long`);
+    return { ...(await this.#copyInTwoPasses(restic, path)), method: 'twoPass', methodReason: obstacle };
+  }
+
+  async #copyClone(restic: Restic, path: string): Promise<Copy> {
+    const { clone } = this.#member;
+    const { interrupts, stallLimit } = this.#job;
+    const settings = await this.#recordSettings(path);
+    const guard = await startUnlockGuard(this.#config);
+    const ended = new AbortController();
+    try {
+      await clone.prepare();
+      await this.#awaitPermission('reflink');
+      const signal = AbortSignal.any([this.#signal, clone.watchSpace(ended.signal)]);
+      const bound = { guard, limit: stallLimit ?? SNAPSHOT_LOCK_LIMIT, stalls: stallLimit !== undefined };
+      const [size, locked] = await this.#underLock({ signal, interrupts, bound }, (lockSignal) =>
+        clone.create(path, lockSignal),
+      );
+      // The entry could leave the oplog while restic reads.
+      await this.#confirm(locked.lastWrite, signal);
+      const pass = await this.#unlockedPass('copying the clone', signal, (args, run) =>
+        // restic stores a relative path as it is given.
+        runUnlocked(restic, [...args, '--force', `.${path}`], { ...run, cwd: clone.root }),
+      );
+      if (pass.restoredBytes !== size) throw new CloneFailure('the clone changed while restic read it');
+      return { ...pass, ...locked, settings, method: 'reflink' };
+    } finally {
+      ended.abort();
+      guard.stop();
+      await clone.discard();
+    }
+  }
+
+  async #copyInTwoPasses(restic: Restic, path: string): Promise<Copy> {
+    const began = Date.now();
+    const files = [path, ...exclusionOptions(path)];
+    const first = await this.#unlockedPass('copying the files', this.#signal, (args, run) =>
+      runUnlocked(restic, [...args, ...files, '--force', `--tag=${FIRST_PASS}`], run)
+        // mongod may delete files meanwhile.
+        .catch((error: unknown) => hasFailed(error, 'incomplete') || Promise.reject(error)),
+    );
+    await markChanged(path, began - TIME_RESOLUTION);
+    const settings = await this.#recordSettings(path);
+    await this.#awaitPermission('twoPass');
+    const [second, locked] = await this.#underLock(
+      { signal: this.#signal, interrupts: this.#job.interrupts },
+      (signal) =>
+        this.#pass('copying the changes under fsyncLock', signal, STALL_LIMIT, (args, run) => {
+          // A stalled restic takes a while to stop.
+          run.signal.addEventListener('abort', () => void this.#member.lock.release());
+          return runRestic(restic, [...args, ...files, `--parent=${first.id}`], run);
+        }),
+    );
+    await this.#confirm(locked.lastWrite, this.#signal);
+    return { ...second, ...locked, settings, addedBytes: first.addedBytes + second.addedBytes };
+  }
+
+  async #stallsWrites(): Promise<boolean> {
+    return needOf(await this.#server.status(), await this.#server.voters(), false) !== null;
+  }
+
+  /** A permission is for one lock. */
+  async #awaitPermission(method: NonNullable<SnapshotProgress['method']>): Promise<void> {
+    await untilQuick(QUICK_CATCH_UP, () => this.#catchUp(PERMISSION_LIMIT));
+    this.#context.save({ mayLock: false });
+    this.#report('waiting for a maintenance lock', { stage: 'awaitingLock', method });
+    await this.#until(
+      `no maintenance lock was granted within ${formatDuration(PERMISSION_LIMIT)}`,
+      PERMISSION_LIMIT,
+      async () => this.#context.entry().mayLock === true,
+    );
+    this.#report('locking the member', { stage: 'locked', doneBytes: 0 });
+    // `fsyncLock` writes the cache too, and blocks writes meanwhile.
+    await untilQuick(QUICK_FLUSH, () => this.#flush());
+  }
+
+  #flush(): Promise<unknown> {
+    return whileWriting(this.#member.pid(), 'fsync', FLUSH_LIMIT, () =>
+      abortable(this.#server.flush(), this.#signal),
+    );
+  }
+
+  /** A full disk must not prevent a snapshot, which then has its settings but no record to compare a restore with. */
+  async #recordSettings(path: string): Promise<DatabaseSettings | undefined> {
+    this.#report('reading the settings');
+    // A rehearsal that was sent just before this snapshot may have begun to sample since.
+    await this.#endSampling();
+    const record = await readRecord({
+      replicaSets: [this.#config.replicaSet],
+      withMember: (_, work) => this.#server.withMember(work),
+      systemUserPrefix: systemUserPrefixOf(this.#config),
+    }).catch(unlessRefused);
+    if (record === null) return undefined;
+    await writeRecordFile(path, record).catch(() => removeRecordFile(path));
+    return record.settings;
+  }
+
+  /** Waits for the writes that the primary has now. */
+  async #catchUp(limit: Millis): Promise<void> {
+    let target: Position['ts'] | undefined;
+    this.#report('waiting for the member to catch up');
+    await this.#until('the member did not catch up with a primary', limit, async () => {
+      const status = await this.#server.status();
+      const primary = primaryIn(status);
+      if (primary === undefined || primary.self) return primary !== undefined;
+      target ??= await this.#server.lastWriteOf(primary.name);
+      const applied = status.optimes.appliedOpTime.ts;
+      if (applied.greaterThanOrEqual(target)) return true;
+      this.#report(
+        `waiting for the member to catch up: ${formatDuration((target.t - applied.t) * SECOND)} of writes left`,
+      );
+      return applied;
+    });
+  }
+
+  #underLock<T>(options: LockOptions, work: (signal: AbortSignal) => Promise<T>): Promise<[T, Locked]> {
+    return underLock(this.#member, this.#server, options, work).finally(() => this.#reportUnlocked());
+  }
+
+  #reportUnlocked(): void {
+    if (!this.#member.lock.pending) this.#report('the member is unlocked', { stage: 'confirming' });
+  }
+
+  /** An entry that is in the oplog after the commit point has passed it can never be rolled back. */
+  async #confirm(lastWrite: Position, signal: AbortSignal): Promise<void> {
+    let present = false;
+    this.#report('waiting until the last write is majority-committed');
+    await this.#until(
+      'the last write was not majority-committed',
+      REPLICATION_LIMIT,
+      async () => {
+        const committed = (await this.#server.status()).optimes.readConcernMajorityOpTime;
+        if (committed === undefined || committed.ts.lessThan(lastWrite.ts)) return committed?.ts ?? false;
+        present = await this.#server.hasEntry(lastWrite);
+        return true;
+      },
+      signal,
+    );
+    if (!present) throw new Error('the last write in the snapshot was rolled back');
+  }
+
+  #unlockedPass(activity: string, signal: AbortSignal, backup: Backup): Promise<Pass> {
+    return this.#pass(activity, signal, UNLOCKED_STALL_LIMIT, (args, run) =>
+      backup(args, { ...this.#waitingRun, ...run }),
+    );
+  }
+
+  async #pass(activity: string, signal: AbortSignal, stallLimit: Millis, backup: Backup): Promise<Pass> {
+    let summary: ResticMessage = {};
+    const onMessage = (message: ResticMessage, advance: () => void): void => {
+      if (message['message_type'] === 'summary') summary = message;
+      const doneBytes = Number(message['bytes_done'] ?? message['total_bytes_processed'] ?? 0);
+      const totalBytes = Math.max(doneBytes, Number(message['total_bytes'] ?? 0));
+      if (doneBytes === 0 || doneBytes === this.#progress.doneBytes) return;
+      advance();
+      this.#report(`${activity}: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}`, {
+        doneBytes,
+        totalBytes,
+      });
+    };
+    this.#report(activity);
+    const args = ['backup', `--tag=${this.#job.name}`, `--host=${this.#config.member}`];
+    await whileProgressing(
+      {
+        what: 'the upload to the storage',
+        limit: stallLimit,
+        cause: () => this.#failing?.error ?? null,
+        signal,
+        grace: ABORT_GRACE,
+      },
+      ({ signal, advance }) =>
+        backup(args, { signal, onMessage: (message) => onMessage(message, advance), onRetry: this.#onRetry }),
+    );
+    const { snapshot_id: id, data_added_packed: added, total_bytes_processed: restored } = summary;
+    if (typeof id !== 'string') throw new Error('restic did not report a snapshot');
+    return { id, addedBytes: Number(added), restoredBytes: Number(restored) };
+  }
+
+  readonly #onRetry = (error: string | null): void => {
+    this.#failing = error === null ? null : { error, since: this.#failing?.since ?? performance.now() };
+    this.#report(this.#activity);
+  };
+
+  get #waitingRun(): ResticRun & { readonly onWait: (message: string) => void } {
+    return { signal: this.#signal, onRetry: this.#onRetry, onWait: (message) => this.#report(message) };
+  }
+
+  /** An error counts as not yet, and so does a position. `limit` counts from the last change of that position. */
+  async #until(
+    failure: string,
+    limit: Millis,
+    reached: () => Promise<boolean | Position['ts']>,
+    signal = this.#signal,
+  ): Promise<void> {
+    let [position, cause] = ['', ''];
+    await whileProgressing({ what: failure, limit, signal, measure: () => position }, async ({ signal }) => {
+      while (!signal.aborted) {
+        const result = await reached().catch(asBelayError);
+        if (result === true) return;
+        cause = result instanceof Error ? `: ${result.message}` : '';
+        if (result && !cause) position = result.toString();
+        await sleep(cause ? RETRY : POLL);
+      }
+      throw signal.reason;
+    }).catch((error: unknown) =>
+      Promise.reject(error instanceof NoProgress ? new Error(failure + cause) : error),
+    );
+  }
+
+  #withFiles<T>(work: (files: StorageFiles) => Promise<T>): Promise<T> {
+    return withStorage(this.#job.repository.storage, this.#context.signal, (files) =>
+      bounded(systemClock, work(files), STORAGE_LIMIT),
+    );
+  }
+
+  #report(message: string, change: Partial<SnapshotProgress> = {}): void {
+    this.#progress = { ...this.#progress, ...change };
+    this.#activity = message;
+    const failing = this.#failing;
+    this.#context.progress(withStorageError(message, failing?.error ?? null), {
+      ...this.#progress,
+      ...(failing && performance.now() - failing.since >= ERROR_PATIENCE && { storageError: failing.error }),
+    });
+  }
+}

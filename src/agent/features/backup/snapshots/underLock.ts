@@ -1,0 +1,106 @@
+/** Runs a part of a snapshot under `fsyncLock`, and ends the lock as soon as it must. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { asBelayError } from '../../../../base/error.ts';
+import { formatDuration, type Millis, SECOND } from '../../../../base/units.ts';
+import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
+import { bounded, systemClock } from '../../../../system/clock.ts';
+import { CloneFailure } from './clone.ts';
+import type { SnapshotMember } from './context.ts';
+import type { UnlockGuard } from './guardProcess.ts';
+import { LockWatch, needOf, primaryIn } from './lockWatch.ts';
+import type { Position, SnapshotServer } from './server.ts';
+
+const WATCH_INTERVAL: Millis = 500;
+const SILENCE_LIMIT: Millis = 15 * SECOND;
+/** The rest of a lock's limit is for the unlock. */
+const WORK_SHARE = 0.9;
+
+export interface LockOptions {
+  readonly signal: AbortSignal;
+  /** The lock may stall writes for any time. */
+  readonly interrupts: boolean;
+  /** For a clone. The lock ends within `limit`, even if the agent dies or hangs, and with `stalls` writes may wait for it. */
+  readonly bound?: { readonly guard: UnlockGuard; readonly limit: Millis; readonly stalls: boolean };
+}
+
+export type Locked = Pick<
+  SnapshotMetadata,
+  'mongodbVersion' | 'fcv' | 'lockedMillis' | 'stalledWrites' | 'capturedAt'
+> & {
+  readonly lastWrite: Position;
+};
+
+export async function underLock<T>(
+  member: SnapshotMember,
+  server: SnapshotServer,
+  options: LockOptions,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<[T, Locked]> {
+  const { bound } = options;
+  const interrupts = options.interrupts || bound?.stalls === true;
+  await member.redirectSecondaries();
+  const [status, voters] = [await server.status(), await server.voters()];
+  const isPrimary = primaryIn(status)?.self === true;
+  // On a primary, the lock first waits for open transactions, which has no bound.
+  const need = needOf(status, voters, isPrimary ? options.interrupts : interrupts);
+  if (need !== null) throw new Error(`not locked: ${need}`);
+  const stalls = needOf(status, voters, false) !== null && { stalledWrites: true };
+  const ended = new AbortController();
+  const signal = AbortSignal.any([options.signal, ended.signal]);
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    await member.lock.prepare();
+    signal.throwIfAborted();
+    const began = performance.now();
+    if (bound !== undefined) {
+      const overdue = new CloneFailure(`the clone was not made within ${formatDuration(bound.limit)}`);
+      timer = setTimeout(() => ended.abort(overdue), WORK_SHARE * bound.limit);
+      bound.guard.arm(bound.limit);
+    }
+    await member.lock.acquire(isPrimary);
+    signal.throwIfAborted();
+    // The work may take a while to stop, and the member must not wait for that.
+    signal.addEventListener('abort', () => void member.lock.release());
+    const [lastWrite, versions] = await Promise.all([server.lastWrite(), server.versions()]);
+    const capturedAt = Date.now();
+    void watch(new LockWatch(server, interrupts, lastWrite.ts), signal).then((reason) =>
+      ended.abort(new Error(`given up: ${reason}`)),
+    );
+    const result = await work(signal);
+    const [locked, last] = await Promise.all([server.isLocked(), server.lastWrite()]);
+    if (!locked || !last.ts.equals(lastWrite.ts)) {
+      signal.throwIfAborted();
+      throw new Error('given up: the member restarted, or was unlocked');
+    }
+    await unlock(member);
+    return [
+      result,
+      { ...versions, ...stalls, lastWrite, capturedAt, lockedMillis: Math.round(performance.now() - began) },
+    ];
+  } finally {
+    clearTimeout(timer);
+    ended.abort();
+    await unlock(member);
+    bound?.guard.stop();
+  }
+}
+
+/** The attempts continue in the background if mongod does not answer. */
+export const unlock = ({ lock }: SnapshotMember): Promise<void> =>
+  bounded(systemClock, lock.release(), SILENCE_LIMIT).catch(() => {});
+
+/** Returns why the lock must end. */
+async function watch(lockWatch: LockWatch, signal: AbortSignal): Promise<string> {
+  let answeredAt = performance.now();
+  for (await sleep(WATCH_INTERVAL); !signal.aborted; await sleep(WATCH_INTERVAL)) {
+    try {
+      const reason = await lockWatch.check();
+      if (reason !== null) return reason;
+      answeredAt = performance.now();
+    } catch (error) {
+      if (performance.now() - answeredAt > SILENCE_LIMIT)
+        return `the replica set cannot be observed: ${asBelayError(error).message}`;
+    }
+  }
+  return 'stopped';
+}

@@ -1,0 +1,108 @@
+/** The files with the documents of the application's collections in a logical backup. */
+import { posix } from 'node:path';
+import { type Bytes, formatBytes, GIB, MIB } from '../../../base/units.ts';
+import { BACKUP_UNUSABLE } from '../../../protocol/restoreCause.ts';
+import { isApplicationDatabase, isBuckets, MAX_PBM_ENTRY } from '../../oplog/operation.ts';
+import { RawDocument } from '../../rawDocument.ts';
+import { documentsOf } from '../../storage/documents.ts';
+import type { StorageFiles } from '../../storage/files.ts';
+import { readSpecifications, SUFFIXES } from '../layout.ts';
+import { documentKey } from '../replay/documentId.ts';
+import { isSelected, NotRestorable, type RestoreTarget } from '../replay/inspect.ts';
+
+const PROGRESS_STEP: Bytes = 64 * MIB;
+const LARGE_DOCUMENT: Bytes = 8 * MIB;
+/** Reading more would double the duration and the traffic of every large backup, for a fault that few databases have. */
+const SIZE_CHECK_LIMIT: Bytes = GIB;
+
+/** One replica set's part of a backup. */
+export interface DumpSource extends RestoreTarget {
+  readonly files: StorageFiles;
+  readonly set: string;
+  readonly progress: (message: string) => void;
+}
+
+export interface Dump {
+  readonly namespace: string;
+  readonly uuid: string;
+  readonly collated: boolean;
+  readonly key: string;
+  readonly suffix: string;
+  /** Both of the uncompressed documents, as PBM wrote them. */
+  readonly size: Bytes;
+  readonly crc: bigint;
+}
+
+/** Leaves out time series buckets, which are small and are scanned in the order of `_id`. */
+export async function dumpsOf(source: DumpSource): Promise<readonly Dump[]> {
+  const { files, meta, set } = source;
+  const suffix = SUFFIXES[meta.compression] ?? '';
+  return ((await readSpecifications(files, meta.name, set)) ?? []).flatMap((spec) => {
+    const [db, name, size] = [spec.text('db'), spec.text('name'), Number(spec.uint64('size'))];
+    if (!isApplicationDatabase(db) || !isSelected(source, db, name) || isBuckets(name) || size === 0)
+      return [];
+    return {
+      namespace: `${db}.${name}`,
+      uuid: spec.text('uuid'),
+      collated: spec.document('options').has('collation'),
+      key: posix.join(meta.name, set, `${db}.${name}${suffix}`),
+      suffix,
+      size,
+      crc: BigInt.asIntN(64, spec.uint64('crc')),
+    };
+  });
+}
+
+/** Returns a function that counts bytes and reports the progress. */
+export function meter(
+  { progress }: DumpSource,
+  { namespace, size }: Dump,
+  activity: string,
+): (data: Buffer) => void {
+  let [done, reportAt] = [0, 0];
+  return ({ length }) => {
+    if (done >= reportAt) {
+      progress(`${activity} ${namespace}: ${formatBytes(done)} of ${formatBytes(size)}`);
+      reportAt += PROGRESS_STEP;
+    }
+    done += length;
+  };
+}
+
+export async function scanDump(
+  source: DumpSource,
+  dump: Dump,
+  activity: string,
+  visit: (document: Buffer) => void,
+): Promise<void> {
+  const count = meter(source, dump, activity);
+  for await (const document of documentsOf(source.files, dump.key, dump.suffix)) {
+    count(document);
+    visit(document);
+  }
+}
+
+export function refuseOversized({ namespace }: Dump, document: Buffer): void {
+  if (document.length > MAX_PBM_ENTRY)
+    throw new NotRestorable(
+      `a document of ${namespace} exceeds 16 MiB, which PBM cannot load; find it with $bsonSize and shrink it, or use type: snapshot`,
+      BACKUP_UNUSABLE,
+    );
+}
+
+/** The keys of the large documents, read from the smallest dumps first. Throws NotRestorable for one that PBM cannot load. */
+export async function largeDocuments(source: DumpSource): Promise<readonly string[]> {
+  const dumps = (await dumpsOf(source)).filter(({ size }) => size >= LARGE_DOCUMENT);
+  const keys: string[] = [];
+  let total = 0;
+  for (const dump of dumps.sort((a, b) => a.size - b.size)) {
+    total += dump.size;
+    if (total > SIZE_CHECK_LIMIT) break;
+    await scanDump(source, dump, 'checking the documents of', (document) => {
+      refuseOversized(dump, document);
+      if (document.length >= LARGE_DOCUMENT)
+        keys.push(documentKey(dump.uuid, new RawDocument(document).rawField('_id')));
+    });
+  }
+  return keys;
+}

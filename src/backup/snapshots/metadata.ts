@@ -1,0 +1,43 @@
+/** The file `NAME.snapshot.json`, beside the repository. */
+
+import { SECOND } from '../../base/units.ts';
+import type { BackupInfo } from '../../protocol/backupInfo.ts';
+import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
+import { snapshotMetadata } from '../../protocol/snapshot.ts';
+import { readParsed } from '../pbm/layout.ts';
+import type { StorageFiles } from '../storage/files.ts';
+
+/** Captures the directory and the name. */
+export const SNAPSHOT_FILE = /^(?:(.*)\/)?(snapshot-[\w-]+)\.snapshot\.json$/;
+
+export const snapshotFile = (name: string): string => `${name}.snapshot.json`;
+
+/** Null if the file is missing or damaged. `name` may begin with a directory. */
+export const readSnapshotMetadata = (files: StorageFiles, name: string): Promise<SnapshotMetadata | null> =>
+  readParsed(files, snapshotFile(name), (data) => snapshotMetadata.parse(JSON.parse(String(data))));
+
+export const writeSnapshotMetadata = (files: StorageFiles, metadata: SnapshotMetadata): Promise<void> =>
+  files.write(snapshotFile(metadata.name), `${JSON.stringify(metadata, null, 2)}\n`);
+
+/** The restic snapshots that a restore needs. */
+export const resticIdsOf = ({ id, cluster }: SnapshotMetadata): readonly string[] =>
+  cluster?.parts.flatMap((part) => [part.id, part.oplogId]) ?? [id];
+
+/** A snapshot in the form in which all backups are listed. */
+export const snapshotBackup = ({ settings, ...snapshot }: SnapshotMetadata): BackupInfo => ({
+  name: snapshot.name,
+  type: 'snapshot',
+  state: 'succeeded',
+  sizeBytes: snapshot.addedBytes,
+  startedAt: snapshot.startedAt,
+  finishedAt: snapshot.finishedAt,
+  restoreTo: snapshot.cluster?.restoreTo ?? snapshot.lastWrite.seconds * SECOND,
+  mongodbVersion: snapshot.mongodbVersion,
+  fcv: snapshot.fcv,
+  replicaSets: snapshot.cluster?.parts.map(({ replicaSet, shardIndex }) => ({
+    name: replicaSet,
+    configServer: shardIndex === undefined,
+  })) ?? [{ name: snapshot.replicaSet, configServer: false }],
+  snapshot,
+  ...(settings && { settings }),
+});
