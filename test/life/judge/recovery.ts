@@ -38,7 +38,7 @@ async function followRemedies(
     if (Date.now() > end) throw new Violation('Recovers', `${subject.name} did not become ${goal}`);
     const command = [...(subject.status.remedies ?? []), ...scenario.alerts.remedies(subject.name)]
       .flatMap(({ command, losesData }) => (losesData || command === undefined ? [] : command))
-      .find((text) => !tried.has(text));
+      .find((text) => !tried.has(text) && !text.startsWith('belay describe '));
     if (command === undefined) continue;
     tried.add(command);
     scenario.say(`following the remedy: ${command}`);
