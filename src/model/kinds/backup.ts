@@ -280,6 +280,7 @@ const storageStatus = z.strictObject({
         restorableUntil: timestampText().optional().describe('End of the stored oplog that follows it.'),
         rangeEndReason: z.string().optional().describe('Why later oplog does not extend its range.'),
         ...oplogRangeFields,
+        afterDeletion: z.boolean().optional().describe('The check began after its database was deleted.'),
       }),
     )
     .optional()
@@ -423,6 +424,12 @@ const backupStatus = z.strictObject({
     ),
   rangeEndReason: z.string().optional().describe('Why later oplog does not extend restorableUntil.'),
   ...oplogRangeFields,
+  lastWritesPending: z
+    .boolean()
+    .optional()
+    .describe(
+      "Its database was deleted, and `latest` may lack the members' last upload until the next storage check.",
+    ),
   problem: z
     .strictObject({
       reason: z

@@ -108,6 +108,30 @@ test.each([
   );
 });
 
+test("--time latest waits for a deleted database's last writes, and names a way without them", async () => {
+  const good = await stored('Backup', 'good');
+  let sent: unknown;
+  const runWith = (pendingReads: number): Promise<Ran> => {
+    let reads = 0;
+    const backup = () => {
+      const lastWritesPending = ++reads <= pendingReads;
+      const latest = { position: lastWritesPending ? '3600:1' : '3602:7', time: '1970-01-01T01:00:00Z' };
+      return { ...good, status: { ...good?.status, latest, lastWritesPending } };
+    };
+    return cli.belay('restore clone orders copy --time latest --no-wait'.split(' '), {
+      fetch: async (url, init) => {
+        if (String(url).endsWith('/backups/good')) return Response.json(backup());
+        if (init?.method === 'POST') sent = init.body;
+        return fetch(url, init);
+      },
+      sleep: async () => {},
+    });
+  };
+  expect(await runWith(1_000)).toMatchObject({ code: 4, err: expect.stringContaining('--position 3600:1') });
+  await runWith(3);
+  expect(JSON.parse(`${sent}`).spec.dataSource).toEqual({ backup: 'good', oplogPosition: '3602:7' });
+});
+
 test.each([
   [
     'Running',

@@ -29,6 +29,7 @@ import { print } from '../resources/get.ts';
 import { candidateOf, listCandidates } from './candidates.ts';
 import { cloneWarnings } from './cloneWarnings.ts';
 import { deletedSource } from './deletedDatabase.ts';
+import { withLastWrites } from './lastWrites.ts';
 import { LATEST } from './time.ts';
 import { unsavedOplogFix } from './unsavedOplog.ts';
 
@@ -58,14 +59,10 @@ export const findDatabase = (context: Context, name: string): Promise<ApiObject<
   });
 
 /** The values of --time and --position, with `latest` resolved for this backup. */
-async function targetOf(
-  { client, namespace }: Context,
-  backup: string,
-  options: Options,
-): Promise<RestoreTarget> {
+async function targetOf(context: Context, backup: string, options: Options): Promise<RestoreTarget> {
   const oplogPosition = text(options, 'position');
   if (options['time'] !== LATEST) return { pointInTime: text(options, 'time'), oplogPosition };
-  const object = await getObject(client, 'backups', text(options, 'backupNamespace') ?? namespace, backup);
+  const object = await withLastWrites(context, text(options, 'backupNamespace') ?? context.namespace, backup);
   if (object.status?.state === 'Missing')
     throw new BelayError('Refused', `backup ${backup} is Missing, so the end of its oplog is unknown`, {
       retry: 'later',

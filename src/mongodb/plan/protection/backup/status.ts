@@ -109,6 +109,8 @@ function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Parti
       : { ...backup.status, message: `deletion is pending: ${reason}` };
   }
   const status = withRange(backup.status, rangeEndOf(input, backup));
+  // A member archives its last writes while it stops, and may be removed before it reports them.
+  if (input.desired.deleting !== null && hasArchive(backup)) return { ...status, lastWritesPending: true };
   return isMinorAdvance(input, backup, status) ? backup.status : status;
 }
 

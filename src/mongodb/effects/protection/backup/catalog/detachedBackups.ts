@@ -96,7 +96,7 @@ function detachedStatus(
   { informer, clock }: ReconcilerDeps,
   backup: StoredObject<'Backup'>,
 ): Partial<BackupStatus> {
-  const status = backup.status ?? {};
+  const { lastWritesPending, ...status } = backup.status ?? {};
   const { namespace, uid, annotations } = backup.metadata;
   if (!isUnfinished(status)) {
     const storage = informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' });
@@ -104,7 +104,8 @@ function detachedStatus(
     const known = { uid, status, ...failuresOf(backup) };
     const listed = checks.findings?.find((finding) => finding.uid === uid);
     const range = withoutFuture(withListedRange(status, listed), status, clock.now());
-    return withRange(withChecks(known, checks), withReplayLimit(range, known));
+    const checked = withRange(withChecks(known, checks), withReplayLimit(range, known));
+    return lastWritesPending && !listed?.afterDeletion ? { ...checked, lastWritesPending } : checked;
   }
   const message = `MongoDB ${namespace}/${databaseKeyOf(backup).name} does not exist`;
   return annotations[CANCEL_ANNOTATION] === undefined && status.state !== 'Running'

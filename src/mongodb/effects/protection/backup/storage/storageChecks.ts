@@ -253,6 +253,7 @@ export class StorageChecks implements Reconciler {
         expected.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
         candidates.map((backup) => (isUnfinished(backup.status ?? {}) ? now : backup.metadata.uid)),
         activity,
+        this.#awaitingLastWrites(expected),
       ]);
       const listing = await listings.latest(folder, {
         inputs,
@@ -270,6 +271,14 @@ export class StorageChecks implements Reconciler {
     return results;
   }
 
+  /** The uids of the Backups whose database is gone, and whose range awaits a listing from after that. */
+  #awaitingLastWrites(backups: readonly StoredObject<'Backup'>[]): readonly string[] {
+    const { informer } = this.#deps;
+    return backups
+      .filter(({ status }) => status?.lastWritesPending && informer.byUid(status.source?.uid ?? '') === null)
+      .map(uidOf);
+  }
+
   async #listFolder(
     object: StoredObject<'BackupStorage'>,
     storage: StorageTarget,
@@ -279,6 +288,7 @@ export class StorageChecks implements Reconciler {
     const { metadata } = object;
     const { storages, backupIndex, agents } = this.#deps;
     const users = backupIndex.usersOf(metadata);
+    const awaited = this.#awaitingLastWrites(expected);
     const sought = [...expected, ...candidates];
     const snapshots = hasSnapshots(sought) && {
       snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
@@ -296,7 +306,7 @@ export class StorageChecks implements Reconciler {
     const neighbours = backupsAmong(users).filter((user) => folderOf(user) === folderOf(sought[0]));
     return {
       checked: expected.map(uidOf),
-      ...compare(expected, stored),
+      ...compare(expected, awaited, stored),
       unreported: unreportedBackups(candidates, neighbours, stored?.backups ?? []),
     };
   }
@@ -369,6 +379,7 @@ const listingWarnings = (results: readonly FolderResult[]): readonly string[] =>
 
 function compare(
   expected: readonly StoredObject<'Backup'>[],
+  awaited: readonly string[],
   folder?: StoredBackups,
 ): Pick<Listing, 'missing' | 'findings'> {
   const stored = new Map(folder?.backups.map((backup) => [backup.name, backup]));
@@ -379,9 +390,16 @@ function compare(
     const { pbmName = '' } = object.status ?? {};
     const backup = stored.get(pbmName);
     const range = backup && folder && listedRangeOf(folder, backup);
+    const afterDeletion = awaited.includes(uid);
+    const isLonger = compareEnds(range ?? {}, object.status ?? {}) > 0;
     if (backup === undefined) missing.push(uid);
-    else if (backup.problem || range?.rangeEndReason || compareEnds(range ?? {}, object.status ?? {}) > 0)
-      findings.push({ uid, ...range, ...(backup.problem && { problem: backup.problem }) });
+    else if (backup.problem || range?.rangeEndReason || isLonger || afterDeletion)
+      findings.push({
+        uid,
+        ...range,
+        ...(backup.problem && { problem: backup.problem }),
+        ...(afterDeletion && { afterDeletion }),
+      });
   }
   return { missing, findings };
 }
