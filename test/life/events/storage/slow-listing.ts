@@ -6,8 +6,11 @@ import { type Fault, isOnS3 } from '../../event.ts';
 export default {
   needs: isOnS3,
   allows: 'none',
-  cause: ({ site }) =>
-    site.bucket.treat(80 * SECOND, ({ searchParams }) =>
+  cause({ site, period }) {
+    // Another event may replace the primary, whose successor reports its ranges only after a listing.
+    if (!period.isAlone) period.faults.push('delay');
+    return site.bucket.treat(80 * SECOND, ({ searchParams }) =>
       /\/oplog\/[^/]+\/$/.test(searchParams.get('prefix') ?? '') ? 100 * SECOND : 0,
-    ),
+    );
+  },
 } satisfies Fault;
