@@ -2,11 +2,15 @@
 import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { AlertType } from './alertTypes.ts';
 
-/** The part of the status that also shows a problem: `health`, `warnings` or a condition. `List` is none of them. */
+/**
+ * The part of the status that also shows a problem: `health`, `warnings` or a condition. `List` is none of them.
+ * A problem with the source `Alert` is not in the status, because it depends on the time or on a destination's thresholds.
+ */
 export type ProblemSource =
   | 'Health'
   | 'Warning'
   | 'List'
+  | 'Alert'
   | 'Blocked'
   | 'ManagedSystemUsers'
   | 'TLSCertificate'
@@ -35,6 +39,8 @@ export interface ProblemInfo {
   readonly alert?: AlertType;
   /** How long it lasts before the alert fires. */
   readonly delay?: Millis;
+  /** A member under a maintenance lock can cause it, so it raises no alert then. */
+  readonly needsMembers?: true;
   /** Precedes the message in `status.warnings`. */
   readonly prefix?: string;
 }
@@ -130,9 +136,10 @@ const BLOCKS = group({ source: 'Blocked', category: 'Changes', severity: 'warnin
 });
 
 const FAULT = { severity: 'warning', event: true, alert: 'BackupFailing', delay: 5 * MINUTE } as const;
+const MEMBER_FAULT = { ...FAULT, needsMembers: true } as const;
 const FAILED_BACKUP = { ...FAULT, delay: 0 } as const;
 const PENDING = { alert: 'BackupFailing', delay: 30 * MINUTE } as const;
-const STARTING = { ...PENDING, reason: 'Starting' } as const;
+const STARTING = { ...PENDING, reason: 'Starting', needsMembers: true } as const;
 const ARCHIVE_BEHIND = { ...FAULT, reason: 'ArchiveBehind', alert: 'ArchiveBehind' } as const;
 
 /** BackupReady shows the first of these that holds. */
@@ -147,9 +154,9 @@ const BACKUP_READY = group({ source: 'BackupReady', category: 'Backup', severity
   BackupsAwaitRestore: ['No backups are taken during a restore.', { reason: 'Restoring' }],
   BackupsAwaitPrimary: ['No backups are taken without a primary.', { reason: 'NoPrimary' }],
   PbmConfigExists: ['An adopted replica set has its own PBM configuration.', FAULT],
-  AgentFailed: ["The primary's pbm-agent has failed.", FAULT],
+  AgentFailed: ["The primary's pbm-agent has failed.", MEMBER_FAULT],
   BackupsStarting: ['The database or its agents are not ready for backups yet.', STARTING],
-  AgentUnsupported: ['An agent is too old for these backups.', FAULT],
+  AgentUnsupported: ['An agent is too old for these backups.', MEMBER_FAULT],
   PbmAgentsForeign: ['pbm-agents that Belay does not run are connected.', FAULT],
   StorageMarkerMissing: ["Some hosts do not see a storage's marker file.", { ...FAULT, reason: 'StorageNotMounted' }],
   StorageNotFound: ['A BackupStorage does not exist.', FAULT],
@@ -168,7 +175,7 @@ const BACKUP_READY = group({ source: 'BackupReady', category: 'Backup', severity
   ArchiveUploadFailing: ['Uploads to the oplog archive fail.', { ...ARCHIVE_BEHIND, delay: MINUTE }],
   ArchiveUploadLate: ['The oplog archive has not advanced for six intervals and a minute.', { ...ARCHIVE_BEHIND, delay: 30 * SECOND }],
   ArchiveStarting: ['The oplog archive is starting.', STARTING],
-  BaseSnapshotWaiting: ['The snapshot that would begin a restorable range cannot start.', { ...FAULT, reason: 'SnapshotWaiting' }],
+  BaseSnapshotWaiting: ['The snapshot that would begin a restorable range cannot start.', { ...MEMBER_FAULT, reason: 'SnapshotWaiting' }],
   PbmStopping: ['PBM is being stopped in favor of the oplog archive.', STARTING],
   SnapshotUploadFailing: ['The running snapshot cannot use its storage.', { ...FAULT, reason: 'StorageUnavailable' }],
   LastBackupFailed: ['The newest backup failed.', FAILED_BACKUP],
@@ -178,10 +185,10 @@ const BACKUP_READY = group({ source: 'BackupReady', category: 'Backup', severity
   LastBackupDrillFailed: ['A drill could not restore the newest backup.', FAILED_BACKUP],
   LastBackupRestoreFailed: ['A restore of the newest backup failed.', FAILED_BACKUP],
   WaitingForBase: ['A base backup is pending.', PENDING],
-  PitrRangeEnded: ['Later writes cannot be restored until the next backup.', { ...FAULT, ...PENDING }],
+  PitrRangeEnded: ['Later writes cannot be restored until the next backup.', { ...MEMBER_FAULT, ...PENDING }],
   PitrStarting: ['PBM is starting to save the oplog.', STARTING],
-  PitrStopped: ['PBM is not saving the oplog.', FAULT],
-  SnapshotWaiting: ['No member could be locked for a snapshot for five minutes.', FAULT],
+  PitrStopped: ['PBM is not saving the oplog.', MEMBER_FAULT],
+  SnapshotWaiting: ['No member could be locked for a snapshot for five minutes.', MEMBER_FAULT],
   ScheduledBackupUnusable: ['The last run of a schedule is unusable, for the cause in details.reason.', FAILED_BACKUP],
 });
 
@@ -284,6 +291,19 @@ const WARNINGS = {
   }),
 };
 
+// biome-ignore format: one row for each code
+const ALERT_ONLY = group({ source: 'Alert', category: 'Backup', severity: 'warning', delay: MINUTE }, {
+  ReplicationLag: ['A secondary lags by more than the threshold.', { category: 'Availability', alert: 'ReplicationLag' }],
+  OplogWindowShort: ['A full oplog covers less than the threshold.', { category: 'Availability', alert: 'OplogWindowShort' }],
+  BackupOverdue: ['A scheduled backup is late.', { alert: 'BackupOverdue' }],
+  RestorableRangeEnded: ['A recovery window has an unexpected gap.', { alert: 'RestorableRangeEnded', delay: 0 }],
+  DrillFailed: ['The last restore drill failed.', { alert: 'DrillFailed', delay: 0 }],
+  DrillOverdue: ['A scheduled restore drill has no result.', { alert: 'DrillOverdue' }],
+  StateBackupFailing: ['The scheduled backups of the control plane fail.', { reason: 'StateBackup', alert: 'BackupFailing', delay: 15 * MINUTE }],
+  DiskBelowThreshold: ['A volume has less free space than the threshold.', { category: 'Disk', reason: 'BelowThreshold', alert: 'DiskSpaceLow' }],
+  OwnCertificateExpiring: ["An agent's certificate or the control-plane CA expires soon, or has expired.", { category: 'Security', alert: 'CertificateExpiring' }],
+});
+
 export const PROBLEMS = {
   ...HEALTH,
   ...BLOCKS,
@@ -292,6 +312,7 @@ export const PROBLEMS = {
   ...OTHER_FAULTS,
   ...DATA_MISSING,
   ...WARNINGS,
+  ...ALERT_ONLY,
 };
 
 export type ProblemCode = keyof typeof PROBLEMS;

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { DATA_RISK } from '../remedies/remedy.ts';
 import { type DeepReadonly, timestampText } from '../schema/fields.ts';
 import { lockSchema } from './health.ts';
-import { problemInfo } from './problemTable.ts';
+import { type ProblemSource, problemInfo } from './problemTable.ts';
 
 export const remedySchema = z.strictObject({
   reason: z.string().describe('Reason of the block, condition or warning that the remedy addresses.'),
@@ -57,3 +57,17 @@ export type StatusProblem = DeepReadonly<z.output<typeof statusProblemSchema>>;
 /** The name under which conditions, events and `status.remedies` show a problem. */
 export const reasonOf = ({ code, details }: Pick<StatusProblem, 'code' | 'details'>): string =>
   details?.reason ?? problemInfo(code)?.reason ?? code;
+
+/** The problems that this condition or other part of a status shows. */
+export const problemsIn = (
+  status: { readonly problems?: readonly StatusProblem[] | undefined } | null,
+  source: ProblemSource,
+): readonly StatusProblem[] =>
+  status?.problems?.filter(({ code }) => problemInfo(code)?.source === source) ?? [];
+
+export const messagesOf = (problems: readonly StatusProblem[]): string =>
+  [...new Set(problems.map(({ message }) => message))].join('; ');
+
+/** A problem as `status.warnings` shows it. */
+export const warningText = ({ code, message }: Pick<StatusProblem, 'code' | 'message'>): string =>
+  `${problemInfo(code)?.prefix ?? ''}${message}`;
