@@ -21,11 +21,11 @@ import {
 import { views } from '../../mongodb/plan/core/interpret.ts';
 import { initialState } from '../../mongodb/plan/core/state.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
+import { acceptRestore } from '../../mongodb/plan/protection/restore/accept.ts';
 import { type RestoreProblem, restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
 import { encryptionProblems } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
-import { acceptRestore } from '../../mongodb/plan/protection/restore/method.ts';
 import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
-import { PREPARING } from '../../mongodb/plan/protection/restore/preparation.ts';
+import { PREPARING } from '../../mongodb/plan/protection/restore/snapshots/preparation.ts';
 import type { RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
 import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';

@@ -10,7 +10,7 @@ import type { Effect } from '../core/effect.ts';
 import { publishWithData } from '../core/memberConfigs.ts';
 import { type EffectTable, member, type Work } from '../core/work.ts';
 import { markDamaged } from '../protection/backup/catalog/restoreMarks.ts';
-import { recoverySource, startRecovery } from '../protection/restore/preparationEffects.ts';
+import { recoverySource, startRecovery } from '../protection/restore/snapshots/preparationEffects.ts';
 
 async function download(work: Work, name: string, requestId: string): Promise<Effect> {
   const { desired, state, reading: observed, clock } = work;

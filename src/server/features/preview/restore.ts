@@ -12,7 +12,7 @@ import { views } from '../../../mongodb/plan/core/interpret.ts';
 import { canBeUndone, describeLoss, previewRestore } from '../../../mongodb/plan/preview/restore.ts';
 import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/progress.ts';
 import { previewCollection } from '../../../mongodb/plan/protection/collectionRestore/status.ts';
-import { acceptRestore } from '../../../mongodb/plan/protection/restore/method.ts';
+import { acceptRestore } from '../../../mongodb/plan/protection/restore/accept.ts';
 import { externalObstacle } from '../../../mongodb/plan/protection/restore/queue.ts';
 import type { AcceptedRestore } from '../../../mongodb/plan/protection/restore/types.ts';
 import { disruptionsOf } from '../../../mongodb/plan/steps.ts';

@@ -10,7 +10,7 @@ import type { CollectionRestoreStep } from '../../../plan/protection/collectionR
 import { replayTargetOf } from '../../../plan/protection/restore/source.ts';
 import { command } from '../../core/commands.ts';
 import type { EffectTable, Work } from '../../core/work.ts';
-import { recoverySource, startRecovery } from '../restore/preparationEffects.ts';
+import { recoverySource, startRecovery } from '../restore/snapshots/preparationEffects.ts';
 
 /** Undefined for a replica set. */
 async function routerAccess({

@@ -10,7 +10,7 @@ import type { RehearsalStep } from '../../../plan/protection/rehearsal/types.ts'
 import { command } from '../../core/commands.ts';
 import type { EffectTable, Work } from '../../core/work.ts';
 import { millisOf } from '../restore/objects.ts';
-import { recoverySource, startRecovery } from '../restore/preparationEffects.ts';
+import { recoverySource, startRecovery } from '../restore/snapshots/preparationEffects.ts';
 
 async function jobOf(work: Work, { uid, source }: StepOf<'startRehearsal'>): Promise<RecoveryJob> {
   const { state, reading } = work;

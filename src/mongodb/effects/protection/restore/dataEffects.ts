@@ -15,7 +15,7 @@ import { type MemberSettings, publish } from '../../core/memberConfigs.ts';
 import { managedRoles } from '../../core/systemUsers.ts';
 import { done, type EffectTable, member, type Work } from '../../core/work.ts';
 import { recreateRestore } from './keptEffects.ts';
-import { PREPARATION_EFFECTS } from './preparationEffects.ts';
+import { PREPARATION_EFFECTS } from './snapshots/preparationEffects.ts';
 
 export const DATA_EFFECTS: EffectTable<DataStep> = {
   ...PREPARATION_EFFECTS,

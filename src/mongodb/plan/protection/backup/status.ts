@@ -26,6 +26,7 @@ import {
   unfinishedBackups,
 } from './catalog/backups.ts';
 import { clockWarnings, positionSummary } from './catalog/clockSkew.ts';
+import { backupEncryptionWarnings, encryptionWarnings } from './catalog/encryption.ts';
 import { historyWarnings } from './catalog/histories.ts';
 import { lostRanges } from './catalog/lostRanges.ts';
 import { missingDataConditions, searchWarnings, sourceWarnings } from './catalog/missingData.ts';
@@ -38,7 +39,6 @@ import { inventoryOf, isResharding, usesPbm } from './goals.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
 import { bypassesPbm, configObstacle, failureOf, pbmStorageRefusal, storageObstacle } from './pbm/config.ts';
-import { backupEncryptionWarnings, encryptionWarnings } from './pbm/encryption.ts';
 import { foreignAgents } from './pbm/existingPbm.ts';
 import { pbmPolicyRefusal } from './pbm/pbmVersions.ts';
 import { activeBackup, deletionTask } from './plan.ts';

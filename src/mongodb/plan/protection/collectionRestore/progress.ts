@@ -12,9 +12,9 @@ import { retryOf } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { causeOf } from '../backup/catalog/releasedCauses.ts';
 import { describeSource } from '../restore/checks.ts';
-import { withMemoryRemedy } from '../restore/jobMemory.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { DELETED } from '../restore/queue.ts';
+import { withMemoryRemedy } from '../restore/snapshots/jobMemory.ts';
 import type { RestoreOutcome } from '../restore/types.ts';
 import {
   chooseMember,

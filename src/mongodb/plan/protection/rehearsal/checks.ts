@@ -16,7 +16,7 @@ import { agentWithoutArchive } from '../backup/archive/archive.ts';
 import { selectBackup } from '../backup/catalog/selection.ts';
 import { backupState } from '../backup/state.ts';
 import { databaseObstacle } from '../collectionRestore/checks.ts';
-import { hasMemory, memoryRemedy, memoryShortage } from '../restore/jobMemory.ts';
+import { hasMemory, memoryRemedy, memoryShortage } from '../restore/snapshots/jobMemory.ts';
 import { sourceOf } from '../restore/source.ts';
 import type { RestoreSource } from '../restore/types.ts';
 import type { RehearsalRequest, RehearsalSetup } from './types.ts';

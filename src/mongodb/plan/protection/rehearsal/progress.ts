@@ -9,7 +9,7 @@ import { advanceQueue } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { memoryRemedy } from '../restore/jobMemory.ts';
+import { memoryRemedy } from '../restore/snapshots/jobMemory.ts';
 import { interruption, runningVersions, setUp, snapshotNamed } from './checks.ts';
 import type { ActiveRehearsal, RehearsalOutcome, RehearsalRequest } from './types.ts';
 

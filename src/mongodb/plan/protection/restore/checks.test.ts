@@ -9,8 +9,8 @@ import type { Desired } from '../../core/types.ts';
 import { desiredFrom } from '../../spec/desired.ts';
 import { cloneShape } from '../backup/catalog/selection.ts';
 import { withFileLayout } from '../backup/fileLayout.ts';
+import { acceptRestore } from './accept.ts';
 import { replicaSetMapping, restoreProblems } from './checks.ts';
-import { acceptRestore } from './method.ts';
 import { sourceOf } from './source.ts';
 import type { RestoreSource } from './types.ts';
 

@@ -23,8 +23,8 @@ import { isRouter } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { unwantedDirectories } from './kept.ts';
 import { recreationSteps } from './keptRecovery.ts';
-import { PREPARATION_STEPS, preparationSteps } from './preparationSteps.ts';
 import { membersToStop, withStopAccepted } from './separation.ts';
+import { PREPARATION_STEPS, preparationSteps } from './snapshots/preparationSteps.ts';
 import { withKept, withRestore } from './state.ts';
 import type { DataStep } from './types.ts';
 

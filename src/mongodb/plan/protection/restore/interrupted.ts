@@ -15,8 +15,8 @@ import type { State } from '../../core/types.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { ACCEPT_DATA_LOSS } from '../backup/catalog/missingData.ts';
 import { endExclusion, finish, withHoldUpdated } from './outcome.ts';
-import { endPreparation } from './preparation.ts';
 import { followsOutcome, stagesOf } from './procedures.ts';
+import { endPreparation } from './snapshots/preparation.ts';
 import { keptBy, newRestore, withKept, withRestore } from './state.ts';
 import type {
   ActiveRestore,

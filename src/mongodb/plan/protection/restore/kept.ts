@@ -9,7 +9,7 @@ import type { State } from '../../core/types.ts';
 import { backupsOf } from '../backup/catalog/backups.ts';
 import { isContinuous } from '../backup/policy.ts';
 import { awaitsResume, hasPrimaries, isUnreachable, keptMember } from './members.ts';
-import { preparedDirectory } from './preparation.ts';
+import { preparedDirectory } from './snapshots/preparation.ts';
 import { sourceOf } from './source.ts';
 import { keptBy, withKept, withRestore } from './state.ts';
 import type { ActiveRestore, KeptData, KeptDirectories } from './types.ts';

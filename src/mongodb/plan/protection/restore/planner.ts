@@ -17,12 +17,12 @@ import {
 import { planDeploy, planProvisioning } from '../../lifecycle/provisioning/infrastructure.ts';
 import { planOwnership } from '../../lifecycle/provisioning/ownership.ts';
 import { planPbmGoals } from '../backup/goals.ts';
+import { acceptRestore } from './accept.ts';
 import { describeSource } from './checks.ts';
 import { isUnreachable } from './members.ts';
-import { acceptRestore } from './method.ts';
-import { preparationProgress } from './preparation.ts';
 import { isPast } from './procedures.ts';
 import { queuedRestores, restoreObstacle } from './queue.ts';
+import { preparationProgress } from './snapshots/preparation.ts';
 import { openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import type { ActiveRestore, RestoreHold, StageStep, StageStepKind } from './types.ts';
 

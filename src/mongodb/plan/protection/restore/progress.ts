@@ -35,14 +35,6 @@ import {
   withRoutersStarted,
 } from './outcome.ts';
 import {
-  preparationFailure,
-  preparationOf,
-  preparationPending,
-  preparationWarnings,
-  startPreparation,
-  unfinishedIndexesOf,
-} from './preparation.ts';
-import {
   followsOutcome,
   hasDataFiles,
   includesStage,
@@ -55,6 +47,14 @@ import {
 } from './procedures.ts';
 import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
 import { keptBalancer, keptSettings, settingsNotes } from './settings.ts';
+import {
+  preparationFailure,
+  preparationOf,
+  preparationPending,
+  preparationWarnings,
+  startPreparation,
+  unfinishedIndexesOf,
+} from './snapshots/preparation.ts';
 import { isCheckRunning, jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
 import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';

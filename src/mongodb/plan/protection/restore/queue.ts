@@ -17,9 +17,10 @@ import type { State } from '../../core/types.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { endBackup } from '../backup/jobs.ts';
 import { withBackup } from '../backup/state.ts';
+import { acceptRestore } from './accept.ts';
 import { hasPrimaries, isUnreachable } from './members.ts';
-import { acceptRestore } from './method.ts';
 import { withEnded, withHold } from './outcome.ts';
+import { membersWithRoom } from './snapshots/method.ts';
 import {
   canPrepare,
   endPreparation,
@@ -29,8 +30,7 @@ import {
   preparationOf,
   preparationPending,
   startPreparation,
-} from './preparation.ts';
-import { membersWithRoom } from './snapshotMethod.ts';
+} from './snapshots/preparation.ts';
 import type { AcceptedRestore, RestoreFailure, RestoreRequest } from './types.ts';
 
 export const DELETED = 'the database is being deleted';

@@ -12,9 +12,9 @@ import { initialState } from '../../core/state.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { desiredFrom } from '../../spec/desired.ts';
 import { outdatedAgent, snapshotRefusal } from '../backup/snapshots/snapshots.ts';
+import { acceptRestore } from './accept.ts';
 import { restoreProblems } from './checks.ts';
 import { specForBackup } from './cloneSpec.ts';
-import { acceptRestore } from './method.ts';
 import { withRestore } from './state.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 

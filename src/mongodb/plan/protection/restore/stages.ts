@@ -29,7 +29,7 @@ import {
   reopeningPending,
   switchPending,
 } from './members.ts';
-import { preparationOf, preparationPending } from './preparation.ts';
+import { preparationOf, preparationPending } from './snapshots/preparation.ts';
 import { safetyBackupOf } from './state.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
 

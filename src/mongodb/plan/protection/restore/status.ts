@@ -11,8 +11,13 @@ import type { State } from '../../core/types.ts';
 import { formatTime } from './checks.ts';
 import { CLEANUP_LIMIT, describeUndo } from './outcome.ts';
 import { describeProgress, holdOf } from './planner.ts';
-import { describePreparation, PREPARING, preparationOf, preparationProgress } from './preparation.ts';
 import { queuedRestores, waitReason } from './queue.ts';
+import {
+  describePreparation,
+  PREPARING,
+  preparationOf,
+  preparationProgress,
+} from './snapshots/preparation.ts';
 import { keptBy } from './state.ts';
 import type { ActiveRestore, EndedRestore, KeptData } from './types.ts';
 

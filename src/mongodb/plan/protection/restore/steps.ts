@@ -17,8 +17,8 @@ import {
 } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
 import { DATA_STEPS, withUsersReset } from './dataSteps.ts';
-import { preparationOf } from './preparation.ts';
 import { restoreObstacle } from './queue.ts';
+import { preparationOf } from './snapshots/preparation.ts';
 import { openTasks } from './stages.ts';
 import { newRestore, withActive, withRestore } from './state.ts';
 import { TERM_STEPS } from './terms.ts';

@@ -22,10 +22,10 @@ import { withDataKeptOn } from './keptRecovery.ts';
 import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
 import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
-import { configsOf, endPreparation, preparedDirectory, preparedMembers } from './preparation.ts';
 import { replacedPasswords } from './replacedPasswords.ts';
 import { beginStops } from './separation.ts';
 import { keptSettings } from './settings.ts';
+import { configsOf, endPreparation, preparedDirectory, preparedMembers } from './snapshots/preparation.ts';
 import { withActive, withRestore } from './state.ts';
 import type { ActiveRestore, KeptDirectories, Preparation } from './types.ts';
 

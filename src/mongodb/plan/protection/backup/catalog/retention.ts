@@ -3,7 +3,6 @@
 import { DAY, MINUTE, type Millis } from '../../../../../base/units.ts';
 import { parseDuration } from '../../../../../model/index.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { recoveryWindow } from '../archive/window.ts';
 import { DAILY_SCHEDULE } from '../desired.ts';
 import { inventoryOf } from '../goals.ts';
 import { isContinuous } from '../policy.ts';
@@ -24,6 +23,7 @@ import {
 } from './backups.ts';
 import { rangeEndOf } from './ranges.ts';
 import { failedRuns } from './scheduleResults.ts';
+import { recoveryWindow } from './window.ts';
 
 /** Failed and cancelled runs of schedules stay for diagnosis, up to this age and number. */
 const FAILED_AGE: Millis = 7 * DAY;

@@ -16,7 +16,7 @@ import { runningPbm } from '../backup/pbm/pbmVersions.ts';
 import { agentProblems, collationProblems, type RestoreProblem, restoreProblems, selects } from './checks.ts';
 import { safetySource, safetyType, setWithoutCopy } from './kept.ts';
 import { awaitsResume, hasPrimaries } from './members.ts';
-import { snapshotMethod } from './snapshotMethod.ts';
+import { snapshotMethod } from './snapshots/method.ts';
 import { keptFor } from './state.ts';
 import { expiryProblem } from './ttlExpiry.ts';
 import type { AcceptedRestore, RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';

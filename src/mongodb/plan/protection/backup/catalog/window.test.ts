@@ -8,13 +8,13 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { unsavedOplogWarning } from '../../restore/procedures.ts';
 import { STAGES } from '../../restore/stages.ts';
 import type { ActiveRestore } from '../../restore/types.ts';
-import { timeOf, timeText } from '../catalog/backups.ts';
-import { isRenewalDue, withRenewal } from '../catalog/renewal.ts';
-import { archivePruning } from '../catalog/retention.ts';
 import { DAILY_SCHEDULE } from '../desired.ts';
 import { configTask } from '../pbm/config.ts';
 import { backupCondition, backupWarnings } from '../status.ts';
 import type { BackupRequest } from '../types.ts';
+import { timeOf, timeText } from './backups.ts';
+import { isRenewalDue, withRenewal } from './renewal.ts';
+import { archivePruning } from './retention.ts';
 
 const DAILY = { name: DAILY_SCHEDULE, cron: '0 0 * * *', type: 'snapshot', keep: 1 } as const;
 

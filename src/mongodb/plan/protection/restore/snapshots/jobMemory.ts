@@ -1,8 +1,8 @@
 /** Whether restic and a temporary mongod fit into the memory beside the running members. */
-import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
-import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
-import type { MemberView } from '../../core/interpret.ts';
-import type { PlannerInput } from '../../core/planner.ts';
+import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
+import { JOB_MEMORY } from '../../../../../protocol/recovery.ts';
+import type { MemberView } from '../../../core/interpret.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
 
 /** A mongod on an empty directory. */
 const IDLE_MEMBER: Bytes = 150 * MIB;

@@ -1,10 +1,10 @@
 /** The backups that a recovery window needs. */
 import { DAY, type Millis } from '../../../../../base/units.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { backupsOf, hasArchive, storedBackups, timeOf } from '../catalog/backups.ts';
 import { isContinuous } from '../policy.ts';
 import { backupState } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
+import { backupsOf, hasArchive, storedBackups, timeOf } from './backups.ts';
 
 const USUAL_PAUSE: Millis = 2 * DAY;
 

@@ -1,15 +1,15 @@
 /** Starts the jobs that prepare a snapshot's data, and removes those that no restore needs. */
 
-import type { RecoveryReport } from '../../../../protocol/recovery.ts';
-import { recoveryOf, withAttempt } from '../../core/agentJob.ts';
-import { refuse } from '../../core/guard.ts';
-import { type MemberView, views } from '../../core/interpret.ts';
-import { backingOff, type PlannerInput } from '../../core/planner.ts';
-import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
-import { keptMember } from './members.ts';
+import type { RecoveryReport } from '../../../../../protocol/recovery.ts';
+import { recoveryOf, withAttempt } from '../../../core/agentJob.ts';
+import { refuse } from '../../../core/guard.ts';
+import { type MemberView, views } from '../../../core/interpret.ts';
+import { backingOff, type PlannerInput } from '../../../core/planner.ts';
+import { MEMBER_JOB, type StepTable } from '../../../core/stepDefinition.ts';
+import { keptMember } from '../members.ts';
+import { withRestore } from '../state.ts';
+import type { PreparationStep } from '../types.ts';
 import { entryOf, membersToStart, PREPARATION_ID, requestIdOf } from './preparation.ts';
-import { withRestore } from './state.ts';
-import type { PreparationStep } from './types.ts';
 
 /** Cancelling a job deletes its directory, which the member may be about to switch to, or keep for an undo. */
 function isUnwanted({ state, now }: PlannerInput, { member }: MemberView, job: RecoveryReport): boolean {

@@ -3,9 +3,9 @@
  * and changes no data, so the restore stays in the queue and can be cancelled until the directories are ready.
  */
 
-import { equalValues } from '../../../../base/equal.ts';
-import { check } from '../../../../base/error.ts';
-import { hash } from '../../../../base/rng.ts';
+import { equalValues } from '../../../../../base/equal.ts';
+import { check } from '../../../../../base/error.ts';
+import { hash } from '../../../../../base/rng.ts';
 import {
   type Bytes,
   formatBytes,
@@ -13,30 +13,30 @@ import {
   MINUTE,
   type Millis,
   SECOND,
-} from '../../../../base/units.ts';
-import type { ReplSetConfig } from '../../../../protocol/facts.ts';
-import type { IndexName } from '../../../../protocol/recovery.ts';
-import { type ClusterSeed, RECOVERY_STAGES, type RecoveryReport } from '../../../../protocol/recovery.ts';
-import { type JobState, jobState, recoveryOf } from '../../core/agentJob.ts';
-import type { MemberView } from '../../core/interpret.ts';
-import type { PlannerInput } from '../../core/planner.ts';
-import { retryOf } from '../../core/state.ts';
-import { groupsOf, isRouter, memberHost } from '../../core/topology.ts';
-import type { MemberState, State } from '../../core/types.ts';
-import { causeOf } from '../backup/catalog/releasedCauses.ts';
-import { jobsAtOnce, withMemoryRemedy } from './jobMemory.ts';
-import { nextEpoch } from './memberData.ts';
-import { newConfig } from './members.ts';
-import { wantedConfig } from './settings.ts';
-import { sourceSetOf } from './source.ts';
-import { withRestore } from './state.ts';
+} from '../../../../../base/units.ts';
+import type { ReplSetConfig } from '../../../../../protocol/facts.ts';
+import type { IndexName } from '../../../../../protocol/recovery.ts';
+import { type ClusterSeed, RECOVERY_STAGES, type RecoveryReport } from '../../../../../protocol/recovery.ts';
+import { type JobState, jobState, recoveryOf } from '../../../core/agentJob.ts';
+import type { MemberView } from '../../../core/interpret.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { retryOf } from '../../../core/state.ts';
+import { groupsOf, isRouter, memberHost } from '../../../core/topology.ts';
+import type { MemberState, State } from '../../../core/types.ts';
+import { causeOf } from '../../backup/catalog/releasedCauses.ts';
+import { nextEpoch } from '../memberData.ts';
+import { newConfig } from '../members.ts';
+import { wantedConfig } from '../settings.ts';
+import { sourceSetOf } from '../source.ts';
+import { withRestore } from '../state.ts';
 import type {
   AcceptedRestore,
   Preparation,
   PreparingMember,
   RestoreFailure,
   RestoreSource,
-} from './types.ts';
+} from '../types.ts';
+import { jobsAtOnce, withMemoryRemedy } from './jobMemory.ts';
 
 /** How long a silent agent is waited for, before and after another member is ready. */
 const SILENCE_LIMIT: Millis = 15 * MINUTE;

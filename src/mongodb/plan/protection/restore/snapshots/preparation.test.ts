@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest';
-import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
-import { GIB, HOUR, MIB, MINUTE } from '../../../../base/units.ts';
-import type { MemberFacts } from '../../../../protocol/facts.ts';
-import type { RecoveryReport } from '../../../../protocol/recovery.ts';
-import { oplogDamaged, UNRELATED } from '../../../../protocol/restoreCause.ts';
-import { withMember } from '../../core/state.ts';
-import { previewRestore } from '../../preview/restore.ts';
-import { acceptRestore } from './method.ts';
+import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
+import { GIB, HOUR, MIB, MINUTE } from '../../../../../base/units.ts';
+import type { MemberFacts } from '../../../../../protocol/facts.ts';
+import type { RecoveryReport } from '../../../../../protocol/recovery.ts';
+import { oplogDamaged, UNRELATED } from '../../../../../protocol/restoreCause.ts';
+import { withMember } from '../../../core/state.ts';
+import { previewRestore } from '../../../preview/restore.ts';
+import { acceptRestore } from '../accept.ts';
+import { restoreStatus } from '../status.ts';
+import type { Preparation, RestoreRequest, RestoreSource } from '../types.ts';
+import { preparationNotes, replayNotes } from './method.ts';
 import { preparedDirectory, requestIdOf } from './preparation.ts';
-import { preparationNotes, replayNotes } from './snapshotMethod.ts';
-import { restoreStatus } from './status.ts';
-import type { Preparation, RestoreRequest, RestoreSource } from './types.ts';
 
 const SOURCE: RestoreSource = {
   namespace: 'default',

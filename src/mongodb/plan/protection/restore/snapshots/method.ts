@@ -1,14 +1,17 @@
 /** Decides which members have the disk space and memory to prepare a snapshot's data, and what happens to the current data. */
 
-import { err, ok, type Result } from '../../../../base/result.ts';
-import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
-import { lacks } from '../../../../protocol/features.ts';
-import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
-import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
-import { type MemberView, majority } from '../../core/interpret.ts';
-import type { PlannerInput } from '../../core/planner.ts';
-import { agentWithoutArchive } from '../backup/archive/archive.ts';
-import type { RestoreProblem } from './checks.ts';
+import { err, ok, type Result } from '../../../../../base/result.ts';
+import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
+import { lacks } from '../../../../../protocol/features.ts';
+import { JOB_MEMORY } from '../../../../../protocol/recovery.ts';
+import { awaitsClone, damageOf } from '../../../core/activity/restore.ts';
+import { type MemberView, majority } from '../../../core/interpret.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { agentWithoutArchive } from '../../backup/archive/archive.ts';
+import type { RestoreProblem } from '../checks.ts';
+import { awaitsResume } from '../members.ts';
+import { filesBytesOf, sourceSetOf } from '../source.ts';
+import type { RestoreMethod, RestoreRequest, RestoreSource } from '../types.ts';
 import {
   availableMemory,
   hasMemory,
@@ -17,10 +20,7 @@ import {
   memoryShortage,
   neighbours,
 } from './jobMemory.ts';
-import { awaitsResume } from './members.ts';
 import { canPrepare, measuredReplay, preparationOf, setsToPrepare, turnLimit } from './preparation.ts';
-import { filesBytesOf, sourceSetOf } from './source.ts';
-import type { RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';
 
 /** The journal, and what the running member needs in the meantime. */
 const SPACE_MARGIN: Bytes = 700 * MIB;

@@ -1,24 +1,27 @@
 /** Effects that start and remove the agents' jobs for a snapshot restore. */
 
-import { BelayError, check } from '../../../../base/error.ts';
-import { JOURNAL_COMPRESSOR } from '../../../../model/mongodb/serverOptions.ts';
-import { lacks } from '../../../../protocol/features.ts';
-import type { RecoveryJob, RecoverySource } from '../../../../protocol/recovery.ts';
-import { usesRclone } from '../../../../protocol/storage.ts';
-import { views } from '../../../plan/core/interpret.ts';
-import type { MemberState } from '../../../plan/core/types.ts';
-import { agentProblems } from '../../../plan/protection/restore/checks.ts';
-import { clusterSeedOf, preparedDirectory } from '../../../plan/protection/restore/preparation.ts';
+import { BelayError, check } from '../../../../../base/error.ts';
+import { JOURNAL_COMPRESSOR } from '../../../../../model/mongodb/serverOptions.ts';
+import { lacks } from '../../../../../protocol/features.ts';
+import type { RecoveryJob, RecoverySource } from '../../../../../protocol/recovery.ts';
+import { usesRclone } from '../../../../../protocol/storage.ts';
+import { views } from '../../../../plan/core/interpret.ts';
+import type { MemberState } from '../../../../plan/core/types.ts';
+import { agentProblems } from '../../../../plan/protection/restore/checks.ts';
+import {
+  clusterSeedOf,
+  preparedDirectory,
+} from '../../../../plan/protection/restore/snapshots/preparation.ts';
 import {
   replayTargetOf,
   type SourceSet,
   sourceSetOf,
   startOf,
-} from '../../../plan/protection/restore/source.ts';
-import type { PreparationStep, RestoreSource } from '../../../plan/protection/restore/types.ts';
-import { command } from '../../core/commands.ts';
-import type { Effect } from '../../core/effect.ts';
-import { type EffectTable, member as memberNamed, type Work } from '../../core/work.ts';
+} from '../../../../plan/protection/restore/source.ts';
+import type { PreparationStep, RestoreSource } from '../../../../plan/protection/restore/types.ts';
+import { command } from '../../../core/commands.ts';
+import type { Effect } from '../../../core/effect.ts';
+import { type EffectTable, member as memberNamed, type Work } from '../../../core/work.ts';
 
 /** Recovery reads the snapshot's journal. Once it has ended, a member may use another compressor. */
 function journalOption({ settings }: RestoreSource, set: SourceSet): Readonly<Record<string, string>> {
