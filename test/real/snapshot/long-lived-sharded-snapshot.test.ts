@@ -1,10 +1,12 @@
+// @module-tag archive
 // @module-tag restore
 // @module-tag sharding
 /**
  * Snapshot restores of the long-lived sharded cluster, which also runs the bank. The time lies after elections, between two
- * shards' commits and their index commits, and inside a migration and movePrimary. `BELAY_TEST_VERSION` chooses the release.
+ * shards' commits and their index commits, and inside a migration and movePrimary. `BELAY_TEST_VERSION` chooses the release,
+ * and `BELAY_TEST_ARCHIVE=0` saves the oplog with PBM.
  */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import {
   type Books,
   divideShards,
@@ -36,6 +38,8 @@ import { restore, restoreDocument, untilRestore } from '../../support/restores.t
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { snapshotPolicy } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
+
+vi.stubEnv('BELAY_TEST_ARCHIVE', process.env['BELAY_TEST_ARCHIVE'] ?? '1');
 
 let s3: TestS3;
 let stack: Stack;
