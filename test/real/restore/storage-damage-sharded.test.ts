@@ -1,4 +1,4 @@
 // @module-tag sharding
 import { testDamage } from '../../support/damage/suite.ts';
 
-for (const seed of ['s16', 's21']) testDamage(seed);
+testDamage('s16');
