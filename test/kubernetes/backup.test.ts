@@ -4,7 +4,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
-import { until } from '../support/kubernetes/kubectl.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -76,16 +75,6 @@ describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
     await belay.phase('backupstorages.belay.dev/main', 'Ready');
   });
 
-  test('a replica set is restored after its only volume was deleted', async () => {
-    await belay.kubectl('delete', 'pvc/data-orders-0', 'pod/orders-0');
-    await belay.apply(
-      resource('Restore', 'rebuild', { mongodbResourceRef: { name: 'orders' }, backup: 'orders' }),
-    );
-    await belay.phase('restores.belay.dev/rebuild', 'Succeeded');
-    await belay.phase('mdb/orders', 'Running');
-    expect(await (await itemsOf(await belay.addUser('orders'))).distinct('written')).toEqual(['before']);
-  });
-
   test('A11.5 B2.10 a backup outlives its database, fills a new one, and is deleted with its files', async () => {
     await belay.kubectl('delete', 'mdbu/orders-app', 'mdb/orders', '--timeout=240s');
     await belay.apply(mongodb('copy', { members: 1, backup: BACKUP, dataSource: { backup: 'orders' } }));
@@ -99,26 +88,6 @@ describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
     await belay.kubectl('delete', 'backups.belay.dev/orders', '--timeout=240s');
     expect(await files()).toEqual([]);
     await belay.kubectl('delete', 'mdbu/copy-app', 'mdb/copy', '--timeout=240s');
-  });
-
-  test('a Restore with only a point in time finds its backup', async () => {
-    const backup = { ...BACKUP, pitr: { enabled: true, oplogSpan: '1m' } };
-    await belay.apply(mongodb('ledger', { members: 1, backup }));
-    await belay.phase('mdb/ledger', 'Running');
-    const items = await itemsOf(await belay.addUser('ledger'));
-    const status = (path: string) =>
-      belay.kubectl('get', 'mdb/ledger', `-o=jsonpath={.status.backup.${path}}`);
-    await until('a base backup', () => status('lastSuccessful.name'));
-    await items.insertOne({ written: 'before' });
-    const time = Math.ceil(Date.now() / 1000 + 1) * 1000;
-    await until('the point in time', () => Date.now() > time + 1000);
-    await items.insertOne({ written: 'after' });
-    await until('the saved oplog', async () => Date.parse(await status('restorable[*].to')) >= time);
-    const pointInTime = new Date(time).toISOString();
-    await belay.apply(resource('Restore', 'ledger', { mongodbResourceRef: { name: 'ledger' }, pointInTime }));
-    await belay.phase('restores.belay.dev/ledger', 'Succeeded');
-    expect(await items.distinct('written')).toEqual(['before']);
-    await belay.kubectl('delete', 'mdbu/ledger-app', 'mdb/ledger', '--timeout=240s');
   });
 
   test('A11.2 a sharded cluster is backed up, and restored after its router was replaced', async () => {

@@ -1,9 +1,29 @@
 // @module-tag restore
-import { describe } from 'vitest';
+/** Two databases lose their volumes twice. One is applied again with `dataSource`, and one without. */
+import { describe, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
-import { Site, testLostVolumes } from '../support/kubernetes/deletions.ts';
+import { RECOVERY, Site } from '../support/kubernetes/deletions.ts';
 
 describe.skipIf(ownCluster() === undefined)('a deleted namespace that has the release too', () => {
   const site = new Site('release');
-  testLostVolumes(site, () => site.recreateNamespace());
+  const [plain, sourced] = [site.database('orders'), site.database('users')];
+
+  async function loseData(): Promise<void> {
+    await Promise.all([plain.save(), sourced.save()]);
+    await site.recreateNamespace();
+    await Promise.all([plain.start(), sourced.start(RECOVERY)]);
+    await Promise.all([plain.expectEmptyStart(), sourced.expectSavedData()]);
+  }
+
+  test('dataSource restores the saved data, and without it the advice does', async () => {
+    await loseData();
+    await plain.followAdvice();
+  });
+
+  test('the second time, dataSource restores the writes since the first', loseData);
+
+  test('the earlier data outlasts three more scheduled backups', async () => {
+    await Promise.all([plain.scheduledBackups(3), sourced.scheduledBackups(3)]);
+    await Promise.all([plain.followAdvice(), sourced.restoreEarlierTime()]);
+  });
 });

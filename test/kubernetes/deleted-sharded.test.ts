@@ -1,5 +1,5 @@
 // @module-tag restore
-import { describe, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { RECOVERY, Site } from '../support/kubernetes/deletions.ts';
 
@@ -26,5 +26,8 @@ describe.skipIf(ownCluster() === undefined)('a sharded cluster that is deleted w
   test('the earlier data outlasts three more scheduled backups', async () => {
     await events.scheduledBackups(3);
     await events.restoreEarlierTime();
+    expect(await site.release.cli('events', '--limit=500', '-n', site.team.namespace)).toMatch(
+      /BackupExpired.*retention deletes backup \w+-(often|base)/,
+    );
   });
 });

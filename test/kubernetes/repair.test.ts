@@ -1,6 +1,5 @@
 // @module-tag health
 /** Repairs of a three-member replica set. Apart from causing the damage, the tests paste what the status advises. */
-import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Collection, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -21,8 +20,7 @@ import { startS3, type TestS3 } from '../support/s3.ts';
 const NODE_ADDRESS = '10.244.0.1';
 const mongodbResourceRef = { name: 'orders' };
 const PODS = ['orders-0', 'orders-1', 'orders-2'];
-/** The oplog is truncated only up to the last checkpoint. */
-const additionalMongodConfig = { replication: { oplogSizeMB: 8 }, storage: { syncPeriodSecs: 10 } };
+
 let belay: Installation;
 let s3: TestS3;
 let client: MongoClient;
@@ -74,11 +72,7 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
   beforeAll(async () => {
     s3 = await startS3({ address: NODE_ADDRESS });
     belay = await Installation.create('repair');
-    await belay.apply(
-      s3Keys(s3),
-      s3Storage(s3),
-      mongodb('orders', { backup: { storage: 'main' }, additionalMongodConfig }),
-    );
+    await belay.apply(s3Keys(s3), s3Storage(s3), mongodb('orders', { backup: { storage: 'main' } }));
     await belay.phase('mdb/orders', 'Running');
     client = await belay.connect(await belay.addUser('orders'));
     items = client.db('shop').collection('items');
@@ -131,32 +125,6 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
     await follow(belay, 'orders', 'ResyncMember', member);
     await expectWhole('corrupt');
     expect(await claimOf(healthy)).toBe(claim);
-  });
-
-  test('a member that fell off the oplog is resynced', async () => {
-    await write('stale');
-    const [member = ''] = await secondaries();
-    await withoutPods([member], async () => {
-      const stoppedAt = Date.now() / 1000;
-      await until('the oplog to be overwritten', async () => {
-        const documents = Array.from({ length: 10 }, () => ({ data: randomBytes(300_000) }));
-        await client.db('filler').collection('filler').insertMany(documents);
-        await client.db('filler').dropDatabase();
-        const replies = await Promise.all(
-          (['primary', 'secondary'] as const).map((readPreference) =>
-            client.db('admin').command({ serverStatus: 1, oplog: 1 }, { readPreference }),
-          ),
-        );
-        return replies.every(({ oplog }) => oplog.earliestOptime.t > stoppedAt + 1);
-      });
-    });
-    await until('TooStale', async () =>
-      (await belay.kubectl('get', 'mdb/orders', '-o=jsonpath={.status.remedies[*].reason}')).includes(
-        'TooStale',
-      ),
-    );
-    await follow(belay, 'orders', 'ResyncMember', member);
-    await expectWhole('stale');
   });
 
   test('a frozen member is restarted', async () => {

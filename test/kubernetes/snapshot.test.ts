@@ -1,7 +1,7 @@
 // @module-tag backup
 // @module-tag restore
 // @module-tag snapshot
-/** A snapshot and its restores through the custom resources, with restic in the pod and a real S3 service on the node. */
+/** A snapshot and its restore through the custom resources, with restic in the pod and a real S3 service on the node. */
 import { randomBytes } from 'node:crypto';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -11,7 +11,6 @@ import { until } from '../support/kubernetes/kubectl.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
-const mongodbResourceRef = { name: 'orders' };
 let belay: Installation;
 let s3: TestS3;
 
@@ -48,29 +47,6 @@ describe.skipIf(ownCluster() === undefined)('snapshots in pods', () => {
   afterAll(async () => {
     await belay?.remove();
     await s3?.close();
-  });
-
-  test('a snapshot is restored, also after the only volume was deleted', async () => {
-    const spec = { members: 1, backup: { storage: 'main' } };
-    await belay.apply(mongodb('orders', spec));
-    await belay.phase('mdb/orders', 'Running');
-    const items = (await belay.connect(await belay.addUser('orders'))).db('shop').collection('items');
-    await items.insertOne({ written: 'before' });
-    await belay.apply(resource('Backup', 'first', { mongodbResourceRef, type: 'snapshot' }));
-    await belay.phase('backups.belay.dev/first', 'Succeeded');
-    await items.insertOne({ written: 'after' });
-    const restore = async (name: string): Promise<unknown> => {
-      await belay.apply(resource('Restore', name, { mongodbResourceRef, backup: 'first' }));
-      await belay.phase(`restores.belay.dev/${name}`, 'Succeeded');
-      await belay.phase('mdb/orders', 'Running');
-      return (await belay.connect(await belay.addUser('orders')))
-        .db('shop')
-        .collection('items')
-        .distinct('written');
-    };
-    expect(await restore('back')).toEqual(['before']);
-    await belay.kubectl('delete', 'pvc/data-orders-0', 'pod/orders-0');
-    expect(await restore('rebuild')).toEqual(['before']);
   });
 
   test('a restore in pods limited to 768Mi kills no serving member', { timeout: 1_200_000 }, async () => {

@@ -1,7 +1,7 @@
 /** Databases with a writer and a snapshot every minute, which are deleted and applied again as a GitOps tool would. */
 import { randomBytes } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { MONGODB_7 } from '../mongodb.ts';
@@ -192,31 +192,4 @@ class Database {
     await this.#team.phase(`restores.belay.dev/${this.#name}`, 'Succeeded');
     await this.#expect(saved);
   }
-}
-
-/** Loses the volumes of two databases twice. One is applied again with `dataSource`, and one without. */
-export function testLostVolumes(
-  site: Site,
-  lose: (databases: readonly Database[]) => Promise<unknown>,
-): void {
-  const [plain, sourced] = [site.database('orders'), site.database('users')];
-
-  async function loseData(): Promise<void> {
-    await Promise.all([plain.save(), sourced.save()]);
-    await lose([plain, sourced]);
-    await Promise.all([plain.start(), sourced.start(RECOVERY)]);
-    await Promise.all([plain.expectEmptyStart(), sourced.expectSavedData()]);
-  }
-
-  test('dataSource restores the saved data, and without it the advice does', async () => {
-    await loseData();
-    await plain.followAdvice();
-  });
-
-  test('the second time, dataSource restores the writes since the first', loseData);
-
-  test('the earlier data outlasts three more scheduled backups', async () => {
-    await Promise.all([plain.scheduledBackups(3), sourced.scheduledBackups(3)]);
-    await Promise.all([plain.followAdvice(), sourced.restoreEarlierTime()]);
-  });
 }
