@@ -67,19 +67,6 @@ test('STK-05 S6 a member whose volume is lost stays down until it is replaced', 
     expect(await db.members({ name })).toEqual([]);
   }));
 
-test('QRM-01 QRM-03 S5 a lost majority is only reported; force-reconfig restores writes, and returning members rejoin', () =>
-  db.underWrites(async (writer) => {
-    const survivor = await db.member({ state: 'PRIMARY' });
-    const lost = HOSTS.filter((host) => host !== survivor.hostName);
-    for (const host of lost) await killHost(stack, host);
-    expect(await db.blocked('QuorumLost')).toContain(survivor.name);
-    expect((await db.status()).phase).toBe('Degraded');
-    await stack.run('force-reconfig', 'live', '--acknowledge', 'LoseUnreplicatedWrites');
-    await writer.proceeds();
-    for (const host of lost) await startHost(stack, host);
-    await expectThreeVoters();
-  }));
-
 test('A13.7 a member moves to the named host', () =>
   db.underWrites(async () => {
     await startHost(stack, 'db4');

@@ -178,16 +178,20 @@ isolated('a replica set on three hosts survives network partitions', import.meta
       await orders.ready();
     }));
 
-  test('A13.1 force-reconfig restores writes after two hosts are lost, and the hosts rejoin', () =>
+  test('A13.1 QRM-01 QRM-03 S5 force-reconfig restores writes after two hosts are lost, and the hosts rejoin', () =>
     orders.underWrites(async (writer) => {
-      const [, ...lost] = await hostsByRole();
+      const [survivor, ...lost] = await hostsByRole();
+      const { name } = await orders.member({ hostName: survivor });
       await expect(stack.run(...FORCE)).rejects.toThrow('lost its majority');
       for (const host of lost) await killHost(stack, host);
-      await orders.blocked('QuorumLost');
+      expect(await orders.blocked('QuorumLost')).toContain(name);
+      expect((await orders.status()).phase).toBe('Degraded');
       await stack.run(...FORCE);
       await writer.proceeds();
       await Promise.all(lost.map(startHost));
       await orders.ready();
-      expect((await orders.replicaSetConfig()).members.map((m) => m['votes'])).toEqual([1, 1, 1]);
+      expect((await orders.replicaSetConfig()).members).toMatchObject(
+        Array(3).fill({ votes: 1, priority: 1 }),
+      );
     }));
 });

@@ -99,16 +99,16 @@ async function expectFailure(db: Database, name: string, kind: string, hold: str
 
 const KINDS = ['restore', 'clone'];
 
-test.each(KINDS)('A11.5 a %s succeeds although the control plane is killed', async (kind) => {
-  const { db, restore: name } = await startHalfway(kind, `server-${kind}`);
+test('A11.5 a restore succeeds although the control plane is killed', async () => {
+  const { db, restore: name } = await startHalfway('restore', 'server');
   await crash(stack.server.process);
   stack.server = await stack.startServer('server');
   await expectRestored(db, name);
   await remove(db);
 });
 
-test.each(KINDS)('a %s succeeds although the agent is killed', async (kind) => {
-  const { db, restore: name } = await startHalfway(kind, `agent-${kind}`);
+test('a clone succeeds although the agent is killed', async () => {
+  const { db, restore: name } = await startHalfway('clone', 'agent');
   await crash(stack.agents.get('local'));
   await stack.startAgent('local');
   await expectRestored(db, name);

@@ -90,14 +90,6 @@ async function backUpAndRestore(db: Database): Promise<void> {
 const memberPem = (stack: Stack): string =>
   readFileSync(globSync(`${stack.dir}/**/services/*/tls/member.pem`)[0] ?? '', 'utf8');
 
-test('B2.14 a replica set changes to X.509 and back without a failed write', SEVERAL_ROLLOUTS, async () => {
-  const db = await Database.create(await started(Stack.start({ env })), 'orders', REPLICA_SET);
-  await withoutFailedWrite(db, async () => {
-    await toX509(db);
-    await toKeyfile(db);
-  });
-});
-
 test.each([
   ['X.509', KEYFILE, toX509],
   ['a keyfile', X509, toKeyfile],

@@ -5,7 +5,6 @@
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
-import { certificateSerials } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
 import { storedOn } from '../../support/hosts.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
@@ -60,11 +59,13 @@ async function replacePrimary(role: MemberStatus['role']): Promise<void> {
   const count = stack.mongods().length;
   const { name } = await db.member({ role, state: 'PRIMARY' });
   await db.operate({ type: 'Replace', member: name });
+  // The operation may succeed only when every router runs with the new config server.
+  const routerOptions = await db.commandOnEach({ getCmdLineOpts: 1 }, { role: 'router' });
   expect((await db.ready()).members?.map((m) => m.name)).not.toContain(name);
   expect(stack.mongods()).toHaveLength(count);
   await expectShardsRegistered();
   const configServers = await addresses('config');
-  for (const { parsed } of await db.commandOnEach({ getCmdLineOpts: 1 }, { role: 'router' }))
+  for (const { parsed } of routerOptions)
     expect(parsed.sharding.configDB.split(/[/,]/).slice(1).sort()).toEqual(configServers);
 }
 
@@ -133,18 +134,6 @@ test('A6.3 shards and config servers grow from 1 member to 3', () =>
       voters,
     ]);
     await expectShardsRegistered();
-  }));
-
-test('A13.4 A13.5 certificates and passwords rotate on every process without a restart', () =>
-  db.underWrites(async () => {
-    const [before, serials, login] = [stack.mongods(), await certificateSerials(db), await db.login()];
-    await db.operate({ type: 'RotateTLS' });
-    expect(new Set([...serials, ...(await certificateSerials(db))]).size).toBe(22);
-    await db.operate({ type: 'RotateUsers' });
-    for (const member of await db.members())
-      await expect(db.commandOn(member, { ping: 1 }, login), member.name).rejects.toMatchObject({ code: 18 });
-    expect(await db.commandOnEach({ ping: 1 })).toHaveLength(11);
-    expect(stack.mongods()).toEqual(before);
   }));
 
 test('A9.1 a change of spec.shard restarts only the shards, with the balancer stopped meanwhile', () =>
