@@ -18,8 +18,10 @@ export interface TestFile {
   readonly seconds: number;
 }
 
-const DURATIONS = path.join(import.meta.dirname, 'durations.json');
-const recorded: Readonly<Record<string, number>> = JSON.parse(readFileSync(DURATIONS, 'utf8'));
+export const DURATIONS = 'test/all/durations.json';
+const recorded: Readonly<Record<string, number>> = JSON.parse(
+  readFileSync(path.join(ROOT, DURATIONS), 'utf8'),
+);
 /** Seconds of a file without a record. */
 const ASSUMED: Readonly<Record<Suite, number>> = {
   fast: 1,
@@ -46,13 +48,19 @@ export const testFiles = (): TestFile[] =>
       return { path: file, suite, tags: suite === 'fast' ? [] : tagsOf(file), seconds: secondsOf(file) };
     });
 
+/** A record stays while the measurement is within a quarter of it, so that a run rewrites few lines. */
+export function newRecord(record: number | undefined, measured: number | undefined): number | undefined {
+  if (record === undefined || measured === undefined) return record ?? measured;
+  return Math.abs(measured - record) <= record / 4 ? record : measured;
+}
+
 /** Keeps the records of the other files that still exist. Fast files of about a second need none. */
 export function saveDurations(measured: ReadonlyMap<string, number>): void {
   const entries = testFiles().flatMap((file) => {
-    const seconds = measured.get(file.path) ?? recorded[file.path];
+    const seconds = newRecord(recorded[file.path], measured.get(file.path));
     return seconds === undefined || (file.suite === 'fast' && seconds <= ASSUMED.fast)
       ? []
       : [[file.path, seconds]];
   });
-  writeFileSync(DURATIONS, `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`);
+  writeFileSync(path.join(ROOT, DURATIONS), `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`);
 }

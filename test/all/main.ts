@@ -14,7 +14,6 @@ interface Options {
   readonly again?: true;
   readonly status?: true;
   readonly list?: true;
-  readonly saveDurations?: true;
 }
 
 const program: Command = new Command('test:all')
@@ -26,7 +25,6 @@ const program: Command = new Command('test:all')
   .option('--again', 'also run the files that have a result')
   .option('--status', 'run nothing')
   .option('--list', 'print the selected files')
-  .option('--save-durations', 'write the durations of the files that passed to test/all/durations.json')
   .parse();
 const options = program.opts<Options>();
 
@@ -71,7 +69,8 @@ async function runAndReport(files: readonly TestFile[]): Promise<void> {
   const missing = files.filter(({ path }) => !all.has(path));
   const sum = (count: 'passed' | 'failed' | 'skipped'): number =>
     results.reduce((total, result) => total + result[count], 0);
-  if (options.saveDurations) saveDurations(new Map(passed.map(({ file, seconds }) => [file, seconds])));
+  if (options.ci === undefined && !options.status)
+    saveDurations(new Map(passed.map(({ file, seconds }) => [file, seconds])));
 
   // Errors are repeated here, because a log is often read only from its end.
   for (const { path } of missing) console.log(`not run: ${path}`);

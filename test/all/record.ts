@@ -1,9 +1,9 @@
 /** The result of each test file, kept so that `npm run test:all` can resume. */
 import { spawnSync } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { ROOT } from './files.ts';
+import { DURATIONS, ROOT } from './files.ts';
 
 const RECORD = process.env['BELAY_TEST_RECORD'] ?? path.join(ROOT, '.test-results.jsonl');
 
@@ -26,9 +26,15 @@ export function git(...args: string[]): string | undefined {
   return status === 0 ? stdout.trim() : undefined;
 }
 
-/** The id of the git tree of the tracked files, with their uncommitted changes. Without git, each run has its own id. */
-export const currentCode = (): string =>
-  git('rev-parse', `${git('stash', 'create') || 'HEAD'}^{tree}`) ?? randomUUID();
+/**
+ * Identifies the tracked files, with their uncommitted changes. The durations do not count, because a run rewrites them.
+ * Without git, each run has its own id.
+ */
+export function currentCode(): string {
+  const entries = git('ls-tree', '-r', git('stash', 'create') || 'HEAD')?.split('\n');
+  if (entries === undefined) return randomUUID();
+  return hash('sha1', entries.filter((entry) => !entry.endsWith(DURATIONS)).join());
+}
 
 export const saveResult = (result: FileResult): void => appendFileSync(RECORD, `${JSON.stringify(result)}\n`);
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { ROOT, TAGS, type TestFile, testFiles } from './files.ts';
+import { newRecord, ROOT, TAGS, type TestFile, testFiles } from './files.ts';
 import {
   ciFiles,
   partOf,
@@ -76,6 +76,11 @@ test('commits reach every share', () => {
 
 test('by the recorded durations, the slow files of any commit take two workers at most 24 minutes', () => {
   for (const commit of COMMITS) expect(totalSeconds(ciFiles(SLOW, commit, TAGS)) / 2).toBeLessThan(24 * 60);
+});
+
+test('a run records a new file and a changed duration, and keeps the other records', () => {
+  expect([newRecord(undefined, 90), newRecord(100, 200), newRecord(100, 50)]).toEqual([90, 200, 50]);
+  expect([newRecord(100, 120), newRecord(100, undefined)]).toEqual([100, 100]);
 });
 
 test('the longest job starts first, and the Kubernetes files are one job', () => {
