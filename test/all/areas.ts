@@ -8,7 +8,7 @@ export const SOURCES: Readonly<Record<string, RegExp>> = {
   adoption: /^src\/.*\/external\//,
   agent: /^src\/(agent\/(core|member|jobs)|channel|system)\//,
   archive: /^src\/(.*\/archive|backup\/(oplog|search|storage))\//,
-  backup: /^src\/(.*\/(backups?|drills?|pbm)|backup\/(storage|stored))\//,
+  backup: /^src\/(?!.*\/(archive|snapshots)\/)(.*\/(backups?|drills?|pbm)|backup\/(storage|stored))\//,
   changes: /^src\/.*\/(rollout|membership|settings)\//,
   compatibility: /^src\/(server\/opsmanager|model\/convert)\//,
   console: /^src\/web\//,
@@ -27,7 +27,7 @@ export const SOURCES: Readonly<Record<string, RegExp>> = {
   seeding: /^src\/.*\/seeding\//,
   selftest: /^src\/(.*\/)?selftest\//,
   sharding: /^src\/.*\/(sharding|shardRemoval|balancer)\//,
-  snapshot: /^src\/.*\/(snapshot|snapshotRestore|restic)\//,
+  snapshot: /^src\/.*\/(snapshots|snapshotRestore)\//,
   upgrade: /^src\/(protocol\/features|store\/migrations)\.ts$/,
 };
 
