@@ -193,6 +193,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['mongodb/', 'facts about MongoDB and PBM: releases, options and credentials'],
     ['remedies/', 'what a user can do about a problem'],
     ['kinds/', 'the schema and rules of each kind, and their registry'],
+    ['released/', 'codes for the texts that earlier releases stored or send'],
     ['convert/', "other operators' resources"],
     ['validate.ts', 'validation of a document'],
     ['reference/', 'JSON Schema, belay explain and the field reference'],

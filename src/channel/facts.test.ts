@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { memberFacts } from '../../test/support/channel/facts.ts';
 import { BackupFixture } from '../../test/support/plan/backups.ts';
 import { factsToWire } from '../protocol/wireNames.ts';
-import { readMemberFacts, readMemberItem } from './facts.ts';
+import { readMemberFacts, readMemberItem, readStorageResult } from './facts.ts';
 
 test('the PBM errors that Belay repairs are classified in reports and in replies', () => {
   const f = new BackupFixture();
@@ -39,4 +39,30 @@ test('backup facts travel under their released name', () => {
   expect(backup).toBeDefined();
   expect(factsToWire(facts)).toEqual({ ...others, pbm: backup });
   expect(readMemberFacts({ ...others, pbm: backup })).toEqual(facts);
+});
+
+test("the texts in a released agent's reports and replies get their codes", () => {
+  const range = { start: 1, end: 2, endReason: 'a segment of the oplog archive is missing or damaged' };
+  const message = 'b/rs/shop.orders.s2 is missing or damaged';
+  const failed = { state: 'failed', message };
+  const { backup, ...facts } = new BackupFixture().scene().all[0]!.facts!;
+  const report = {
+    ...facts,
+    pbm: {
+      ...backup,
+      archive: { location: '/backups', state: 'active', ranges: [range] },
+      requests: [{ ...failed, id: 'r', startedAt: 0 }],
+    },
+    recoveries: [{ ...failed, requestId: 'r', kind: 'check', stage: 'files', doneBytes: 0, totalBytes: 0 }],
+  };
+  const [lost, unusable] = [{ endCode: 'SegmentLost' }, { cause: { code: 'BackupUnusable' } }];
+  expect(readMemberFacts(report)).toMatchObject({
+    backup: { archive: { ranges: [lost] }, requests: [unusable] },
+    recoveries: [unusable],
+  });
+  const found = [{ prefix: '', backups: [], ranges: [], archiveRanges: { shop: [range] } }];
+  expect(readStorageResult({ ok: true, found })).toMatchObject({
+    found: [{ archiveRanges: { shop: [lost] } }],
+  });
+  expect(readStorageResult({ ok: false, code: 'BackupIncomplete', message })).toMatchObject(unusable);
 });

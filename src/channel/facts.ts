@@ -1,9 +1,11 @@
 /** Validates the facts that an agent reports. */
 
 import { z } from 'zod';
+import { translateReleased } from '../model/released/texts.ts';
 import { hostFacts, type MemberFacts, memberFacts, operationFacts, serviceFacts } from '../protocol/facts.ts';
 import { commandOutcome } from '../protocol/goalConfig.ts';
 import { list, object, opaque, text } from '../protocol/schema.ts';
+import { type StorageResult, storageResult } from '../protocol/storageCommands.ts';
 import { factsFromWire } from '../protocol/wireNames.ts';
 import { decode } from './wire.ts';
 
@@ -25,7 +27,26 @@ export type MemberItem = z.output<typeof memberItem>;
 const readItem = reader(memberItem, 'member');
 const readFacts = reader(memberFacts, 'member');
 
-export const readMemberFacts = (value: unknown): MemberFacts => factsFromWire(value, readFacts);
+const withCauses = <Job extends { readonly state: string }>(jobs: readonly Job[]): readonly Job[] =>
+  jobs.map((job) => (job.state === 'failed' ? translateReleased('failure', job) : job));
+
+/** Adds the codes that the report of a released agent lacks. */
+export function readMemberFacts(value: unknown): MemberFacts {
+  const facts = factsFromWire(value, readFacts);
+  const { backup, recoveries } = facts;
+  return {
+    ...facts,
+    ...(backup && {
+      backup: { ...translateReleased('ranges', backup), requests: withCauses(backup.requests) },
+    }),
+    ...(recoveries && { recoveries: withCauses(recoveries) }),
+  };
+}
+
+export function readStorageResult(value: unknown): StorageResult {
+  const result = decode(storageResult, value, 'result');
+  return translateReleased(result.ok ? 'ranges' : 'failure', result);
+}
 
 export function readMemberItem(value: unknown): MemberItem {
   const item = readItem(value);

@@ -24,7 +24,6 @@ import type {
 import type { MonitorQuery } from '../protocol/monitor.ts';
 import { list, secretText } from '../protocol/schema.ts';
 import type { StorageCommand, StorageResult } from '../protocol/storageCommands.ts';
-import { storageResult } from '../protocol/storageCommands.ts';
 import { TUNNEL_POLL, type TunnelReply, type TunnelRequest, tunnelReply } from '../protocol/tunnel.ts';
 import type {
   AgentChange,
@@ -35,7 +34,13 @@ import type {
   MemberReport,
   Precondition,
 } from './agents.ts';
-import { readMemberFacts, readOperationFacts, readOutcome, readServices } from './facts.ts';
+import {
+  readMemberFacts,
+  readOperationFacts,
+  readOutcome,
+  readServices,
+  readStorageResult,
+} from './facts.ts';
 import {
   CLOSE,
   EFFECT_TIMEOUT,
@@ -205,11 +210,7 @@ class ChannelServer implements AgentServer {
     options: { readonly timeoutMillis: Millis; readonly fence?: Fence },
   ): Promise<StorageResult> {
     const limits = { timeoutMillis: options.timeoutMillis + RESPONSE_GRACE, unanswered: 'later' } as const;
-    return decode(
-      storageResult,
-      await this.#ask(host, { method: 'storage', command, ...options }, limits),
-      'result',
-    );
+    return readStorageResult(await this.#ask(host, { method: 'storage', command, ...options }, limits));
   }
 
   async inspectExternal(host: string, request: InspectRequest): Promise<readonly ExternalMemberFacts[]> {

@@ -31,6 +31,3 @@ export const archiveFacts = object({
   backlogShare: number.exactOptional(),
 });
 export type ArchiveFacts = z.output<typeof archiveFacts>;
-
-/** The reason for the end of a restorable range. */
-export const SEGMENT_LOST = 'a segment of the oplog archive is missing or damaged';

@@ -1,6 +1,7 @@
 /** The periods to which the saved oplog can restore a backup. Times are Unix milliseconds. */
 import { z } from 'zod';
-import { list, number, type ObjectOf, object, record, text } from './schema.ts';
+import type { RangeEndCode } from '../model/kinds/rangeEnd.ts';
+import { list, number, type ObjectOf, object, record, text, unchecked } from './schema.ts';
 
 /** The position of an oplog entry: the two parts of its `ts`, and its `t`. */
 export const opTime = object({ seconds: z.uint32(), increment: z.uint32(), term: z.int() });
@@ -11,6 +12,8 @@ export const oplogRange = object({
   end: number,
   /** Why later oplog does not extend the range. */
   endReason: text.exactOptional(),
+  /** A newer agent may send a code that is not known here. */
+  endCode: unchecked<RangeEndCode>(),
   /** The entry after which the archive has no gap. Only the archive of a current agent has this and the following fields. */
   first: opTime.exactOptional(),
   /** The writes before this position can be restored. It is in the second `end`. */
@@ -34,6 +37,3 @@ export const checkedRanges = {
   archiveRanges: record(list(oplogRange)).exactOptional(),
 };
 export type CheckedRanges = ObjectOf<typeof checkedRanges>;
-
-/** The `endReason` of a range after which saving stopped. Only the control plane knows whether a restore stopped it. */
-export const OPLOG_NOT_SAVED = 'the oplog has a gap, in which it was not saved';

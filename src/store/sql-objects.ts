@@ -10,6 +10,7 @@ import type {
   ObjectList,
   StoredObject,
 } from '../engine/store.ts';
+import { translateReleased } from '../model/released/texts.ts';
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, conflict, describeKey, notFound } from './errors.ts';
 import { encodeJson } from './json.ts';
@@ -183,10 +184,11 @@ export async function readChanges(
   return { head: rows[0]?.head ?? 0, kept: rows[0]?.kept ?? 0, changes };
 }
 
-const decodeChange = (type: string | null, object: string | null): ObjectEvent => ({
-  type: type as ObjectEvent['type'],
-  object: JSON.parse(object ?? 'null') as StoredObject,
-});
+function decodeChange(type: string | null, json: string | null): ObjectEvent {
+  const object = JSON.parse(json ?? 'null') as StoredObject;
+  const status = translateReleased(object.kind, object.status);
+  return { type: type as ObjectEvent['type'], object: { ...object, status } };
+}
 
 function encodeObject(object: StoredObject, version: number): ObjectsTable {
   const { metadata } = object;
@@ -224,6 +226,6 @@ function decodeObject(row: ObjectsTable): StoredObject {
       finalizers: JSON.parse(row.finalizers) as string[],
     },
     spec: JSON.parse(row.spec),
-    status: JSON.parse(row.status),
+    status: translateReleased(row.kind, JSON.parse(row.status)),
   };
 }

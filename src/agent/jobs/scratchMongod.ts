@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import { MIB, type Millis } from '../../base/units.ts';
-import { causeOfOutput } from '../../protocol/restoreCause.ts';
+import { causeOfOutput } from '../../model/kinds/restoreCause.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { processEnvironment } from '../../system/environment.ts';
 import { PRIVATE, readTail } from '../../system/files.ts';

@@ -5,7 +5,7 @@ import { BSON, type Document, Long, Timestamp } from 'mongodb';
 import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { secret } from '../../base/secret.ts';
 import { DAY, MIB, SECOND } from '../../base/units.ts';
-import { SEGMENT_LOST } from '../../protocol/archive.ts';
+import { RANGE_ENDS } from '../../model/kinds/rangeEnd.ts';
 import { listFiles } from '../pbm/layout.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { archiveRanges, segmentsAfter } from './chains.ts';
@@ -181,7 +181,7 @@ test.for<[string, (key: string, other: string) => unknown]>([
   const merger = newMerger();
   await merger.pass(files);
   expect(await ranges(merger)).toEqual([
-    [4, 6, SEGMENT_LOST],
+    [4, 6, RANGE_ENDS.SegmentLost],
     [8, 12],
   ]);
 });

@@ -1,20 +1,19 @@
 /** Which segments continue each other, and which times they can restore. */
 
 import { SECOND } from '../../base/units.ts';
-import { SEGMENT_LOST } from '../../protocol/archive.ts';
-import { OPLOG_NOT_SAVED, type OplogRange } from '../../protocol/oplogRanges.ts';
-import { FCV_CHANGED, RESTORED } from '../oplog/operation.ts';
+import { type EndCause, endFields, knownEnd, otherEnd } from '../../model/kinds/rangeEnd.ts';
+import type { OplogRange } from '../../protocol/oplogRanges.ts';
 import { timestampAt } from '../oplog/space.ts';
 import { splitRanges, UNCHECKED } from '../pbm/breaks.ts';
 import { timeOf } from '../pbm/layout.ts';
 import { clockMarkOf, uncertainPeriods } from './clockSkew.ts';
 import { type Position, type Segment, samePosition } from './layout.ts';
 
-const BREAK_REASONS: ReadonlyMap<string, string> = new Map([
-  ['restore', RESTORED],
-  ['fcv', FCV_CHANGED],
-  ['shards', 'a shard was added or removed'],
-  ['resharding', 'a collection was resharded or moved, which no restore can replay'],
+const BREAK_CAUSES: ReadonlyMap<string, EndCause> = new Map([
+  ['restore', knownEnd('Restored')],
+  ['fcv', knownEnd('FcvChanged')],
+  ['shards', knownEnd('ShardsChanged')],
+  ['resharding', otherEnd('a collection was resharded or moved, which no restore can replay')],
 ]);
 
 /** Each segment ends later than the one before it. They overlap where two members have uploaded at once. */
@@ -58,11 +57,11 @@ function limitOf(chain: Chain): bigint {
   return afterSettled > beforeOpen ? afterSettled : beforeOpen;
 }
 
-function rangesOfChain(chain: Chain, endReason: string | undefined): readonly OplogRange[] {
+function rangesOfChain(chain: Chain, gapAfter: EndCause | undefined): readonly OplogRange[] {
   const [first, last, limit] = [chain[0]!.start, chain.at(-1)!, limitOf(chain)];
   const breaks = chain
     .flatMap((segment) => (clockMarkOf(segment) ? [] : (segment.break ?? [])))
-    .map(({ kind, ...period }) => ({ ...period, reason: BREAK_REASONS.get(kind) ?? kind }));
+    .map(({ kind, ...period }) => ({ ...period, ...(BREAK_CAUSES.get(kind) ?? otherEnd(kind)) }));
   const periods = uncertainPeriods(chain);
   const mark = clockMarkOf(last);
   return splitRanges([{ start: timeOf(first.ts), end: timeOf(limit) }], { ...UNCHECKED, breaks }).map(
@@ -70,7 +69,7 @@ function rangesOfChain(chain: Chain, endReason: string | undefined): readonly Op
       const reachesEnd = range.endReason === undefined && range.end === timeOf(limit);
       const uncertain = periods.filter(({ from, to }) => from < range.end && to > range.start);
       return {
-        ...(endReason && { endReason }),
+        ...(gapAfter && endFields(gapAfter)),
         ...range,
         first: opTimeOf(first),
         limit: opTimeOf({ ts: reachesEnd ? limit : timestampAt(range.end), term: last.end.term }),
@@ -86,7 +85,7 @@ export const archiveRanges = (segments: readonly Segment[]): readonly OplogRange
     const next = all[index + 1]?.[0];
     return rangesOfChain(
       chain,
-      next && (next.timeline === chain[0]!.timeline ? SEGMENT_LOST : OPLOG_NOT_SAVED),
+      next && knownEnd(next.timeline === chain[0]!.timeline ? 'SegmentLost' : 'NotSaved'),
     );
   });
 

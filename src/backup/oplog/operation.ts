@@ -1,5 +1,6 @@
 /** The parts of an oplog entry that describe what it changes, and which entries no restore can replay. */
 import { type Bytes, MIB } from '../../base/units.ts';
+import { type EndCause, knownEnd, otherEnd } from '../../model/kinds/rangeEnd.ts';
 import { EPOCH_STEP } from '../../protocol/dataDirectory.ts';
 import type { RawDocument } from '../rawDocument.ts';
 
@@ -85,12 +86,9 @@ const firstReason = <T>(entry: RawDocument, reasonOf: (operation: Operation) => 
     .map(reasonOf)
     .find(Boolean) ?? null;
 
-interface ClusterChange {
+interface ClusterChange extends EndCause {
   readonly kind: 'shards' | 'resharding' | 'fcv';
-  readonly reason: string;
 }
-
-export const FCV_CHANGED = 'the feature compatibility version changed';
 
 /** Every entry that `clusterChangeOf`, `startsRestore` or `reopensData` finds contains one of these texts. */
 export const BREAK_HINTS = {
@@ -101,20 +99,21 @@ export const BREAK_HINTS = {
 function ownClusterBreak({ entry, op, db, collection }: Operation): ClusterChange | null {
   const resharded = (name: string): ClusterChange => ({
     kind: 'resharding',
-    reason: `a collection of ${name} was resharded or moved, which no restore can replay`,
+    ...otherEnd(`a collection of ${name} was resharded or moved, which no restore can replay`),
   });
-  const ofShards = (reason?: string): ClusterChange | null => (reason ? { kind: 'shards', reason } : null);
-  if (db === 'config' && collection === 'shards')
-    return ofShards({ i: 'a shard was added', d: 'a shard was removed' }[op]);
-  if (db === 'config' && collection === DDL_COORDINATORS && op === 'i')
-    return ofShards(SHARD_LIST_CHANGES.get(entry.document('o').document('_id').text('operationType')));
+  if (db === 'config' && collection === 'shards' && (op === 'i' || op === 'd'))
+    return { kind: 'shards', ...knownEnd(op === 'i' ? 'ShardAdded' : 'ShardRemoved') };
+  if (db === 'config' && collection === DDL_COORDINATORS && op === 'i') {
+    const reason = SHARD_LIST_CHANGES.get(entry.document('o').document('_id').text('operationType'));
+    return reason === undefined ? null : { kind: 'shards', ...otherEnd(reason) };
+  }
   if (db === 'config' && collection === 'reshardingOperations' && op === 'i')
     return resharded(splitNamespace(entry.document('o').text('ns'))[0]);
   if (db !== 'config' && /^system\.(buckets\.)?resharding\./.test(collection)) return resharded(db);
   return db === 'admin' &&
     collection === 'system.version' &&
     entry.document('o2').text('_id') === 'featureCompatibilityVersion'
-    ? { kind: 'fcv', reason: FCV_CHANGED }
+    ? { kind: 'fcv', ...knownEnd('FcvChanged') }
     : null;
 }
 
@@ -192,7 +191,6 @@ export function physicalReason(entry: RawDocument): string | null {
 /** PBM ends an oplog chunk before a restore, so the chunk with this entry also has the loss of the previous data. */
 export const startsRestore = (entry: RawDocument): boolean =>
   entry.text('ns') === 'admin.pbmRestores' && entry.text('op') === 'i';
-export const RESTORED = 'the database was restored';
 
 /** Belay deletes PBM's configuration when a database returns to the data that a restore kept. */
 export const reopensData = (entry: RawDocument): boolean =>

@@ -2,12 +2,20 @@
 
 import { z } from 'zod';
 import { MINUTE, SECOND } from '../../base/units.ts';
+import {
+  type EndCause,
+  endFields,
+  knownEnd,
+  otherEnd,
+  type RangeEndCode,
+} from '../../model/kinds/rangeEnd.ts';
+import { translateReleased } from '../../model/released/texts.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
-import { type CheckedRanges, OPLOG_NOT_SAVED, type OplogRange } from '../../protocol/oplogRanges.ts';
+import type { CheckedRanges, OplogRange } from '../../protocol/oplogRanges.ts';
 import { Discontinuity, entriesAfter } from '../oplog/cursor.ts';
 import {
+  clusterChangeOf,
   physicalReason,
-  RESTORED,
   reopensData,
   startsRestore,
   unsupportedReason,
@@ -20,6 +28,13 @@ import { type OplogFile, parseOplogFiles, readParsed, timeOf } from './layout.ts
 export const OPLOG_CHECK_FILE = 'belay-oplog.json';
 
 const timestamp = z.string().regex(/^\d+$/);
+const breakFields = {
+  from: z.number(),
+  to: z.number(),
+  reason: z.string(),
+  code: z.custom<RangeEndCode>(),
+};
+const withCode = (stored: unknown): unknown => translateReleased('oplogBreak', stored);
 const schema = z.object({
   /** By replica set: the end of the last chunk that was read, its last entry, and the transactions that await their outcome. */
   checked: z.record(
@@ -28,20 +43,21 @@ const schema = z.object({
   ),
   /** A range ends at `from`. The next can begin with a backup that is consistent at `to` or later. */
   breaks: z.array(
-    z.object({
-      from: z.number(),
-      to: z.number(),
-      reason: z.string(),
-      /** The key of a chunk that was not there. */
-      missing: z.string().optional(),
-      /** The replica set whose oplog was not saved. It may be a shard that was absent. */
-      gapIn: z.string().optional(),
-      /** The restore of a snapshot can cross it. */
-      pbmOnly: z.boolean().optional(),
-    }),
+    z.preprocess(
+      withCode,
+      z.object({
+        ...breakFields,
+        /** The key of a chunk that was not there. */
+        missing: z.string().optional(),
+        /** The replica set whose oplog was not saved. It may be a shard that was absent. */
+        gapIn: z.string().optional(),
+        /** The restore of a snapshot can cross it. */
+        pbmOnly: z.boolean().optional(),
+      }),
+    ),
   ),
   /** The first point after each physical backup that only its restore cannot cross. */
-  physicalBreaks: z.array(z.object({ from: z.number(), to: z.number(), reason: z.string() })).optional(),
+  physicalBreaks: z.array(z.preprocess(withCode, z.object(breakFields))).optional(),
   /** The keys and stored sizes of the latest chunks. */
   sizes: z.array(z.tuple([z.string(), z.number()])),
 });
@@ -49,7 +65,7 @@ export type OplogCheck = z.output<typeof schema>;
 type Break = OplogCheck['breaks'][number];
 
 export const UNCHECKED: OplogCheck = { checked: {}, breaks: [], sizes: [] };
-const CHUNKS_LOST = 'the oplog has a gap, because saved chunks are missing from the storage';
+const CHUNKS_LOST = otherEnd('the oplog has a gap, because saved chunks are missing from the storage');
 /** The record is rewritten after every chunk, so it must stay small. */
 const SIZES_KEPT = 2_000;
 
@@ -102,7 +118,7 @@ export async function checkChunk(
     open.clear();
   };
   if (previous < start)
-    lose({ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED, gapIn: chunk.rs });
+    lose({ from: timeOf(previous), to: timeOf(start), ...knownEnd('NotSaved'), gapIn: chunk.rs });
   let { sizes } = check;
   const physicalBreaks = [...(check.physicalBreaks ?? [])];
   /** By `pbmOnly`. */
@@ -110,20 +126,25 @@ export async function checkChunk(
   let beforeElection = { time: whole.from, term: cursor.term };
   try {
     for await (const entry of entriesAfter(files, chunk, cursor)) {
-      if (startsRestore(entry)) lose({ ...whole, reason: RESTORED });
+      if (startsRestore(entry)) lose({ ...whole, ...knownEnd('Restored') });
       if (beforeElection.term === 0n || beforeElection.term === cursor.term)
         beforeElection = { time: timeOf(cursor.ts), term: cursor.term };
       // The kept data continues its own oplog without a gap, but not the backups that were taken while it was set aside.
-      if (reopensData(entry)) lose({ from: beforeElection.time, to: timeOf(cursor.ts), reason: RESTORED });
+      if (reopensData(entry))
+        lose({ from: beforeElection.time, to: timeOf(cursor.ts), ...knownEnd('Restored') });
       trackPrepared(open, entry);
       const [from, forPhysical] = [timeOf(cursor.ts), physicalReason(entry)];
       if (forPhysical !== null && continuesPhysical(backups, physicalBreaks, from))
-        physicalBreaks.push({ from, to: from + SECOND, reason: forPhysical });
+        physicalBreaks.push({ from, to: from + SECOND, ...otherEnd(forPhysical) });
       const reason = unsupportedReason(entry);
       if (reason === null) continue;
       const forMongod = unsupportedReason(entry, 'mongod');
       const pbmOnly = forMongod === null;
-      const first = unsupported.get(pbmOnly) ?? { from, reason: forMongod ?? reason };
+      const first = unsupported.get(pbmOnly) ?? {
+        from,
+        code: clusterChangeOf(entry)?.code ?? 'Other',
+        reason: forMongod ?? reason,
+      };
       unsupported.set(pbmOnly, { ...first, to: from + SECOND, ...(pbmOnly && { pbmOnly }) });
     }
     const size = await files.size(chunk.key);
@@ -131,9 +152,9 @@ export async function checkChunk(
   } catch (error) {
     if (!(error instanceof Discontinuity || error instanceof DamagedFile)) throw error;
     // A new file may not be visible on this host yet.
-    if (!(error instanceof MissingFile)) lose({ ...whole, reason: error.message });
+    if (!(error instanceof MissingFile)) lose({ ...whole, ...otherEnd(error.message) });
     else if (Date.now() - whole.to < 5 * MINUTE) throw error;
-    else lose({ ...whole, reason: CHUNKS_LOST, missing: chunk.key });
+    else lose({ ...whole, ...CHUNKS_LOST, missing: chunk.key });
     cursor.ts = 0n;
   }
   return {
@@ -162,7 +183,7 @@ export function withChangedChunks(
   const breaks = parseOplogFiles(changed).map(({ key, start_ts, end_ts }) => ({
     from: start_ts.t * SECOND,
     to: end_ts.t * SECOND,
-    reason: new DamagedFile(key).message,
+    ...otherEnd(new DamagedFile(key).message),
   }));
   return { ...check, breaks: [...check.breaks, ...breaks] };
 }
@@ -203,8 +224,8 @@ export function splitRanges(
   { breaks, checked }: OplogCheck,
 ): readonly OplogRange[] {
   // A gap that was not there when the chunks were read has come about since.
-  const gapAfter = (time: number): string =>
-    Object.values(checked).some(({ end }) => timeOf(BigInt(end)) > time) ? CHUNKS_LOST : OPLOG_NOT_SAVED;
+  const gapAfter = (time: number): EndCause =>
+    Object.values(checked).some(({ end }) => timeOf(BigInt(end)) > time) ? CHUNKS_LOST : knownEnd('NotSaved');
   const sorted = breaks.toSorted((a, b) => a.from - b.from);
   const undecided = (start: number): readonly number[] =>
     Object.values(checked).flatMap(({ end, prepared = [] }) =>
@@ -214,14 +235,14 @@ export function splitRanges(
     const end = Math.max(start, Math.min(saved, ...undecided(start)));
     const parts: OplogRange[] = [];
     let next = start;
-    for (const { from, to, reason } of sorted) {
+    for (const { from, to, ...cause } of sorted) {
       if (from > end || (to <= next && from < next)) continue;
-      if (from >= next) parts.push({ start: next, end: from, endReason: reason });
+      if (from >= next) parts.push({ start: next, end: from, ...endFields(cause) });
       next = Math.max(next, to);
     }
     return next >= end && next > start
       ? parts
-      : [...parts, { start: next, end, ...(index < ranges.length - 1 && { endReason: gapAfter(saved) }) }];
+      : [...parts, { start: next, end, ...(index < ranges.length - 1 && endFields(gapAfter(saved))) }];
   });
 }
 

@@ -167,7 +167,12 @@ test.each([
   for (const file of await oplogFiles(files, 'pbmPitr/')) check = await checkChunk(files, check, file);
   await files.write(OPLOG_CHECK_FILE, JSON.stringify(check));
   expect((await listBackups(files))[0]?.ranges).toEqual([
-    { start: 20_000, end: end * 1_000, endReason: expect.stringContaining(reason) },
+    {
+      start: 20_000,
+      end: end * 1_000,
+      endReason: expect.stringContaining(reason),
+      endCode: expect.any(String),
+    },
     { start: end === 30 ? 40_000 : 36_000, end: 50_000 },
   ]);
   for (const second of [21, end, end + 1, 50])
@@ -190,7 +195,9 @@ test('an undo ends the range even if the restored data saved no oplog', async ()
   );
   let check = UNCHECKED;
   for (const file of await oplogFiles(files, 'pbmPitr/')) check = await checkChunk(files, check, file);
-  expect(check.breaks).toEqual([{ from: 32_000, to: 38_000, reason: 'the database was restored' }]);
+  expect(check.breaks).toEqual([
+    { from: 32_000, to: 38_000, code: 'Restored', reason: 'the database was restored' },
+  ]);
 });
 
 test('a chunk that is truncated after its check ends the range', async () => {

@@ -62,7 +62,7 @@ test.each([
     await saveSnapshot(files, 40, ['cfg', 's0', 's1']);
     const { ranges = [], earlierTopologies } = (await listBackups(files))[0] ?? {};
     expect([earlierTopologies?.['cfg,s0']?.ranges[0], ranges.at(-1)]).toEqual([
-      { start: 10 * SECOND, end: end * SECOND, endReason },
+      { start: 10 * SECOND, end: end * SECOND, endReason, endCode: expect.any(String) },
       { start: 30 * SECOND, end: 59 * SECOND },
     ]);
   },

@@ -1,6 +1,7 @@
 /** Lists and deletes the backups on a storage. */
 
 import { type Bytes, MIB, SECOND } from '../../base/units.ts';
+import { otherEnd } from '../../model/kinds/rangeEnd.ts';
 import { type BackupInfo, topologyOf } from '../../protocol/backupInfo.ts';
 import type { CheckedRanges, OplogRange } from '../../protocol/oplogRanges.ts';
 import type { StoredBackups } from '../../protocol/storageCommands.ts';
@@ -150,7 +151,7 @@ async function withArchivedChunks(
   const archived = {
     from: first.start_ts.t * SECOND,
     to: last.end_ts.t * SECOND,
-    reason: archivedText(last.key),
+    ...otherEnd(archivedText(last.key)),
   };
   return { ...check, breaks: [...check.breaks, archived] };
 }

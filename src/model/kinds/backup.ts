@@ -20,10 +20,12 @@ import {
   oplogPositionField,
   pauseExpiryField,
 } from './mongodbParts.ts';
+import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
 
-/** What the timestamps of the oplog add to a range of times. */
+/** The fields of a range that a Backup and a storage's finding share. */
 const oplogRangeFields = {
+  rangeEndCode: rangeEndCodeSchema.optional(),
   latest: z
     .strictObject({
       position: z.string().describe('The oplogPosition that restores every archived write.'),

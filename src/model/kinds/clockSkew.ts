@@ -1,5 +1,7 @@
 /** The texts about oplog timestamps that are not the time of day. */
-export const WRONG_CLOCK = 'a clock was wrong, so the timestamps in the oplog are not the time of day';
+import { RANGE_ENDS } from './rangeEnd.ts';
+
+export const WRONG_CLOCK = RANGE_ENDS.WrongClock;
 
 /** Only the archive of a recovery window can be restored to its last position. */
 export function clockSkewText(

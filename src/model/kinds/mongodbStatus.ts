@@ -4,6 +4,7 @@ import { commonStatus } from '../schema/meta.ts';
 import { adoptionStatusSchema } from './adoption.ts';
 import { drillSummarySchema } from './drill.ts';
 import { blockSchema, healthSchema, lockSchema } from './health.ts';
+import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { remedySchema, statusProblemSchema } from './statusProblem.ts';
 
 /** Where a member stands in its life. */
@@ -203,6 +204,7 @@ const backupSummarySchema = z.strictObject({
         ),
         to: timestampText().describe('Latest point in time.'),
         endReason: z.string().optional().describe('Why later oplog does not extend the range.'),
+        endCode: rangeEndCodeSchema.optional(),
         cloneOnly: z
           .boolean()
           .optional()

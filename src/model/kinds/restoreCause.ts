@@ -25,3 +25,26 @@ export const restoreCauseSchema = z
   .describe('Why the restore failed.');
 
 export type RestoreCause = DeepReadonly<z.output<typeof restoreCauseSchema>>;
+
+const HOST_ERRORS = [
+  /no space left|quota exceeded|out of memory|cannot allocate|too many open files|input\/output error/i,
+  /timed out|i\/o timeout|deadline exceeded|connection (reset|refused)/i,
+];
+const BAD_FILE = /invalid BSONSize|crc mismatch/i;
+const REJECTED_DATA =
+  /E11000|\((BadValue|BSONObjectTooLarge|CannotCreateIndex|DocumentValidationFailure|DuplicateKey|ImmutableField|InvalidOptions|Location17419|NamespaceExists|NamespaceNotFound|TypeMismatch|UpdateOperationFailed)\)/;
+const FAILED_ENTRY = /\(document omitted\) on .*? at (\d{4}-\S+Z)/;
+
+/** Whether a program's output blames its host or the network. An error about the data may only be the consequence. */
+export const showsHostError = (output: string): boolean => HOST_ERRORS.some((error) => error.test(output));
+
+/** Classifies an error of mongod or a backup tool, which report only text. The documents in `output` must be redacted. */
+export function causeOfOutput(output: string): RestoreCause {
+  if (showsHostError(output)) return { code: 'Unrelated' };
+  if (!BAD_FILE.test(output) && !REJECTED_DATA.test(output)) return { code: 'Unknown' };
+  const inDump =
+    output.includes('mongorestore') || (BAD_FILE.test(output) && !output.includes('replay chunk'));
+  if (inDump) return { code: 'BackupUnusable' };
+  const from = FAILED_ENTRY.exec(output)?.[1];
+  return { code: 'ReplayFailed', ...(from && { from }) };
+}

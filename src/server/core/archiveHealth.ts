@@ -1,29 +1,33 @@
 /** What notifications and metrics read about the oplog archive from a database's status. */
 
 import type { MongoDBStatus } from '../../model/index.ts';
-import { WRONG_CLOCK } from '../../model/kinds/clockSkew.ts';
-import { SEGMENT_LOST } from '../../protocol/archive.ts';
+import { endFields, knownEnd, type RangeEndCode } from '../../model/kinds/rangeEnd.ts';
 
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 
-/** The ends of ranges that follow from a user's request to Belay. Other reasons can quote an error, or a name. */
-const REQUESTED =
-  /^(the database (was restored|continued with)|the feature compatibility|a shard was added|the recovery window was removed)/;
+/** These follow from a user's request to Belay, except that a wrong clock has its own alert. */
+const EXPECTED_ENDS: ReadonlySet<RangeEndCode | undefined> = new Set([
+  'Restored',
+  'OtherData',
+  'FcvChanged',
+  'ShardAdded',
+  'ShardsChanged',
+  'WindowRemoved',
+  'WrongClock',
+]);
 
-/** The ranges that ended unexpectedly, each with the beginning of the next. A wrong clock has its own alert. */
+/** The ranges that ended unexpectedly, each with the beginning of the next. */
 export function archiveGaps({
   backup,
 }: Partial<MongoDBStatus>): readonly (Range & { readonly resumedAt: string | undefined })[] {
   if (backup?.archive === undefined) return [];
   const empty = (backup.damagedAfter ?? []).map(
-    (time): Range => ({ from: time, to: time, endReason: SEGMENT_LOST }),
+    (time): Range => ({ from: time, to: time, ...endFields(knownEnd('SegmentLost')) }),
   );
   return [...backup.restorable, ...empty]
     .sort((a, b) => Date.parse(a.from) - Date.parse(b.from))
     .map((range, index, all) => ({ ...range, resumedAt: all[index + 1]?.from }))
-    .filter(
-      ({ endReason }) => endReason !== undefined && endReason !== WRONG_CLOCK && !REQUESTED.test(endReason),
-    );
+    .filter(({ endReason, endCode }) => endReason !== undefined && !EXPECTED_ENDS.has(endCode));
 }
 
 const reasonOf = ({ conditions }: Partial<MongoDBStatus>): string =>

@@ -2,7 +2,7 @@
 import { chmodSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { timeOf } from '../../../src/backup/pbm/layout.ts';
-import { SEGMENT_LOST } from '../../../src/protocol/archive.ts';
+import { RANGE_ENDS } from '../../../src/model/kinds/rangeEnd.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
@@ -66,7 +66,10 @@ test('a collection restore finds an altered first segment, and the range returns
   expect(await copyOrders('altered', { backup, pointInTime })).toMatchObject({
     cause: { code: 'OplogDamaged' },
   });
-  const { problem, restorableUntil } = await backups.until(backup, (s) => s.rangeEndReason === SEGMENT_LOST);
+  const { problem, restorableUntil } = await backups.until(
+    backup,
+    (s) => s.rangeEndReason === RANGE_ENDS.SegmentLost,
+  );
   expect([problem, restorableUntil]).toEqual([undefined, undefined]);
   await nextBackup(db, Date.parse(pointInTime));
   await stack.until(() => alertsOf(receiver, 'RestorableRangeEnded').length > 0, 'the alert');
@@ -88,7 +91,7 @@ test('a restore that finds a segment missing ends the range, until the file is b
   });
   const { problem, restorableUntil = '' } = await backups.until(
     backup,
-    (s) => s.rangeEndReason === SEGMENT_LOST,
+    (s) => s.rangeEndReason === RANGE_ENDS.SegmentLost,
   );
   expect([problem, restorableUntil < pointInTime]).toEqual([undefined, true]);
   await nextBackup(db, Date.parse(pointInTime));

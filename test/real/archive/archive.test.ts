@@ -4,7 +4,7 @@ import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync }
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { chainsOf } from '../../../src/backup/archive/chains.ts';
 import { timeOf } from '../../../src/backup/pbm/layout.ts';
-import { SEGMENT_LOST } from '../../../src/protocol/archive.ts';
+import { RANGE_ENDS } from '../../../src/model/kinds/rangeEnd.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
@@ -111,7 +111,7 @@ test('an altered segment stops no member, and ends the ranges where it is', asyn
     (summary) => summary.restorable.at(-1)?.endReason === undefined,
   );
   const { to = '', endReason } = restorable.at(-2) ?? {};
-  expect([Date.parse(to) < time, endReason]).toEqual([true, SEGMENT_LOST]);
+  expect([Date.parse(to) < time, endReason]).toEqual([true, RANGE_ENDS.SegmentLost]);
   for (const name of [older, 'newer']) {
     const { problem, restorableUntil } = await backups.finished(name);
     expect([problem, restorableUntil]).toEqual([undefined, to]);

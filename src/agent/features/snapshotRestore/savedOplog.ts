@@ -3,7 +3,7 @@
 import { WrongKey } from '../../../backup/archive/keys.ts';
 import { type SavedFile, type SavedOplog, savedFiles } from '../../../backup/archive/saved.ts';
 import { type Cursor, Discontinuity } from '../../../backup/oplog/cursor.ts';
-import { isAnotherHistory, RESTORED, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
+import { isAnotherHistory, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
 import { timestampAt } from '../../../backup/oplog/space.ts';
 import { timeOf } from '../../../backup/pbm/layout.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
@@ -11,8 +11,8 @@ import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { formatPoint, type RestorePoint } from '../../../base/oplogPosition.ts';
 import { formatMoment, SECOND } from '../../../base/units.ts';
+import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
-import { SEGMENT_LOST } from '../../../protocol/archive.ts';
 import { oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
 import { pause, systemClock } from '../../../system/clock.ts';
 import { faultOf, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
@@ -103,7 +103,7 @@ export async function* savedEntries(
     const { key, start, end, size, entries } = chunk;
     if (start > covered) refuseDamage();
     if (start > covered)
-      throw after(oplog.continuous ? SEGMENT_LOST : 'the saved oplog has a gap', OPLOG_MISSING);
+      throw after(oplog.continuous ? RANGE_ENDS.SegmentLost : 'the saved oplog has a gap', OPLOG_MISSING);
     reader.progress('oplog', Math.min(done, total), total);
     try {
       for await (const entry of entries(cursor)) {
@@ -111,7 +111,7 @@ export async function* savedEntries(
         if (cursor.ts >= limit && !needsMore?.()) return;
         if (last.term === 0n && cursor.ts <= (last.ts | 0xffff_ffffn)) continue;
         const replaced = last.term !== 0n && isAnotherHistory(last.term, cursor.term);
-        if (replaced || startsRestore(entry) || reopensData(entry)) throw after(RESTORED);
+        if (replaced || startsRestore(entry) || reopensData(entry)) throw after(RANGE_ENDS.Restored);
         last.ts = cursor.ts;
         last.term = cursor.term;
         yield entry;

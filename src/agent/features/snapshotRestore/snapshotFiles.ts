@@ -9,8 +9,9 @@ import { ResticError, ResticOutOfMemory, type ResticRun } from '../../../backup/
 import { REPAIRABLE, runReading } from '../../../backup/snapshots/repository.ts';
 import { MarkerMissing } from '../../../backup/storage/marker.ts';
 import { type Bytes, MIB } from '../../../base/units.ts';
+import { showsHostError } from '../../../model/kinds/restoreCause.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
-import { BACKUP_UNUSABLE, showsHostError, UNRELATED } from '../../../protocol/restoreCause.ts';
+import { BACKUP_UNUSABLE, UNRELATED } from '../../../protocol/restoreCause.ts';
 import { PART_OPLOG } from '../../../protocol/snapshot.ts';
 import { workersWithin } from '../../../system/memoryBudget.ts';
 import { childActivity } from '../../../system/progress.ts';

@@ -1,6 +1,7 @@
 /** Reads the oplog that a restore will replay, to find what it must produce, or why it cannot be exact. */
 
 import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
 import { BACKUP_UNUSABLE, oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
 import { Catalog } from '../../oplog/catalog.ts';
@@ -8,7 +9,6 @@ import { Discontinuity, entriesAfter } from '../../oplog/cursor.ts';
 import {
   physicalReason,
   publicName,
-  RESTORED,
   splitNamespace,
   startsRestore,
   unsupportedReason,
@@ -122,7 +122,7 @@ async function* entriesToReplay(
     try {
       for await (const entry of entriesAfter(files, file, cursor)) {
         if (cursor.ts > target.meta.last_write_ts.toBigInt() && startsRestore(entry))
-          throw endsAt(file.start_ts.toBigInt(), RESTORED);
+          throw endsAt(file.start_ts.toBigInt(), RANGE_ENDS.Restored);
         if (cursor.ts > end) continue;
         const reason =
           unsupportedReason(entry) ?? (target.meta.type === 'logical' ? null : physicalReason(entry));

@@ -1,8 +1,8 @@
+import { UNKNOWN } from '../../../protocol/restoreCause.ts';
 import { recoveryOf } from '../../plan/core/agentJob.ts';
 import { views } from '../../plan/core/interpret.ts';
 import { memberHost } from '../../plan/core/topology.ts';
 import { backupsOf } from '../../plan/protection/backup/catalog/backups.ts';
-import { causeOf } from '../../plan/protection/backup/catalog/releasedCauses.ts';
 import { sourceOf } from '../../plan/protection/restore/source.ts';
 import type { SeedingStep } from '../../plan/seeding/types.ts';
 import { command, outcomeOf, run } from '../core/commands.ts';
@@ -41,7 +41,13 @@ async function cancelDownload(work: Work, name: string, requestId: string): Prom
   const { method, backup } = view?.member.initialSync ?? {};
   if (report?.state === 'failed' && method === 'Logical' && backup !== undefined) {
     const key = { kind: 'Backup', namespace: desired.namespace, name: backup } as const;
-    await markDamaged(store, key, causeOf(report), `seeding ${name} failed: ${report.message}`, clock.now());
+    await markDamaged(
+      store,
+      key,
+      report.cause ?? UNKNOWN,
+      `seeding ${name} failed: ${report.message}`,
+      clock.now(),
+    );
   }
   return command(work, name, { kind: 'cancelRecovery', requestId });
 }

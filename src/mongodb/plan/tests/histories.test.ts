@@ -91,7 +91,9 @@ test('the times of an earlier history come from its own oplog', () => {
     pitr: { enabled: false, running: false, ranges: [{ start: 0, end: f.now + DAY }] },
   };
   const { backup } = backupSummary(f.scene(), f.plan());
-  expect(backup?.restorable).toEqual([{ from, to, endReason: 'the database continued with other data' }]);
+  expect(backup?.restorable).toEqual([
+    { from, to, endCode: 'OtherData', endReason: 'the database continued with other data' },
+  ]);
   expect(backup?.lastSuccessful).toBeUndefined();
 });
 

@@ -9,12 +9,9 @@ import {
   statusOf,
   statusWith,
 } from '../../../../test/support/plan/statuses.ts';
-import { FCV_CHANGED, RESTORED } from '../../../backup/oplog/operation.ts';
 import { DAY, formatMoment, HOUR, MINUTE } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { SEGMENT_LOST } from '../../../protocol/archive.ts';
 import type { Thresholds } from '../../../protocol/notifications.ts';
-import { OPLOG_NOT_SAVED } from '../../../protocol/oplogRanges.ts';
 import { databaseFindings, hostFindings, type Measured } from './conditions.ts';
 import { limitsOf } from './settings.ts';
 
@@ -238,15 +235,15 @@ test.each([
 });
 
 test.each([
-  [OPLOG_NOT_SAVED, MINUTE, true],
-  [OPLOG_NOT_SAVED, DAY, false],
-  [SEGMENT_LOST, DAY, true],
-  ['restore r failed: the restored data does not match the saved oplog', MINUTE, true],
-  [RESTORED, MINUTE, false],
-  [FCV_CHANGED, MINUTE, false],
-])('%s, and the next range began %i ms ago: reported %s', (endReason, age, reported) => {
+  ['NotSaved', MINUTE, true],
+  ['NotSaved', DAY, false],
+  ['SegmentLost', DAY, true],
+  ['Other', MINUTE, true],
+  ['Restored', MINUTE, false],
+  ['FcvChanged', MINUTE, false],
+] as const)('%s, and the next range began %i ms ago: reported %s', (endCode, age, reported) => {
   const restorable = [
-    { from: ago(3 * DAY), to: ago(2 * DAY), endReason },
+    { from: ago(3 * DAY), to: ago(2 * DAY), endCode, endReason: 'it ended' },
     { from: ago(age), to: ago(0) },
   ];
   expect(found(statusWith({}, archived({ restorable })), WINDOW)).toEqual(

@@ -25,7 +25,6 @@ import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summar
 import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import { isFillingWarning } from '../../../mongodb/plan/status/diskReport.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
-import { SEGMENT_LOST } from '../../../protocol/archive.ts';
 import type { Alert, AlertRemedy } from '../../../protocol/notifications.ts';
 import { archiveGaps, isOplogRunningOut } from '../../core/archiveHealth.ts';
 import {
@@ -397,9 +396,9 @@ const rangeEnded: Rule = (database) => {
   if (isRestoring(database)) return ['RestorableRangeEnded'];
   return archiveGaps(database.status)
     .filter(
-      ({ endReason, resumedAt }) =>
+      ({ endCode, resumedAt }) =>
         resumedAt === undefined ||
-        endReason === SEGMENT_LOST ||
+        endCode === 'SegmentLost' ||
         database.now < Date.parse(resumedAt) + GAP_REPORTED_FOR,
     )
     .map(({ to, resumedAt = 'the next snapshot', endReason }) => ({

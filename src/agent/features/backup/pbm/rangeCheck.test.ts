@@ -8,7 +8,8 @@ import { rangesOf } from '../../../../backup/pbm/metadata.ts';
 import { directoryFiles, type StorageFiles } from '../../../../backup/storage/files.ts';
 import { listBackups } from '../../../../backup/stored/backups.ts';
 import { MINUTE } from '../../../../base/units.ts';
-import { OPLOG_NOT_SAVED, type OplogRange } from '../../../../protocol/oplogRanges.ts';
+import { RANGE_ENDS } from '../../../../model/kinds/rangeEnd.ts';
+import type { OplogRange } from '../../../../protocol/oplogRanges.ts';
 import type { PbmInventory } from '../../../../protocol/pbm/contract.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
@@ -71,7 +72,7 @@ test('a range never crosses a chunk that PBM lists and the storage lacks', async
   expect(await ranges()).toEqual([{ start: 10_000, end: 20_000 }]);
   vi.setSystemTime(10 * MINUTE);
   const split = [
-    { start: 10_000, end: 20_000, endReason: LOST },
+    { start: 10_000, end: 20_000, endReason: LOST, endCode: 'Other' },
     { start: 30_000, end: 40_000 },
   ];
   await expect.poll(ranges).toEqual(split);
@@ -93,7 +94,7 @@ test('a listing tells oplog that was never saved from chunks that were lost', as
   await expect.poll(() => files.read('belay-oplog.json')).not.toBeNull();
   await files.remove(keyOf(30, 40));
   expect((await listBackups(files))[0]?.ranges.map(({ endReason }) => endReason)).toEqual([
-    OPLOG_NOT_SAVED,
+    RANGE_ENDS.NotSaved,
     LOST,
     undefined,
   ]);

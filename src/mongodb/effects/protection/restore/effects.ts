@@ -4,6 +4,7 @@ import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { BackupJob } from '../../../../protocol/backups.ts';
 import { lacks, supports } from '../../../../protocol/features.ts';
+import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { type StorageTarget, storageLocation } from '../../../../protocol/storage.ts';
 import type { StorageResult } from '../../../../protocol/storageCommands.ts';
 import { oldestVersion } from '../../../plan/changes/users/users.ts';
@@ -15,7 +16,6 @@ import { primaryOf, views } from '../../../plan/core/interpret.ts';
 import type { PlannerInput } from '../../../plan/core/planner.ts';
 import { groupsOf, memberHost } from '../../../plan/core/topology.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
-import { causeOf } from '../../../plan/protection/backup/catalog/releasedCauses.ts';
 import { replicaSetMapping, selects } from '../../../plan/protection/restore/checks.ts';
 import { safetySource, safetyType } from '../../../plan/protection/restore/kept.ts';
 import { foundingConfig } from '../../../plan/protection/restore/members.ts';
@@ -330,7 +330,7 @@ async function checkFiles(
   );
   if (!result.ok && result.pending) throw new BelayError('CheckInProgress', result.message);
   if (!result.ok && ['BackupIncomplete', 'OplogMissing'].includes(result.code))
-    throw new Refusal(result.message, causeOf(result));
+    throw new Refusal(result.message, result.cause ?? UNKNOWN);
   if (!result.ok)
     throw new BelayError(
       ['StorageUnavailable', 'StorageNotMounted'].includes(result.code) ? result.code : NOT_RESTORABLE,

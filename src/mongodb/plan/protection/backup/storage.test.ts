@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { MINUTE } from '../../../../base/units.ts';
+import { endFields, knownEnd, RANGE_ENDS } from '../../../../model/kinds/rangeEnd.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
-import { OPLOG_NOT_SAVED } from '../../../../protocol/oplogRanges.ts';
 import { restorableRanges } from './catalog/ranges.ts';
 import { BASE_ATTEMPTS } from './catalog/schedules.ts';
 import { pbmGoalsAcknowledged } from './goals.ts';
@@ -91,16 +91,16 @@ test('only the range that a restore ended says so', () => {
   const ranges = ['first', 'second', 'third'].map((name) => {
     f.now += 10 * MINUTE;
     f.add(name, 'Succeeded');
-    return { start: f.now, end: f.now + MINUTE, endReason: OPLOG_NOT_SAVED };
+    return { start: f.now, end: f.now + MINUTE, ...endFields(knownEnd('NotSaved')) };
   });
   f.configure();
   f.inventory = { ...f.inventory, pitr: { enabled: true, running: true, ranges } };
   f.state = withBackup(f.state, { restores: [f.now - MINUTE] });
   f.now += MINUTE;
   expect(restorableRanges(f.scene()).map(({ endReason }) => endReason)).toEqual([
-    OPLOG_NOT_SAVED,
+    RANGE_ENDS.NotSaved,
     'the database was restored',
-    OPLOG_NOT_SAVED,
+    RANGE_ENDS.NotSaved,
   ]);
 });
 

@@ -10,7 +10,6 @@ import { advanceQueue } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { causeOf } from '../backup/catalog/releasedCauses.ts';
 import { describeSource } from '../restore/checks.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { DELETED } from '../restore/queue.ts';
@@ -97,7 +96,7 @@ function follow(
   if (job.kind === 'silent')
     return job.overdue ? reassign(input, request, active) : { ...active, waitingSince: job.since };
   const report = reportOf(view, active.uid);
-  if (job.kind === 'failed' && job.fault !== 'member') return failed(job.reason, report && causeOf(report));
+  if (job.kind === 'failed' && job.fault !== 'member') return failed(job.reason, report?.cause);
   const { name } = view.member;
   // The agent finds the primary through its own member.
   const stranded = report?.fault === 'transient' && !isHealthy(view, all);

@@ -33,10 +33,10 @@ test.each<[string, Partial<DrillInput>]>([
 });
 
 test.each([
-  ['the disk is full', undefined],
-  ['the snapshot is missing or damaged', true],
-])('a drill marks its backup only for bad contents: %s', (message, expected) => {
-  const action = planDrill({ ...restoring, restore: { phase: 'Failed', state: 'Failed', message } });
+  ['Unrelated', undefined],
+  ['BackupUnusable', true],
+] as const)('a drill marks its backup only for bad contents: %s', (code, expected) => {
+  const action = planDrill({ ...restoring, restore: { phase: 'Failed', state: 'Failed', cause: { code } } });
   expect('status' in action && action.status.unrestorable).toBe(expected);
 });
 

@@ -28,9 +28,9 @@ import {
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import type { HostFacts } from '../../../../protocol/facts.ts';
+import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { timeOf, timeText } from '../backup/catalog/backups.ts';
 import { blamesBackup } from '../backup/catalog/failedRestores.ts';
-import { causeOf } from '../backup/catalog/releasedCauses.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/catalog/selection.ts';
 import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
 
@@ -243,7 +243,10 @@ function largestShardStorage(spec: ShardedClusterSpec): ShardedClusterSpec['shar
 /** After a failure in the oplog, the drill's Restore ends the backup's range instead. */
 function failedOnBackup({ restore, status, backups }: DrillInput): boolean {
   const restoreTo = timeOf(backups.find(({ name }) => name === status.backup)?.status.restoreTo);
-  return restore.state === 'Failed' && blamesBackup(causeOf(restore), timeOf(status.pointInTime), restoreTo);
+  return (
+    restore.state === 'Failed' &&
+    blamesBackup(restore.cause ?? UNKNOWN, timeOf(status.pointInTime), restoreTo)
+  );
 }
 
 function awaitRestore(input: DrillInput, { status, createdAt }: Database): DrillAction {

@@ -9,7 +9,6 @@ import { type MemberView, views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { causeOf } from '../backup/catalog/releasedCauses.ts';
 import { pbmLeader } from '../backup/goals.ts';
 import { resolveInterrupted } from './interrupted.ts';
 import { confirmKeptData, expireKeptData, safetySource, withKeptData } from './kept.ts';
@@ -203,7 +202,7 @@ const endJob = (input: PlannerInput, restore: ActiveRestore, report: BackupJobRe
 /** The other jobs only prepare PBM. */
 const jobFailure = ({ stage }: ActiveRestore, report: BackupJobReport): RestoreFailure => ({
   message: report.message,
-  ...(stage === 'restoreData' && { cause: causeOf(report) }),
+  ...(stage === 'restoreData' && { cause: report.cause ?? UNKNOWN }),
 });
 
 const LOST_HOSTS = 'a host that it needed was declared lost; another restore will use other hosts';

@@ -2,21 +2,24 @@
 import { type RestorePoint, timestampOf } from '../../../../../base/oplogPosition.ts';
 import { joinPeriods } from '../../../../../base/uncertainTimes.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
+import { otherEnd } from '../../../../../model/kinds/rangeEnd.ts';
 import { isLaterHistory } from '../../../../../protocol/dataDirectory.ts';
 import type { CheckedRanges, OplogRange } from '../../../../../protocol/oplogRanges.ts';
 import { timeOf, timeText } from '../catalog/backups.ts';
 import {
   compareEnds,
+  endedBy,
   periodText,
   precedes,
   type RangeEnd,
+  reportedEnd,
   startPointOf,
   uncertainPeriodsOf,
   withExactEnd,
 } from '../catalog/restorePoints.ts';
 import type { BackupStatus } from '../types.ts';
 
-const NOT_ARCHIVED = 'the archive lacks the oplog after the snapshot';
+const NOT_ARCHIVED = endedBy(otherEnd('the archive lacks the oplog after the snapshot'));
 
 /** Timestamps alone cannot tell. After a clock was ahead, all share one second, and a restore can take them back. */
 function beginsBefore({ start, first }: OplogRange, point: RestorePoint, term: number | undefined): boolean {
@@ -29,11 +32,11 @@ function beginsBefore({ start, first }: OplogRange, point: RestorePoint, term: n
 
 function rangeOfSet(ranges: readonly OplogRange[], start: RestorePoint, term: number | undefined): RangeEnd {
   const range = ranges.findLast((each) => beginsBefore(each, start, term));
-  if (range === undefined) return { rangeEndReason: NOT_ARCHIVED };
-  const { end, endReason, limit, writtenAt = end, uncertain = [] } = range;
+  if (range === undefined) return NOT_ARCHIVED;
+  const { end, limit, writtenAt = end, uncertain = [] } = range;
   const isOfEarlierData = limit !== undefined && term !== undefined && isLaterHistory(limit.term, term);
   if (range === ranges.at(-1) && (end < start.time || isOfEarlierData)) return {};
-  const ended = endReason === undefined ? {} : { rangeEndReason: endReason };
+  const ended = reportedEnd(range);
   if (isOfEarlierData) return ended;
   const endPoint = { time: end, increment: limit?.increment };
   const hasLaterWrites = precedes(start, endPoint) && timestampOf(start) < timestampOf(endPoint);

@@ -95,7 +95,12 @@ test('the times since the oplog of PBM went into the future stay refused after t
     return backup;
   };
   const [exact, frozen, later] = [start + MINUTE, start + HOUR, start + 2 * HOUR];
-  const beforeJump = { from: timeText(start), to: timeText(exact), endReason: WRONG_CLOCK };
+  const beforeJump = {
+    from: timeText(start),
+    to: timeText(exact),
+    endReason: WRONG_CLOCK,
+    endCode: 'WrongClock',
+  };
   saveUntil(exact, exact);
   expect(saveUntil(frozen, exact + MINUTE)).toMatchObject({
     restorable: [beforeJump],

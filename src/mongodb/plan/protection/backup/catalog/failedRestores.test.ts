@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
-import { withoutDocuments } from '../../../../../backup/redact.ts';
+import { RANGE_ENDS } from '../../../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../../../model/kinds/restoreCause.ts';
-import { SEGMENT_LOST } from '../../../../../protocol/archive.ts';
 import {
   BACKUP_UNUSABLE,
   oplogDamaged,
@@ -17,40 +16,12 @@ import {
   type RelatedResult,
   type RestoreMark,
 } from './failedRestores.ts';
-import { causeOfReleasedText } from './releasedCauses.ts';
 
 const SNAPSHOT = { restoreTo: 10_000, continuous: true };
 const DUPLICATE = 'could not restore the data: mongorestore: E11000 duplicate key error';
 const DAMAGED_SEGMENT =
   'could not prepare the data on shop-0: cannot restore to 1970-01-01T00:00:50Z: after 1970-01-01T00:00:30Z, oplog/shop/1970010100/0001_0000000030.0000000001.1_0000000040.0000000002.1_0a1b2c3d_500_700.bson.zst.age is missing or damaged';
 const DAMAGE = oplogDamaged(30_000, 40_000);
-
-const atEntry = (second: number, error = 'DuplicateKey'): string =>
-  withoutDocuments(
-    `reply oplog: replay chunk 1.60: applying an entry: op: {"Timestamp":{"T":${second},"I":1},"Namespace":"shop.a"} | merr <nil>: applyOps: (${error}) E11000`,
-  );
-
-test.each<[string, RestoreCause]>([
-  [DUPLICATE, BACKUP_UNUSABLE],
-  ['b/rs/shop.orders.s2 is missing or damaged; no data was changed', BACKUP_UNUSABLE],
-  ['s2: corrupt input, crc mismatch', BACKUP_UNUSABLE],
-  [DAMAGED_SEGMENT, DAMAGE],
-  [`after 1970-01-01T00:00:30Z, ${SEGMENT_LOST}`, { code: 'OplogMissing' }],
-  ['pbmPitr/rs/20260101/1.2.oplog.s2 is missing or damaged', { code: 'OplogMissing' }],
-  [atEntry(30, 'BSONObjectTooLarge'), { code: 'ReplayFailed', from: '1970-01-01T00:00:30Z' }],
-  ['restore indexes: E11000 duplicate key error', REPLAY_FAILED],
-  ['the restored data does not match the saved oplog: shop.a', REPLAY_FAILED],
-  ['reply oplog: replay chunk 20.60: s2: corrupt input, crc mismatch', REPLAY_FAILED],
-  [atEntry(30, 'OutOfDiskSpace'), UNKNOWN],
-  ['compose: read bson: unexpected EOF', UNKNOWN],
-  [`the disk is full; the rollback ${DUPLICATE}`, UNKNOWN],
-  ['the temporary mongod ran out of memory and was killed', UNRELATED],
-  ['could not check the safety backup: s/rs/shop.orders.s2 is missing or damaged', UNRELATED],
-  ['the snapshot is missing or damaged: file too short; read tcp: i/o timeout', UNRELATED],
-  ['the snapshot is missing or damaged: no such file; open: too many open files', UNRELATED],
-])('a released version reported "%s"', (text, cause) => {
-  expect(causeOfReleasedText(text)).toEqual(cause);
-});
 
 /** Without a cause, the restore has succeeded. */
 const result = (at: number, cause: RestoreCause | null, time = 0, spec = {}): RelatedResult => ({
@@ -95,7 +66,7 @@ test.each<[RestoreCause, Partial<RestoreMark> | undefined, string | null]>([
   [{ code: 'RepositoryDamaged' }, { damageFoundAt: 1 }, null],
   [
     DAMAGE,
-    { replayLimit: { until: 30_000, message: SEGMENT_LOST, damagedUntil: 40_000 } },
+    { replayLimit: { until: 30_000, message: RANGE_ENDS.SegmentLost, damagedUntil: 40_000 } },
     'restore to an earlier time, or from a later backup',
   ],
   [{ code: 'OplogMissing' }, {}, 'restore to an earlier time, or from a later backup'],

@@ -1,11 +1,12 @@
 /** What the result of a restore says about its backup and the saved oplog. */
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import type { Restore } from '../../../../../model/kinds/backup.ts';
+import { RANGE_ENDS } from '../../../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../../../model/kinds/restoreCause.ts';
-import { SEGMENT_LOST } from '../../../../../protocol/archive.ts';
+import { translateReleased } from '../../../../../model/released/texts.ts';
+import { UNKNOWN } from '../../../../../protocol/restoreCause.ts';
 import type { ReplayLimit } from '../types.ts';
 import { timeOf } from './backups.ts';
-import { causeOf, causeOfReleasedText } from './releasedCauses.ts';
 
 export interface RestoreResult {
   readonly name: string;
@@ -43,7 +44,7 @@ export function adviceAfter(
   next: string | undefined,
 ): string | null {
   if (status.state !== 'Failed') return null;
-  const cause = causeOf(status);
+  const { cause = UNKNOWN } = status;
   if (cause.code === 'OplogDamaged' || cause.code === 'OplogMissing')
     return 'restore to an earlier time, or from a later backup';
   if (cause.code === 'Unrelated' || cause.code === 'RepositoryDamaged') return null;
@@ -78,7 +79,7 @@ export interface MarkedBackup {
 /** Ends the range at a damaged file of the saved oplog, unless the backup was taken after that file. */
 function withDamagedOplog(mark: RestoreMark, backup: MarkedBackup, to: Millis, until: Millis): RestoreMark {
   if (backup.restoreTo > to) return mark;
-  const message = backup.continuous ? SEGMENT_LOST : 'a chunk of the saved oplog is damaged';
+  const message = backup.continuous ? RANGE_ENDS.SegmentLost : 'a chunk of the saved oplog is damaged';
   return withLimit(mark, { until, message, damagedUntil: to });
 }
 
@@ -97,7 +98,7 @@ export interface RelatedResult extends RestoreResult {
 /** Returns null if the result says nothing about the backup. */
 function afterFailure(mark: RestoreMark, backup: MarkedBackup, restore: RelatedResult): RestoreMark | null {
   const { name, spec, time, restoreTo, status, own } = restore;
-  const cause = causeOf(status);
+  const { cause = UNKNOWN } = status;
   const until = lastReplayable(cause, time, restoreTo);
   if (cause.code === 'OplogDamaged' && until !== null)
     return withDamagedOplog(mark, backup, timeOf(cause.to), until);
@@ -146,7 +147,7 @@ export function markAfter(
 
 /** Belay 0.4.0 blamed a snapshot for the damage to a segment after it. Returns that damage, or null for another failure. */
 export function misplacedBlame(message: string | undefined): RestoreCause | null {
-  const cause = causeOfReleasedText(message ?? '');
+  const { cause = UNKNOWN } = translateReleased<RestoreResult['status']>('failure', { message });
   return cause.code === 'OplogDamaged' || cause.code === 'OplogMissing' ? cause : null;
 }
 

@@ -1,6 +1,5 @@
 /** Damage directly after a snapshot leaves no range that could show it. */
 import type { MongoDBStatus } from '../../../../../model/index.ts';
-import { SEGMENT_LOST } from '../../../../../protocol/archive.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { goodBackups, timeOf } from './backups.ts';
 import { rangeEndOf } from './ranges.ts';
@@ -13,14 +12,12 @@ export function lostRanges(
   ranges: Summary['restorable'],
 ): Pick<Summary, 'damagedAfter'> {
   const times = goodBackups(input).flatMap((backup) => {
-    const { restorableUntil, rangeEndReason } = rangeEndOf(input, backup);
-    return (
-      (restorableUntil === undefined && rangeEndReason === SEGMENT_LOST && backup.status.restoreTo) || []
-    );
+    const { restorableUntil, rangeEndCode } = rangeEndOf(input, backup);
+    return (restorableUntil === undefined && rangeEndCode === 'SegmentLost' && backup.status.restoreTo) || [];
   });
   const byRange = Map.groupBy(times, (time) => ranges.findLast(({ from }) => timeOf(from) <= timeOf(time)));
   const damagedAfter = [...byRange].flatMap(([before, after]) =>
-    before?.endReason === SEGMENT_LOST ? [] : after.slice(0, 1),
+    before?.endCode === 'SegmentLost' ? [] : after.slice(0, 1),
   );
   return damagedAfter.length === 0 ? {} : { damagedAfter };
 }

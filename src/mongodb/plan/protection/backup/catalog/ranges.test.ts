@@ -138,7 +138,7 @@ test.each([
 
 test.each([
   ['majority', { restorableUntil: timeText(HOUR) }],
-  [2, { rangeEndReason: expect.stringContaining('default write concern is 2') }],
+  [2, { rangeEndCode: 'Other', rangeEndReason: expect.stringContaining('default write concern is 2') }],
 ])('the range of a physical backup whose default write concern is %s', (w, expected) => {
   const settings = { cluster: { defaultWriteConcern: JSON.stringify({ w }) } } as never;
   expect(
@@ -168,6 +168,7 @@ test('the saved oplog of a removed shard limits only the backups that have it', 
   expect(range('s1', 's0', 'cfg')).toEqual({
     restorableUntil: timeText(HOUR),
     rangeEndReason: 'a shard was removed',
+    rangeEndCode: 'ShardRemoved',
   });
   expect(range('s0', 'cfg')).toEqual({ restorableUntil: timeText(DAY) });
 });

@@ -3,10 +3,10 @@
 import { timestampOf } from '../../../../../base/oplogPosition.ts';
 import type { Millis } from '../../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../../model/index.ts';
-import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
+import { endFields, type KnownRangeEnd, knownEnd, otherEnd } from '../../../../../model/kinds/rangeEnd.ts';
 import { type BackupInfo, topologyOf } from '../../../../../protocol/backupInfo.ts';
 import { defaultWriteConcern } from '../../../../../protocol/databaseSettings.ts';
-import { type CheckedRanges, OPLOG_NOT_SAVED, type OplogRange } from '../../../../../protocol/oplogRanges.ts';
+import type { CheckedRanges, OplogRange } from '../../../../../protocol/oplogRanges.ts';
 import type { PbmInventory } from '../../../../../protocol/pbm/contract.ts';
 import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import { awaitsArchive } from '../../../core/activity/backup.ts';
@@ -28,11 +28,13 @@ import {
 } from './backups.ts';
 import {
   compareEnds,
+  endedBy,
   endPointOf,
   exactPeriodsOf,
   periodText,
   type RangeEnd,
   rangeFieldsOf,
+  reportedEnd,
   startPointOf,
   uncertainPeriodsOf,
   withExactEnd,
@@ -52,7 +54,7 @@ function rangeAfter(ranges: readonly OplogRange[], restoreTo: Millis): RangeEnd 
   if (range === undefined || (range === ranges.at(-1) && range.end < restoreTo)) return {};
   return {
     ...(range.end > restoreTo && { restorableUntil: timeText(range.end) }),
-    ...(range.endReason !== undefined && { rangeEndReason: range.endReason }),
+    ...reportedEnd(range),
   };
 }
 
@@ -64,11 +66,9 @@ export function physicalReplayProblem(settings: BackupInfo['settings']): string 
     : `PBM cannot replay the oplog onto a physical backup whose default write concern is ${w}`;
 }
 
-const SHARD_REMOVED = 'a shard was removed';
-const STORAGE_CHANGED = 'the backups moved to another storage';
-const WINDOW_REMOVED = 'the recovery window was removed';
+const SHARD_REMOVED = endedBy(knownEnd('ShardRemoved'));
 /** The reasons for which Belay stops an archive. A last upload can still extend a range that has one of them. */
-const STOP_REASONS: readonly unknown[] = [SHARD_REMOVED, STORAGE_CHANGED, WINDOW_REMOVED];
+const STOP_CODES: readonly KnownRangeEnd[] = ['ShardRemoved', 'StorageChanged', 'WindowRemoved'];
 
 const removedShardsOf = ({ state }: PlannerInput, { status }: BackupRequest): readonly string[] =>
   (status.source?.replicaSets ?? [])
@@ -89,7 +89,7 @@ function withRemovedShards(
   return shards
     .map((shard) => ({
       ...rangeAfter(removedShards?.[shard] ?? [], restoreTo),
-      rangeEndReason: SHARD_REMOVED,
+      ...SHARD_REMOVED,
     }))
     .reduce<RangeEnd>((a, b) => (timeOf(b.restorableUntil) < timeOf(a.restorableUntil) ? b : a), range);
 }
@@ -105,7 +105,7 @@ export function listedRangeOf(
     const range = rangeOf(earlier ?? folder, backup);
     // The oplog of the config servers records an addition. That of a removed shard just ends.
     const ended = earlier && range.restorableUntil && sets.length > 1;
-    return ended ? { rangeEndReason: SHARD_REMOVED, ...range } : range;
+    return ended ? { ...SHARD_REMOVED, ...range } : range;
   }
   return folder.archiveRanges === undefined ? {} : archiveRange(folder, succeededStatus(backup));
 }
@@ -120,7 +120,7 @@ export function rangeOf(
 ): RangeEnd {
   const range = rangeAfter(rangesFor(ranges, type), restoreTo);
   const problem = type === 'physical' && range.restorableUntil && physicalReplayProblem(settings);
-  return problem ? { rangeEndReason: problem } : range;
+  return problem ? endedBy(otherEnd(problem)) : range;
 }
 
 /** Combines what is known with the last listing of the storage, which may be older but shows missing files. */
@@ -139,20 +139,22 @@ export function withReplayLimit(
 ): RangeEnd {
   if (replayLimit === undefined || timestampOf(endPointOf(range)) <= timestampOf({ time: replayLimit.until }))
     return range;
-  const { until, message } = replayLimit;
+  const { until, message, damagedUntil } = replayLimit;
+  const code = status.continuous && damagedUntil !== undefined ? 'SegmentLost' : 'Other';
   const { latest: _, ...times } = range;
   return withExactEnd(
-    { ...times, restorableUntil: timeText(until), rangeEndReason: message },
+    { ...times, restorableUntil: timeText(until), ...endedBy({ code, reason: message }) },
     startPointOf(status).time,
   );
 }
 
 export const withRange = (
   {
-    restorableUntil: _,
-    rangeEndReason: __,
-    latest: ___,
-    uncertainTimes: ____,
+    restorableUntil: _until,
+    rangeEndReason: _reason,
+    rangeEndCode: _code,
+    latest: _latest,
+    uncertainTimes: _uncertain,
     ...status
   }: Partial<BackupStatus>,
   range: RangeEnd,
@@ -172,10 +174,10 @@ export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd
     backup,
   );
   if (range.restorableUntil && !range.rangeEndReason && removedShardsOf(input, backup).length > 0)
-    return { ...range, rangeEndReason: SHARD_REMOVED };
-  if (range.rangeEndReason !== OPLOG_NOT_SAVED) return range;
+    return { ...range, ...SHARD_REMOVED };
+  if (range.rangeEndCode !== 'NotSaved') return range;
   // A shard that was added again has a gap since its removal.
-  if (backup.status.rangeEndReason === SHARD_REMOVED) return { ...range, rangeEndReason: SHARD_REMOVED };
+  if (backup.status.rangeEndCode === 'ShardRemoved') return { ...range, ...SHARD_REMOVED };
   const end = timeOf(range.restorableUntil ?? backup.status.restoreTo);
   const restore = backupState(input.state).restores?.find((time) => time >= end);
   // A backup between the two began another range, and that is the one which the restore ended.
@@ -183,7 +185,7 @@ export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd
     timeOf(status.startedAt) > end && timeOf(status.startedAt) < (restore ?? 0);
   return restore === undefined || allStoredBackups(input).some(isBetween)
     ? range
-    : { ...range, rangeEndReason: 'the database was restored' };
+    : { ...range, ...endedBy(knownEnd('Restored')) };
 }
 
 /** From PBM or, while it cannot report, from the storage. */
@@ -224,7 +226,7 @@ function rangeBeforeNewShard(
       status.replicaSets?.includes(name) === false,
   );
   if (listed.rangeEndReason && (added || !reported.restorableUntil)) return withListedRange({}, listed);
-  return added ? { rangeEndReason: 'a shard was added', ...withListedRange(status) } : {};
+  return added ? { ...endedBy(knownEnd('ShardAdded')), ...withListedRange(status) } : {};
 }
 
 function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: RangeEnd = {}): RangeEnd {
@@ -238,26 +240,26 @@ function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: Ra
   if (active) return withListedRange(archiveRange(active, status), listed);
   const stopped = reportedArchive(input, location, 'stopped', sets);
   const last = archiveRange(stopped ?? { ranges: [] }, status);
-  const wasStopped = STOP_REASONS.includes(status.rangeEndReason);
-  const known = wasStopped ? withoutReason(status) : status;
+  const earlierStop = STOP_CODES.find((code) => code === status.rangeEndCode);
+  const known = earlierStop ? withoutReason(status) : status;
   const isLater = compareEnds(last, known) > 0;
   const range = withListedRange(isLater ? withListedRange(known, last) : known, listed);
-  const rangeEndReason =
-    range.rangeEndReason ?? (wasStopped ? status.rangeEndReason : stopReason(input, backup, location));
-  return { ...range, ...(rangeEndReason && { rangeEndReason }) };
+  if (range.rangeEndReason !== undefined) return range;
+  const stop = earlierStop ?? stopCode(input, backup, location);
+  return stop === undefined ? range : { ...range, ...endedBy(knownEnd(stop)) };
 }
 
 const withoutReason = ({ rangeEndReason: _, ...range }: RangeEnd): RangeEnd => rangeFieldsOf(range);
 
 /** Why the members no longer archive the oplog that would continue this snapshot. */
-function stopReason(
+function stopCode(
   input: PlannerInput,
   backup: BackupRequest,
   location: string | undefined,
-): string | undefined {
-  if (removedShardsOf(input, backup).length > 0) return SHARD_REMOVED;
+): KnownRangeEnd | undefined {
+  if (removedShardsOf(input, backup).length > 0) return 'ShardRemoved';
   if (isArchivedTo(input, location)) return undefined;
-  return isContinuous(input) ? STORAGE_CHANGED : WINDOW_REMOVED;
+  return isContinuous(input) ? 'StorageChanged' : 'WindowRemoved';
 }
 
 /** Data files need as many shards as they were taken from, and PBM needs the same feature compatibility version. */
@@ -274,19 +276,19 @@ export function restorableRanges(input: PlannerInput): readonly Range[] {
   let firstGrowing = Number.POSITIVE_INFINITY;
   for (const backup of allStoredBackups(input).filter(({ status }) => status.problem === undefined)) {
     const status = withRange(backup.status, rangeEndOf(input, backup));
-    const ended =
-      status.rangeEndReason ?? (isEarlier(input, backup) && 'the database continued with other data');
+    const { rangeEndCode: code = 'Other', rangeEndReason: reason } = status;
+    const ended = reason === undefined ? isEarlier(input, backup) && knownEnd('OtherData') : { code, reason };
     if (status.restorableUntil && !ended && hasArchive(backup) === isContinuous(input))
       firstGrowing = Math.min(firstGrowing, timeOf(status.restoreTo));
     const cloneOnly = isCloneOnly(input, backup);
     const uncertain = uncertainPeriodsOf(status);
     for (const period of exactPeriodsOf(status)) {
       const isLast = period.to === timeOf(status.restorableUntil);
-      const endReason =
-        (isLast && ended) || (uncertain.some(({ from }) => from === period.to) && WRONG_CLOCK);
+      const cause =
+        (isLast && ended) || (uncertain.some(({ from }) => from === period.to) && knownEnd('WrongClock'));
       const range = {
         ...periodText(period),
-        ...(endReason && { endReason }),
+        ...(cause && endFields(cause)),
         ...(cloneOnly && { cloneOnly }),
       };
       parts.push(range);
@@ -301,8 +303,8 @@ export function restorableRanges(input: PlannerInput): readonly Range[] {
   }
   // The last upload to the old storage can be the latest for a moment, although its successor continues the range.
   return ranges.map((range) => {
-    const { endReason, ...open } = range;
-    const handedOver = endReason === STORAGE_CHANGED || endReason === WINDOW_REMOVED;
+    const { endCode, endReason: _, ...open } = range;
+    const handedOver = endCode === 'StorageChanged' || endCode === 'WindowRemoved';
     return handedOver && range === ranges.at(-1) && firstGrowing <= timeOf(range.to) ? open : range;
   });
 }

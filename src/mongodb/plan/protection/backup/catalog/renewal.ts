@@ -1,6 +1,5 @@
 /** Takes a new base backup when the restorable range has ended or a snapshot is damaged, less often each time that it recurs. */
 import { DAY, HOUR, type Millis } from '../../../../../base/units.ts';
-import { SEGMENT_LOST } from '../../../../../protocol/archive.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
 import { isContinuous } from '../policy.ts';
@@ -15,19 +14,23 @@ import {
   wasCompleted,
 } from './backups.ts';
 import { rangeEndOf } from './ranges.ts';
+import type { RangeEnd } from './restorePoints.ts';
 
 const FIRST_DELAY: Millis = HOUR;
 const MAX_DELAY: Millis = DAY;
 /** Unlike a workload that ends ranges, damage is unlikely to hit the next backup too. It waits a minute instead of an hour. */
 const DAMAGE_DELAY_SHARE = 1 / 60;
 
-/** Why the oplog that is being saved continues no usable backup; null if it does. */
-export function renewalReason(input: PlannerInput): string | null {
-  if (input.desired.backup?.pitr !== true || !hasBase(input)) return null;
+/** Why the oplog that is being saved continues no usable backup; empty if it does. */
+function baseRangeEnd(input: PlannerInput): RangeEnd {
+  if (input.desired.backup?.pitr !== true || !hasBase(input)) return {};
   const bases = baseBackups(input);
   const usable = bases.findLast(({ status }) => status.problem === undefined);
-  return (usable ? rangeEndOf(input, usable).rangeEndReason : bases.at(-1)?.status.problem?.message) ?? null;
+  return usable ? rangeEndOf(input, usable) : { rangeEndReason: bases.at(-1)?.status.problem?.message };
 }
+
+export const renewalReason = (input: PlannerInput): string | null =>
+  baseRangeEnd(input).rangeEndReason ?? null;
 
 /** Snapshots share their files, so after damage to one, the others of a recovery window cannot be relied on. */
 function hasDamagedSnapshot(input: PlannerInput): boolean {
@@ -49,7 +52,7 @@ function renewalAfter(state: State, delayShare: number): Millis {
 }
 
 export function nextRenewal(input: PlannerInput): Millis {
-  const followsDamage = hasDamagedSnapshot(input) || renewalReason(input) === SEGMENT_LOST;
+  const followsDamage = hasDamagedSnapshot(input) || baseRangeEnd(input).rangeEndCode === 'SegmentLost';
   return renewalAfter(input.state, followsDamage ? DAMAGE_DELAY_SHARE : 1);
 }
 

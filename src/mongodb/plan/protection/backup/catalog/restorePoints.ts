@@ -10,11 +10,15 @@ import {
 import { formatMoment, type Millis, SECOND } from '../../../../../base/units.ts';
 import type { Backup } from '../../../../../model/kinds/backup.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
+import type { EndCause, RangeEndCode } from '../../../../../model/kinds/rangeEnd.ts';
 
 type Status = Partial<NonNullable<Backup['status']>>;
 
 /** How far the oplog continues a backup. */
-export type RangeEnd = Pick<Status, 'restorableUntil' | 'rangeEndReason' | 'latest' | 'uncertainTimes'>;
+export type RangeEnd = Pick<
+  Status,
+  'restorableUntil' | 'rangeEndReason' | 'rangeEndCode' | 'latest' | 'uncertainTimes'
+>;
 
 const timeOf = (text: string | undefined): Millis => (text === undefined ? 0 : Date.parse(text));
 const timeText = (time: Millis): string => new Date(time).toISOString();
@@ -39,14 +43,30 @@ export const precedes = (start: RestorePoint, point: RestorePoint): boolean =>
 export const rangeFieldsOf = ({
   restorableUntil,
   rangeEndReason,
+  rangeEndCode = 'Other',
   latest,
   uncertainTimes,
 }: RangeEnd): RangeEnd => ({
   ...(restorableUntil && { restorableUntil }),
-  ...(rangeEndReason && { rangeEndReason }),
+  ...(rangeEndReason && { rangeEndReason, rangeEndCode }),
   ...(latest && { latest }),
   ...(uncertainTimes && { uncertainTimes }),
 });
+
+/** The cause in the fields of a backup's range. */
+export const endedBy = ({ code, reason }: EndCause): RangeEnd => ({
+  rangeEndReason: reason,
+  rangeEndCode: code,
+});
+
+/** The same for the end of a range that an agent reports. Empty if that range can still grow. */
+export const reportedEnd = ({
+  endCode = 'Other',
+  endReason,
+}: {
+  readonly endCode?: RangeEndCode;
+  readonly endReason?: string;
+}): RangeEnd => (endReason === undefined ? {} : endedBy({ code: endCode, reason: endReason }));
 
 export const uncertainPeriodsOf = ({ uncertainTimes = [] }: RangeEnd): readonly Period[] =>
   joinPeriods(uncertainTimes.map(({ from, to }) => ({ from: timeOf(from), to: timeOf(to) })));

@@ -23,7 +23,6 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { retryOf } from '../../../core/state.ts';
 import { groupsOf, isRouter, memberHost } from '../../../core/topology.ts';
 import type { MemberState, State } from '../../../core/types.ts';
-import { causeOf } from '../../backup/catalog/releasedCauses.ts';
 import { nextEpoch } from '../memberData.ts';
 import { newConfig } from '../members.ts';
 import { wantedConfig } from '../settings.ts';
@@ -231,7 +230,7 @@ function followMember(
     return {
       ...leftOut(reason),
       ...(job.fault === 'source' && { sourceFault: true }),
-      ...(report?.state === 'failed' && { cause: causeOf(report) }),
+      ...(report?.state === 'failed' && report.cause && { cause: report.cause }),
     };
   }
   const limit = 3 * ((firstReadyAt ?? now) - startedAt) + STRAGGLER_MARGIN;

@@ -1,0 +1,87 @@
+/**
+ * Belay 0.4.0 and earlier stored and sent some causes only as text. `translateReleased` adds their codes where such data
+ * enters, so no other code matches a text that Belay wrote. The texts here are those of the releases, and never change.
+ */
+import { SECOND } from '../../base/units.ts';
+import type { RangeEndCode } from '../kinds/rangeEnd.ts';
+import { causeOfOutput, type RestoreCause, showsHostError } from '../kinds/restoreCause.ts';
+import { isMap, type Loose, listAt, textAt } from '../schema/paths.ts';
+
+const RANGE_END_CODES: ReadonlyMap<unknown, RangeEndCode> = new Map([
+  ['the database was restored', 'Restored'],
+  ['the database continued with other data', 'OtherData'],
+  ['the feature compatibility version changed', 'FcvChanged'],
+  ['a shard was added', 'ShardAdded'],
+  ['a shard was removed', 'ShardRemoved'],
+  ['a shard was added or removed', 'ShardsChanged'],
+  ['the oplog has a gap, in which it was not saved', 'NotSaved'],
+  ['a segment of the oplog archive is missing or damaged', 'SegmentLost'],
+]);
+
+/** Adds the code to each record within `value` that has only the reason for the end of a range. */
+function withEndCodes(value: unknown, reasonField: string, codeField: string): unknown {
+  const translate = (part: unknown): unknown => withEndCodes(part, reasonField, codeField);
+  if (Array.isArray(value)) return value.map(translate);
+  if (!isMap(value)) return value;
+  const reason = textAt(value, reasonField);
+  if (reason !== undefined)
+    return { ...value, [codeField]: value[codeField] ?? RANGE_END_CODES.get(reason) ?? 'Other' };
+  return Object.fromEntries(Object.entries(value).map(([field, part]) => [field, translate(part)]));
+}
+
+const NOT_THE_BACKUP =
+  /\.pbm\.json is missing|another release of PBM|could not (take a|check the) safety backup|no progress|stopped responding/;
+/** Captures the last intact time, and the seconds of the segment's last entry. */
+const DAMAGED_SEGMENT = /after (\S+Z), oplog\/\S+_(\d{10})\.\d{10}\.\d+_[0-9a-f]+_\S+ is missing or damaged/;
+const MISSING_OPLOG = /(pbmPitr\/\S+|a segment of the oplog archive) is missing/;
+const BAD_BACKUP = /is missing or damaged|deleted and inserted again|which PBM cannot load/;
+const MISMATCH = /does not match the (source|saved oplog)/;
+
+function restoreCauseOf(message: string): RestoreCause {
+  // A rollback reads another backup.
+  const [text = ''] = message.split(/; (?:the rollback|warning:) /);
+  if (NOT_THE_BACKUP.test(text) || showsHostError(text)) return { code: 'Unrelated' };
+  const [, from, to] = DAMAGED_SEGMENT.exec(text) ?? [];
+  if (from !== undefined)
+    return {
+      code: 'OplogDamaged',
+      from: new Date(from).toISOString(),
+      to: new Date(Number(to) * SECOND).toISOString(),
+    };
+  if (MISSING_OPLOG.test(text)) return { code: 'OplogMissing' };
+  if (BAD_BACKUP.test(text)) return { code: 'BackupUnusable' };
+  return MISMATCH.test(text) ? { code: 'ReplayFailed' } : causeOfOutput(text);
+}
+
+const withCause = (failure: Loose): Loose =>
+  failure['cause'] ? failure : { ...failure, cause: restoreCauseOf(textAt(failure, 'message') ?? '') };
+
+const lacksCode = (record: unknown, reasonField: string, codeField: string): boolean =>
+  textAt(record, reasonField) !== undefined && textAt(record, codeField) === undefined;
+
+/** A capitalized name is a kind, whose status is translated. A current status is returned as it is, because reads are frequent. */
+const TRANSLATIONS = {
+  MongoDB: (status) =>
+    listAt(status, 'backup', 'restorable').some((range) => lacksCode(range, 'endReason', 'endCode'))
+      ? { ...status, backup: withEndCodes(status['backup'], 'endReason', 'endCode') }
+      : status,
+  Backup: (status) =>
+    status['rangeEndReason'] ? withEndCodes(status, 'rangeEndReason', 'rangeEndCode') : status,
+  BackupStorage: (status) =>
+    status['findings']
+      ? { ...status, findings: withEndCodes(status['findings'], 'rangeEndReason', 'rangeEndCode') }
+      : status,
+  Restore: (status) => (status['state'] === 'Failed' ? withCause(status) : status),
+  /** An agent's report or listing, with ranges at any depth. */
+  ranges: (report) => withEndCodes(report, 'endReason', 'endCode'),
+  /** A break in the record of the saved oplog, which agents keep on the storage. */
+  oplogBreak: (record) => withEndCodes(record, 'reason', 'code'),
+  /** A failed job or check of a restore. */
+  failure: withCause,
+} satisfies Record<string, (data: Loose) => unknown>;
+
+/** Returns `data` with the codes that it lacks. The data of any other source needs no translation. */
+export function translateReleased<T>(source: keyof typeof TRANSLATIONS | (string & {}), data: T): T {
+  if (!isMap(data) || !Object.hasOwn(TRANSLATIONS, source)) return data;
+  return TRANSLATIONS[source as keyof typeof TRANSLATIONS](data) as T;
+}
