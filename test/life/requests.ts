@@ -171,7 +171,8 @@ export async function deleteShop(
   const output = await scenario.site.belay('delete', 'mongodb', 'shop', '--yes', '--timeout', '8m');
   const command = /to bring it back: belay (.*)/.exec(output)?.[1]?.split(' ');
   if (command === undefined) throw new Violation('Recovers', `the deletion names no way back: ${output}`);
-  readPlan(scenario, output);
+  // A deletion that waits for the archive announces no loss.
+  readPlan(scenario, output.replaceAll(/^.*the deletion waits.*$/gm, ''));
   // Only an announcement or damage excuses the loss of a write that was acknowledged.
   const mayLose = scenario.period.announcedFrom !== undefined || scenario.damagedAt !== undefined;
   // The printed command offers the last writes, and no status can.
