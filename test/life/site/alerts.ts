@@ -4,7 +4,10 @@ import type { Alert } from '../../../src/protocol/notifications.ts';
 import type { Receiver } from '../../support/receiver.ts';
 import type { Warning } from '../judge/protection.ts';
 
-const ABOUT_BACKUPS = /^(Backup|Archive|Restorable|Clock|Data)/;
+/** A deletion that waits for the archive raises only `Blocked`. */
+const isAboutBackups = ({ type, message }: Alert): boolean =>
+  /^(Backup|Archive|Restorable|Clock|Data)/.test(type) ||
+  (type === 'Blocked' && /not archived/.test(message));
 
 export class Alerts {
   readonly #episodes: { readonly alert: Alert; readonly from: Millis; until: Millis }[] = [];
@@ -28,7 +31,7 @@ export class Alerts {
   }
 
   backupWarnings(database: string): readonly Warning[] {
-    return this.#episodes.filter(({ alert }) => alert.name === database && ABOUT_BACKUPS.test(alert.type));
+    return this.#episodes.filter(({ alert }) => alert.name === database && isAboutBackups(alert));
   }
 
   close(): void {
