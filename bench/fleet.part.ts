@@ -10,7 +10,6 @@ import type { Store } from '../src/engine/store.ts';
 import { DEFAULT_VERSION, type MongoDBSpec, validate } from '../src/model/index.ts';
 import { UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
 import { Credentials } from '../src/mongodb/effects/core/credentials.ts';
-import { singleCa } from '../src/mongodb/effects/core/databaseCas.ts';
 import { CLUSTER_FINALIZER, USER_FINALIZER } from '../src/mongodb/effects/core/names.ts';
 import { userHash } from '../src/mongodb/plan/changes/users/users.ts';
 import type { Desired, State } from '../src/mongodb/plan/core/types.ts';
@@ -22,6 +21,7 @@ import { masterKeyFile, storeUrlOf } from '../src/server/auth/masterKey.ts';
 import { systemClock } from '../src/server/core/clock.ts';
 import { openStore } from '../src/store/open.ts';
 import { replicaSet, user } from '../test/support/documents.ts';
+import { singleCa } from '../test/support/effects/singleCa.ts';
 import { running, seen } from '../test/support/plan/fixtures.ts';
 
 export interface FleetSize {

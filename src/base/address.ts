@@ -9,6 +9,9 @@ export function splitHostPort(text: string): { readonly address: string; readonl
   return { address: text.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), port: Number(text.slice(colon + 1)) };
 }
 
+/** The address stands for all addresses of the machine. */
+export const isWildcard = (address: string): boolean => address === '0.0.0.0' || address === '::';
+
 export const LAST_PORT = 65_535;
 
 /** Null if another machine can reach one of the control plane's agent URLs. */

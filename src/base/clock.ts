@@ -8,3 +8,6 @@ export interface Clock {
   /** Monotonic time, for durations. Defaults to `now`. */
   monotonic?(): Millis;
 }
+
+export const pause = (clock: Clock, duration: Millis): Promise<void> =>
+  new Promise((resolve) => clock.at(clock.now() + duration, resolve));

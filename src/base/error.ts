@@ -48,6 +48,16 @@ export const usage = (message: string, fix?: string): BelayError => permanent('U
 export const notFound = (message: string, fix?: string): BelayError => permanent('NotFound', message, fix);
 export const malformed = (message: string, fix?: string): BelayError => permanent('Malformed', message, fix);
 
+export const hasCode = (error: unknown, code: string): error is BelayError =>
+  error instanceof BelayError && error.code === code;
+
+/** A rejection handler that ignores errors with this code. */
+export const ignoring =
+  (code: string) =>
+  (error: unknown): undefined => {
+    if (!hasCode(error, code)) throw error;
+  };
+
 /** The given failure as a BelayError; anything unknown becomes `Internal` and may be tried later. */
 export function asBelayError(failure: unknown): BelayError {
   if (failure instanceof BelayError) return failure;

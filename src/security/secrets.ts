@@ -1,4 +1,4 @@
-import { BelayError, permanent } from '../base/error.ts';
+import { BelayError, hasCode, permanent } from '../base/error.ts';
 import { type Secret, secret } from '../base/secret.ts';
 import type { SealedRow, Store } from '../engine/store.ts';
 import { keyId, type MasterKey, seal, unseal, wrongKey } from './seal.ts';
@@ -40,7 +40,7 @@ async function adoptKey(store: SealedRows, key: MasterKey): Promise<void> {
     await store.putSealed(CHECK_NAME, seal(key, CHECK_NAME, CHECK_VALUE), 0);
   } catch (failure) {
     // Another process opened the same new store at the same moment; its key counts.
-    if (!isConflict(failure)) throw failure;
+    if (!hasCode(failure, 'Conflict')) throw failure;
     await keyFits(store, key);
   }
 }
@@ -77,7 +77,7 @@ class SealedSecrets implements Secrets {
       await this.#store.putSealed(name, seal(this.#key, name, value), 0);
       return secret(value);
     } catch (failure) {
-      if (!isConflict(failure)) throw failure;
+      if (!hasCode(failure, 'Conflict')) throw failure;
     }
     // Somebody else made it first: both callers must go on with the same value.
     const theirs = await this.get(name);
@@ -130,7 +130,7 @@ export async function rotateMasterKey(
       else await store.replaceSealed(next);
       return next.length;
     } catch (failure) {
-      if (!isConflict(failure)) throw failure;
+      if (!hasCode(failure, 'Conflict')) throw failure;
       if (attempt >= ROTATION_ATTEMPTS) throw tooBusy(failure);
     }
   }
@@ -154,6 +154,3 @@ const tooBusy = (cause: unknown): BelayError =>
     fix: 'Stop the control planes, or rotate at a quieter time. Nothing was changed.',
     cause,
   });
-
-const isConflict = (failure: unknown): boolean =>
-  failure instanceof BelayError && failure.code === 'Conflict';

@@ -16,9 +16,6 @@ export function bounded<T>(clock: Clock, answer: Promise<T>, limit: Millis = OBS
   });
 }
 
-export const pause = (clock: Clock, duration: Millis): Promise<void> =>
-  new Promise((resolve) => clock.at(clock.now() + duration, resolve));
-
 /** The answer, or the signal's reason if there is none `grace` after the abort. */
 export function abortable<T>(answer: Promise<T>, signal: AbortSignal, grace: Millis = 0): Promise<T> {
   return new Promise((resolve, reject) => {

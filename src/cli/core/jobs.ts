@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { ApiObject } from '../../api/objects.ts';
 import { belay } from '../../base/commandLine.ts';
-import { BelayError, usage } from '../../base/error.ts';
+import { hasCode, usage } from '../../base/error.ts';
 import { formatMoment, type Millis } from '../../base/units.ts';
 import { nextSteps, nextStepText } from '../../model/display/summary.ts';
 import { API_VERSION } from '../../model/schema/meta.ts';
@@ -53,10 +53,7 @@ export async function followJob(
       goal: `${what} to be ${wanted}`,
     })) as ApiObject;
   } catch (error) {
-    if (
-      !context.quiet &&
-      (error instanceof Exit || (error instanceof BelayError && error.code === 'WaitTimedOut'))
-    )
+    if (!context.quiet && (error instanceof Exit || hasCode(error, 'WaitTimedOut')))
       context.terminal.err(
         `${what} continues in the background; to follow it, run: ${belay(namespace, 'wait', what)}`,
       );

@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
-import { BelayError } from '../../base/error.ts';
+import { hasCode } from '../../base/error.ts';
 import type { LockRequest } from '../../base/lock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Millis } from '../../base/units.ts';
@@ -194,7 +194,7 @@ export class MaintenanceService {
     try {
       return await this.#taskStore.place(name, spec);
     } catch (failure) {
-      if (failure instanceof BelayError && failure.code === 'AlreadyExists') return null;
+      if (hasCode(failure, 'AlreadyExists')) return null;
       throw failure;
     }
   }
@@ -438,7 +438,7 @@ export class MaintenanceService {
         // The decision may not have been stored. Roll back until the next load, so that a failed release is repeated.
         if (!(failure instanceof Unconfirmed)) this.#loaded = false;
         this.#manager.restore(lockState);
-        const raced = failure instanceof BelayError && failure.code === 'StateConflict';
+        const raced = hasCode(failure, 'StateConflict');
         if (!raced || left <= 1) throw failure;
       }
     }

@@ -4,9 +4,10 @@
  * retries.
  */
 
-import { BelayError } from '../../base/error.ts';
+import { ignoring } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import type { Batch, NewEvent, ObjectKey, ObjectList, Store, StoredObject } from '../../engine/store.ts';
+import { listAll } from '../../engine/listAll.ts';
+import type { Batch, NewEvent, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type MaintenanceTask } from '../../model/index.ts';
 import {
   type Announcement,
@@ -96,7 +97,7 @@ export class TaskStore {
     const entries: Entry[] = [];
     const undecided: StoredObject<'MaintenanceTask'>[] = [];
     const ended: ObjectKey[] = [];
-    for (const object of await this.#tasks()) {
+    for (const object of await listAll(this.#store, TASK_KIND)) {
       const entry = entryOf(object.metadata.name, object.spec, object.status);
       if (object.status === null) undecided.push(object);
       if (entry === null && isEnded(object)) ended.push(taskKey(object.metadata.name));
@@ -111,32 +112,18 @@ export class TaskStore {
     return { lockState, disabled, switched, version: this.#version, places, undecided, ended };
   }
 
-  async #tasks(): Promise<readonly StoredObject<'MaintenanceTask'>[]> {
-    const objects: StoredObject<'MaintenanceTask'>[] = [];
-    let next: string | null = null;
-    do {
-      const page: ObjectList<typeof TASK_KIND> = await this.#store.list({
-        kind: TASK_KIND,
-        ...(next === null ? {} : { continue: next }),
-      });
-      objects.push(...page.items);
-      next = page.continue;
-    } while (next !== null);
-    return objects;
-  }
-
   /** The unevaluated document with this task uid, or null. */
   async undecided(uid: string): Promise<StoredObject<'MaintenanceTask'> | null> {
     const isIt = ({ metadata, spec, status }: StoredObject<'MaintenanceTask'>): boolean =>
       status === null && (spec.uid ?? metadata.name) === uid;
-    return (await this.#tasks()).find(isIt) ?? null;
+    return (await listAll(this.#store, TASK_KIND)).find(isIt) ?? null;
   }
 
   /** The permanently rejected document with this task uid, or null. */
   async refused(uid: string): Promise<StoredObject<'MaintenanceTask'> | null> {
     const isIt = ({ metadata, spec, status }: StoredObject<'MaintenanceTask'>): boolean =>
       status?.phase === 'Failed' && (spec.uid ?? metadata.name) === uid;
-    return (await this.#tasks()).find(isIt) ?? null;
+    return (await listAll(this.#store, TASK_KIND)).find(isIt) ?? null;
   }
 
   /** Stores a decision. Throws `StateConflict`, writing nothing, if another decision came first. */
@@ -183,11 +170,7 @@ export class TaskStore {
 
   /** Deletes a task's object, if it exists. */
   async remove(key: ObjectKey): Promise<void> {
-    try {
-      await this.#store.update(key, { delete: true });
-    } catch (failure) {
-      if (!(failure instanceof BelayError) || failure.code !== 'NotFound') throw failure;
-    }
+    await this.#store.update(key, { delete: true }).catch(ignoring('NotFound'));
   }
 
   /** Marks a document that can never be granted. */

@@ -1,6 +1,6 @@
 /** The table of all effects. An effect does not decide whether it may run; its guard does. */
 
-import { BelayError } from '../../base/error.ts';
+import { hasCode } from '../../base/error.ts';
 import type { Subject } from '../../engine/provider.ts';
 import type { Fence } from '../../engine/store.ts';
 import type { Step } from '../plan/core/decisions.ts';
@@ -66,7 +66,7 @@ export function perform(
 
 /** A disconnected host does not fail an infrastructure step: the step resumes without backoff when the host reconnects. */
 function notSent(step: Step, failure: unknown): Effect {
-  if (failure instanceof BelayError && failure.code === 'AgentNotConnected' && isInfrastructure(step.kind)) {
+  if (hasCode(failure, 'AgentNotConnected') && isInfrastructure(step.kind)) {
     return { outcome: { kind: 'unknown', message: failure.message } };
   }
   throw failure;

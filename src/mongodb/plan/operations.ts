@@ -56,12 +56,6 @@ const BY_TYPE: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   StopBalancer: STOP_BALANCER,
 };
 
-/** Admission rejects other types. */
-export const OPERATION_TYPES: readonly OperationType[] = [
-  ...(Object.keys(BY_TYPE) as readonly OperationType[]),
-  'OverrideWindows',
-];
-
 /** A Replace in pods, a Restart of frozen members and the acceptance of an interrupted restore have their own rules. */
 const RULES: OperationRules = {
   forRequest: (input, request) => {

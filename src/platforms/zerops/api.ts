@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { parseJson } from '../../base/attempt.ts';
 import { backoff } from '../../base/backoff.ts';
 import type { Clock } from '../../base/clock.ts';
+import { pause } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
@@ -136,7 +137,7 @@ export class Api {
 
   async sleep(millis: Millis): Promise<void> {
     const { clock, signal } = this.#options;
-    await new Promise<void>((resolve) => clock.at(clock.now() + millis, resolve));
+    await pause(clock, millis);
     signal.throwIfAborted();
   }
 

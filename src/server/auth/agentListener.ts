@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
+import { isWildcard } from '../../base/address.ts';
 import type { Clock } from '../../base/clock.ts';
 import { asBelayError, type BelayError, notFound, permanent, usage } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
@@ -11,7 +12,7 @@ import type { Store } from '../../engine/store.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 import type { Tokens } from '../../security/tokens.ts';
 import { enrollHost } from './hostKeys.ts';
-import { isWildcard, listenerCertificate } from './listenerCertificate.ts';
+import { listenerCertificate } from './listenerCertificate.ts';
 
 const JOIN_BODY_LIMIT = 64 * 1024;
 

@@ -1,6 +1,7 @@
 /** Issues and renews listener certificates. */
 import type { Server } from 'node:https';
 import { hostname } from 'node:os';
+import { isWildcard } from '../../base/address.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { DAY, type Millis } from '../../base/units.ts';
@@ -75,5 +76,3 @@ export async function listenerCertificate(
   };
   return { pem, keep };
 }
-
-export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::';

@@ -1,6 +1,5 @@
 /** Organisations, projects and keys are stored as objects of internal kinds, which the REST API does not serve. */
 import { createHash, randomBytes } from 'node:crypto';
-import { BelayError } from '../../base/error.ts';
 import type { ObjectKey } from '../../engine/store.ts';
 
 export const recordKey = <Kind extends string>(kind: Kind, name: string): ObjectKey<Kind> => ({
@@ -14,13 +13,3 @@ export const isId = (text: string): boolean => /^[0-9a-f]{24}$/.test(text);
 export const randomId = (): string => randomBytes(12).toString('hex');
 export const derivedId = (...parts: readonly unknown[]): string =>
   createHash('sha256').update(JSON.stringify(parts)).digest('hex').slice(0, 24);
-
-export const hasCode = (error: unknown, code: string): error is BelayError =>
-  error instanceof BelayError && error.code === code;
-
-/** A rejection handler that ignores errors with this code. */
-export const ignoring =
-  (code: string) =>
-  (error: unknown): undefined => {
-    if (!(error instanceof BelayError && error.code === code)) throw error;
-  };

@@ -1,4 +1,5 @@
 /** Checks the storage of a Missing backup again when a restore asks for it. */
+import { pause } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import { SECOND } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
@@ -27,7 +28,7 @@ export async function recheckedBackup(
     annotations: { ...storage.metadata.annotations, [CHECK_ANNOTATION]: timeText(requested) },
   });
   while (clock.now() < requested + CHECK_WAIT) {
-    await new Promise<void>((resolve) => clock.at(clock.now() + POLL, resolve));
+    await pause(clock, POLL);
     const { lastChecked, missing = [] } = ((await store.get(storageKey)) ?? storage).status ?? {};
     backup = await store.get(key);
     if (!isMissing(backup) || (timeOf(lastChecked) >= requested && missing.includes(uid))) break;

@@ -1,7 +1,7 @@
 /** Create, apply, patch and delete: admission, then one write. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { BelayError, malformed, type Problem, permanent } from '../../base/error.ts';
+import { BelayError, hasCode, malformed, type Problem, permanent } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, findKind, type MaintenanceTask, type Warning } from '../../model/index.ts';
@@ -514,8 +514,7 @@ async function replaced(
   try {
     return await deps.store.update({ kind, namespace, name }, change, resourceVersion);
   } catch (error) {
-    if (error instanceof BelayError && error.code === 'Conflict')
-      throw new WriteConflict('raced', { cause: error });
+    if (hasCode(error, 'Conflict')) throw new WriteConflict('raced', { cause: error });
     throw error;
   }
 }

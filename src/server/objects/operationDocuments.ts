@@ -2,7 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
-import { BelayError, type Problem, permanent, refused } from '../../base/error.ts';
+import { BelayError, ignoring, type Problem, permanent, refused } from '../../base/error.ts';
 import type { NewObject, ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import type { Operation } from '../../model/index.ts';
@@ -203,9 +203,7 @@ export async function pruneOperations(deps: ApiDeps, cluster: StoredObject): Pro
   for (const { metadata } of oldest.slice(0, Math.max(0, ended.length - OPERATIONS_KEPT + 1)))
     await deps.store
       .update({ kind: 'Operation', namespace: metadata.namespace, name: metadata.name }, FORGET)
-      .catch((failure: unknown) => {
-        if (!(failure instanceof BelayError && failure.code === 'NotFound')) throw failure;
-      });
+      .catch(ignoring('NotFound'));
 }
 
 const FORGET: ObjectChange = { finalizers: [], delete: true };

@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
+import { pause } from '../../base/clock.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
@@ -152,7 +153,7 @@ async function choose(
   for (;;) {
     const choice = chooseBuild(request, hostBuilds(deps, spec, stored));
     if (choice.kind !== 'probing' || clock.now() >= deadline) return choice;
-    await new Promise<void>((resolve) => clock.at(clock.now() + RETRY_DELAY, resolve));
+    await pause(clock, RETRY_DELAY);
   }
 }
 

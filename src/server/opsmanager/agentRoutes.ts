@@ -1,6 +1,7 @@
 /** Agents and their versions. One agent has the functions of Ops Manager's three. */
 
 import type { Json } from '../../api/schema.ts';
+import { compareVersions } from '../../model/mongodb/series.ts';
 import { ApiError } from '../features/projects/errors.ts';
 import { type ProjectCall, type ProjectRoute, type PublicRoute, page, route, urlOf } from './route.ts';
 
@@ -38,8 +39,6 @@ function agents({ deps, project, param }: ProjectCall): readonly Json[] {
     lastConf: new Date(connected ? deps.clock.now() : (seenAt ?? 0)).toISOString(),
   }));
 }
-
-const compareVersions = new Intl.Collator('en', { numeric: true }).compare;
 
 function versions({ deps, project }: ProjectCall): Json {
   const entries = deps.pods.agentsOf(project.id).map(({ hostname, agentVersion }) => ({

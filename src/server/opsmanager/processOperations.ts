@@ -1,13 +1,13 @@
 /** Carries out restart and resync requests as Operations. */
 
-import { BelayError, type Problem } from '../../base/error.ts';
+import { hasCode, ignoring, type Problem } from '../../base/error.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { OperationSpec } from '../../model/index.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { operationRefusal } from '../../mongodb/plan/operations.ts';
-import { derivedId, ignoring } from '../core/records.ts';
+import { derivedId } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
 import { createOperation } from '../features/operations/service.ts';
 import type {
@@ -168,7 +168,7 @@ async function startJob(
     await createOperation(deps, admitted, managerFor(project, 'Operation'), { checkLease });
     return null;
   } catch (error) {
-    if (error instanceof BelayError && error.code === 'Refused') return error.message;
+    if (hasCode(error, 'Refused')) return error.message;
     throw error;
   }
 }

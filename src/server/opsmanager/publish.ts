@@ -5,13 +5,13 @@
 
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
-import { BelayError, type Problem } from '../../base/error.ts';
+import { BelayError, hasCode, type Problem } from '../../base/error.ts';
 import { secret } from '../../base/secret.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { seriesOf } from '../../model/index.ts';
 import { protectedText } from '../../model/kinds/deletion.ts';
 import { booleanAt, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
-import { hasCode, randomId } from '../core/records.ts';
+import { randomId } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
 import { configSchema, withDefaults } from '../features/projects/config.ts';
 import { ApiError, invalidConfig, parse, problemText } from '../features/projects/errors.ts';

@@ -2,7 +2,7 @@
 
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
-import { BelayError, refused } from '../../base/error.ts';
+import { BelayError, hasCode, ignoring, refused } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
@@ -10,7 +10,7 @@ import type { StoredObject } from '../../engine/store.ts';
 import { booleanAt, type Loose } from '../../model/schema/paths.ts';
 import { clusterKeyOf } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
-import { derivedId, hasCode, ignoring } from '../core/records.ts';
+import { derivedId } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
 import { createOperation } from '../features/operations/service.ts';
 import { ApiError, problemText } from '../features/projects/errors.ts';

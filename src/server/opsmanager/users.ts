@@ -1,10 +1,11 @@
 /** The users of an automation config. */
 import type { Problem } from '../../base/error.ts';
+import { hasCode } from '../../base/error.ts';
 import { type Secret, secret } from '../../base/secret.ts';
 import { API_VERSION, EXTERNAL_DB } from '../../model/index.ts';
 import { type Loose, mapAt } from '../../model/schema/paths.ts';
 import { scramCredentials } from '../../security/scram.ts';
-import { derivedId, hasCode } from '../core/records.ts';
+import { derivedId } from '../core/records.ts';
 import { type ConfigUser, mapsAt } from '../features/projects/config.ts';
 import { invalidConfig } from '../features/projects/errors.ts';
 import { duplicates } from './deployment.ts';

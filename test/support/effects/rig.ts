@@ -5,7 +5,6 @@ import { DAY } from '../../../src/base/units.ts';
 import { Engine } from '../../../src/engine/engine.ts';
 import type { Store, StoredObject } from '../../../src/engine/store.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
-import { singleCa } from '../../../src/mongodb/effects/core/databaseCas.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../../../src/mongodb/effects/setup.ts';
 import { HostsPlatform } from '../../../src/platforms/hosts/platform.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';
@@ -21,6 +20,7 @@ import { silentLog } from '../engine/bench.ts';
 import { ManualClock } from '../engine/clock.ts';
 import { FakeFleet } from '../engine/fleet.ts';
 import { openMemoryStore } from '../store/memory.ts';
+import { singleCa } from './singleCa.ts';
 
 const MASTER_KEY = masterKeyFrom(randomBytes(32));
 

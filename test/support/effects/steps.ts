@@ -7,7 +7,6 @@ import type { StoredObject } from '../../../src/engine/store.ts';
 import { SuppliedCertificates } from '../../../src/mongodb/effects/changes/tls/supplied.ts';
 import { UserSecrets } from '../../../src/mongodb/effects/changes/users/userObjects.ts';
 import { Credentials } from '../../../src/mongodb/effects/core/credentials.ts';
-import { singleCa } from '../../../src/mongodb/effects/core/databaseCas.ts';
 import { perform } from '../../../src/mongodb/effects/effects.ts';
 import type { Observation } from '../../../src/mongodb/effects/observe.ts';
 import { BackupIndex } from '../../../src/mongodb/effects/protection/backup/catalog/objects.ts';
@@ -24,6 +23,7 @@ import { silentLog } from '../engine/bench.ts';
 import { ManualClock } from '../engine/clock.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { create, replicaSet } from './rig.ts';
+import { singleCa } from './singleCa.ts';
 
 const FENCE = { lease: 'clusters/0', epoch: 1 };
 export const DONE: CommandOutcome = { kind: 'done', result: {} };

@@ -1,8 +1,8 @@
 /** Readings that visit every collection, and so may outlast the request for them. */
 import type { MongoClient } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
+import { pause } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import { pause } from '../../../system/clock.ts';
 
 const WAIT: Millis = 2 * SECOND;
 /** A result is used for this many times as long as it took to read. */

@@ -5,6 +5,7 @@
  */
 import type { Db, Document } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
+import { pause } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../../../protocol/facts.ts';
@@ -70,7 +71,7 @@ export class FirstElection {
         await run({ replSetStepUp: 1 });
         return;
       }
-      await new Promise<void>((resolve) => clock.at(clock.now() + POLL_INTERVAL, resolve));
+      await pause(clock, POLL_INTERVAL);
     }
   }
 }

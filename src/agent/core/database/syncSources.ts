@@ -5,6 +5,7 @@
  */
 import type { Db } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
+import { pause } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
@@ -42,7 +43,7 @@ export async function redirectSecondaries(
         await admin.command({ replSetSyncFrom: primary });
         asked = true;
       }
-      await new Promise<void>((resolve) => clock.at(clock.now() + POLL_INTERVAL, resolve));
+      await pause(clock, POLL_INTERVAL);
     }
   }
 

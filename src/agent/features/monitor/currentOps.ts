@@ -2,12 +2,13 @@
 import { hash } from 'node:crypto';
 import { type AggregationCursor, BSON, type Document, type MongoClient } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
+import { pause } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { listAt, mapAt, textAt } from '../../../model/schema/paths.ts';
 import type { CurrentOp } from '../../../protocol/queries.ts';
 import { MAX_CURRENT_OPS } from '../../../protocol/queryStatistics.ts';
-import { OBSERVE_TIMEOUT, pause } from '../../../system/clock.ts';
+import { OBSERVE_TIMEOUT } from '../../../system/clock.ts';
 import { shapeOf } from './queryShape.ts';
 import { INTERNAL_NAMESPACE, OWN_APP, planOf } from './slowEntries.ts';
 

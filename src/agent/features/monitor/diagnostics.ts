@@ -3,6 +3,7 @@
 import { dirname, join } from 'node:path';
 import { readCollations } from '../../../backup/settings/collations.ts';
 import type { Clock } from '../../../base/clock.ts';
+import { pause } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
@@ -12,7 +13,7 @@ import type { DiskUsage } from '../../../protocol/diskUsage.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { CurrentOp } from '../../../protocol/queries.ts';
 import type { IndexPage, ShardKeys } from '../../../protocol/queryStatistics.ts';
-import { bounded, pause } from '../../../system/clock.ts';
+import { bounded } from '../../../system/clock.ts';
 import { identify } from '../../../system/procfs.ts';
 import { backgroundReading } from '../../core/database/backgroundReading.ts';
 import { ClientPool, endpointOf, internalLogin, refusal } from '../../core/database/mongo.ts';

@@ -1,7 +1,7 @@
 /** Keeps this host's listeners and nftables rules equal to the routes on disk, with or without a control plane. */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { hostPort } from '../../../base/address.ts';
+import { hostPort, isWildcard } from '../../../base/address.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import type { HostOperation } from '../../../channel/agents.ts';
@@ -14,7 +14,7 @@ import type { Layout } from '../../core/layout.ts';
 import { type Forward, NftTable } from './nftables.ts';
 import { PortProxy } from './proxy.ts';
 import { type Reservation, Reservations } from './reservations.ts';
-import { familyOf, isLoopbackIp, isWildcard, networkWarnings, type PublicSettings } from './settings.ts';
+import { familyOf, isLoopbackIp, networkWarnings, type PublicSettings } from './settings.ts';
 
 interface RoutesOptions {
   /** Undefined on a host without a public address. */

@@ -1,6 +1,7 @@
 /** The agent's private and public addresses. */
 import { BlockList, isIP, SocketAddress } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { isWildcard } from '../../../base/address.ts';
 import { BelayError } from '../../../base/error.ts';
 import { isCidr, isDnsName } from '../../../model/schema/network.ts';
 
@@ -23,7 +24,6 @@ export interface NetworkFlags {
 }
 
 export const familyOf = (address: string): 'ipv4' | 'ipv6' => (address.includes(':') ? 'ipv6' : 'ipv4');
-export const isWildcard = (ip: string): boolean => ip === '0.0.0.0' || ip === '::';
 export const isLoopbackIp = (ip: string): boolean => ip.startsWith('127.') || ip === '::1';
 
 const canonical = (address: string): string =>

@@ -9,12 +9,13 @@ import { timeOf } from '../../../backup/pbm/layout.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
+import { pause } from '../../../base/clock.ts';
 import { formatPoint, type RestorePoint } from '../../../base/oplogPosition.ts';
 import { formatMoment, SECOND } from '../../../base/units.ts';
 import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
 import { oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
-import { pause, systemClock } from '../../../system/clock.ts';
+import { systemClock } from '../../../system/clock.ts';
 import { faultOf, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { READ_RETRY, STALL_LIMIT } from '../../jobs/limits.ts';
 

@@ -4,7 +4,7 @@ import type { ApiList, ApiObject } from '../../../api/objects.ts';
 import type { ProblemDocument } from '../../../api/problem.ts';
 import type { Plurals } from '../../../api/resources.ts';
 import { backoff } from '../../../base/backoff.ts';
-import { BelayError, usage } from '../../../base/error.ts';
+import { BelayError, hasCode, usage } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { BelayObject } from '../../../model/index.ts';
@@ -130,7 +130,7 @@ export class ApiClient {
       } catch (error) {
         if (signal.aborted) break;
         lastError = error;
-        if (error instanceof BelayError && error.code === 'Gone') since = undefined;
+        if (hasCode(error, 'Gone')) since = undefined;
         else if (!established || (error instanceof BelayError && error.retry === 'never')) throw error;
         if (++failures > MAX_RECONNECTS) throw error;
       }

@@ -2,7 +2,7 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError, refused, usage } from '../../../base/error.ts';
+import { BelayError, hasCode, refused, usage } from '../../../base/error.ts';
 import { pointOf } from '../../../base/oplogPosition.ts';
 import { formatCount, MINUTE, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
@@ -54,7 +54,7 @@ const read = <Plural extends string>(
 /** Backups can outlive their database. */
 export const findDatabase = (context: Context, name: string): Promise<ApiObject<'MongoDB'> | null> =>
   read(context, 'mongodb', name).catch((error: unknown) => {
-    if (error instanceof BelayError && error.code === 'NotFound') return null;
+    if (hasCode(error, 'NotFound')) return null;
     throw error;
   });
 

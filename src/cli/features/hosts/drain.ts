@@ -2,7 +2,7 @@
 
 import type { Input, Rest } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError, refused } from '../../../base/error.ts';
+import { BelayError, hasCode, refused } from '../../../base/error.ts';
 import { formatCount, type Millis } from '../../../base/units.ts';
 import type { OperationSpec } from '../../../model/index.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
@@ -190,7 +190,7 @@ export async function undoDrain(context: Context, name: string): Promise<void> {
       })
       .catch((failure: unknown) => {
         // The move has just ended.
-        if (!(failure instanceof BelayError && failure.code === 'Refused')) throw failure;
+        if (!hasCode(failure, 'Refused')) throw failure;
       });
   const cancelling = moves.map(({ metadata }) => metadata.name);
   const lines = [

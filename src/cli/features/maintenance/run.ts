@@ -6,7 +6,7 @@
 
 import type { ActionRow, HostRow, NodeRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { hasCode, ignoring } from '../../../base/error.ts';
 import { formatDuration, formatLimit, type Millis, SECOND } from '../../../base/units.ts';
 import type { Context } from '../../core/context.ts';
 import { makePainter } from '../../core/display/progress.ts';
@@ -244,7 +244,7 @@ class RollingRun {
 
   #warnRenewalFailed(job: Job, failure: unknown): void {
     const { terminal } = this.#context;
-    job.lost = failure instanceof BelayError && failure.code === 'NotFound';
+    job.lost = hasCode(failure, 'NotFound');
     const why = failure instanceof Error ? failure.message : String(failure);
     terminal.err(
       job.lost
@@ -258,7 +258,7 @@ class RollingRun {
     const complete = { params: { name: this.#name }, body: { ids: [id] } };
     await this.#reconnector
       .send(() => this.#context.client.call('POST maintenance/tasks/{name}/complete', complete), this.#quit)
-      .catch(ignoreNotFound);
+      .catch(ignoring('NotFound'));
   }
 
   /** Sets `#task` to null if the task has ended. */
@@ -273,13 +273,14 @@ class RollingRun {
       )
       .catch((failure) => {
         if (this.#stop.aborted || this.#isDisabled(failure)) return this.#task;
-        return ignoreNotFound(failure);
+        if (hasCode(failure, 'NotFound')) return null;
+        throw failure;
       });
   }
 
   /** Maintenance is switched off; the run waits until it is switched on. */
   #isDisabled(failure: unknown): boolean {
-    if (!(failure instanceof BelayError) || failure.code !== 'MaintenanceDisabled') return false;
+    if (!hasCode(failure, 'MaintenanceDisabled')) return false;
     if (!this.#reportedDisabled)
       this.#context.terminal.err(`${failure.message}; waiting until maintenance is switched on`);
     this.#reportedDisabled = true;
@@ -334,7 +335,7 @@ class RollingRun {
         this.#context.client.call('DELETE maintenance/tasks/{name}', { params: { name: this.#name } });
       await this.#reconnector.send(drop, this.#quit);
     } catch (failure) {
-      if (failure instanceof BelayError && failure.code === 'NotFound') return;
+      if (hasCode(failure, 'NotFound')) return;
       const until = [...this.#jobs.values()].map((job) => `; ${job.name} is locked until ${iso(job.until)}`);
       this.#context.terminal.err(`task ${this.#name} could not be dropped${until.join('')}`);
     }
@@ -360,12 +361,6 @@ class RollingRun {
 }
 
 const iso = (at: Millis): string => new Date(at).toISOString();
-
-/** Converts `NotFound` to null. */
-function ignoreNotFound(failure: unknown): null {
-  if (failure instanceof BelayError && failure.code === 'NotFound') return null;
-  throw failure;
-}
 
 const aborted = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => {

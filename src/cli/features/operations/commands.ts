@@ -3,7 +3,7 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import type { PlanAnswer } from '../../../api/preview.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError, permanent } from '../../../base/error.ts';
+import { hasCode, permanent } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isOperationOver } from '../../../model/index.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
@@ -88,7 +88,7 @@ export async function followed(
     if (end !== null) return end;
   } catch (failure) {
     const interrupted = failure instanceof Exit && failure.code === EXIT.interrupted;
-    const timedOut = failure instanceof BelayError && failure.code === 'WaitTimedOut';
+    const timedOut = hasCode(failure, 'WaitTimedOut');
     if ((interrupted || timedOut) && !context.quiet)
       context.terminal.err(
         `operations/${name} continues in the background\n  wait     ${belay(context.namespace, 'wait', 'operation', name)}\n  cancel   ${belay(context.namespace, 'cancel', name)}`,

@@ -7,7 +7,7 @@ import path from 'node:path';
 import type { ApiObject } from '../../../api/objects.ts';
 import type { PlanAnswer } from '../../../api/preview.ts';
 import { equalValues } from '../../../base/equal.ts';
-import { BelayError, permanent, usage } from '../../../base/error.ts';
+import { BelayError, hasCode, permanent, usage } from '../../../base/error.ts';
 import { parseDocuments } from '../../../model/input/yaml.ts';
 import { editable, sameDocument } from '../../../model/schema/editable.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
@@ -149,8 +149,7 @@ async function replace({ client }: Context, { at, base }: Edit, document: Loose)
     try {
       return await client.call(`PUT ${at.object}`, { params: at.params, body });
     } catch (error) {
-      if (attempt === WRITE_ATTEMPTS || !(error instanceof BelayError) || error.code !== 'Conflict')
-        throw error;
+      if (attempt === WRITE_ATTEMPTS || !hasCode(error, 'Conflict')) throw error;
     }
   }
 }

@@ -1,6 +1,6 @@
 import { urlOf } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError, usage } from '../../../base/error.ts';
+import { hasCode, usage } from '../../../base/error.ts';
 import { formatMoment } from '../../../base/units.ts';
 import { occurrencesOf } from '../../../model/display/events.ts';
 import { locate } from '../../core/connection/client.ts';
@@ -76,7 +76,7 @@ async function itemsOf(
   try {
     return (await client.call(route, { params, query: { ...filter, limit } })).items as ApiObject<'Event'>[];
   } catch (failure) {
-    if (!(failure instanceof BelayError) || failure.code !== 'NotFound' || words.length === 0) throw failure;
+    if (!hasCode(failure, 'NotFound') || words.length === 0) throw failure;
     const { kind, name } = await targetOf(words);
     const { items: all } = await client.call('GET namespaces/{ns}/events', {
       params: { ns: kind.namespaced ? namespace : 'default' },

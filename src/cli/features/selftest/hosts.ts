@@ -1,9 +1,9 @@
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError, refused } from '../../../base/error.ts';
+import { hasCode, refused } from '../../../base/error.ts';
 import { SELFTEST_LABEL } from '../../../model/kinds/selftest.ts';
 import { type ApiClient, getObject, hasKind, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
-import { commonSpec, ignoreNotFound, isMarked, type Platform } from './platform.ts';
+import { commonSpec, isMarked, type Platform } from './platform.ts';
 
 /** Returns the object's name, with the reason if it cannot be deleted yet, like a Restore that is still ending. */
 export async function requestDeletion(client: ApiClient, plural: string, object: ApiObject): Promise<string> {
@@ -16,9 +16,8 @@ export async function requestDeletion(client: ApiClient, plural: string, object:
           hasKind(object, 'MongoDB') && object.spec.backup?.recoveryWindow ? { deleteBackups: true } : {},
       });
   } catch (error) {
-    if (error instanceof BelayError && error.code === 'Refused')
-      return `${plural}/${name} (${error.message})`;
-    ignoreNotFound(error);
+    if (hasCode(error, 'Refused')) return `${plural}/${name} (${error.message})`;
+    if (!hasCode(error, 'NotFound')) throw error;
   }
   return `${plural}/${name}`;
 }

@@ -1,7 +1,6 @@
 /** What differs between a scratch database on hosts and one in pods. */
 
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError } from '../../../base/error.ts';
 import { SELFTEST_LABEL, SELFTEST_TAG } from '../../../model/kinds/selftest.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
 
@@ -30,10 +29,6 @@ export interface Platform {
   owns(database: ApiObject<'MongoDB'>, run: string | undefined): boolean;
   /** Requests the deletion of the marked databases, and returns what is left of them. */
   remove(run: string | undefined): Promise<readonly string[]>;
-}
-
-export function ignoreNotFound(error: unknown): undefined {
-  if (!(error instanceof BelayError && error.code === 'NotFound')) throw error;
 }
 
 export const isMarked = (

@@ -1,14 +1,14 @@
 /** Deletes the marked objects, and reads back that they and their files are gone. */
 
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError } from '../../../base/error.ts';
+import { hasCode } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { storedNameOf } from '../../../model/kinds/backup.ts';
 import { SELFTEST_LABEL, selftestOf } from '../../../model/kinds/selftest.ts';
 import { type ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import type { Attempt, Check } from './checklist.ts';
 import { requestDeletion } from './hosts.ts';
-import { ignoreNotFound, isMarked, type Platform } from './platform.ts';
+import { isMarked, type Platform } from './platform.ts';
 import { statusText } from './scratch.ts';
 
 /** Longer than the control plane's own limit. */
@@ -37,7 +37,7 @@ export async function storedBackups(
     });
     return items.map(({ status }) => storedNameOf(status) ?? '');
   } catch (error) {
-    ignoreNotFound(error);
+    if (!hasCode(error, 'NotFound')) throw error;
     // The answer is the same for a missing storage.
     await getObject(api, 'backupstorages', namespace, storage);
     return null;
@@ -58,7 +58,7 @@ async function label({ api, namespace }: Scope, name: string, run: string | unde
     .call('PATCH namespaces/{ns}/backups/{name}', { params: { ns: namespace, name }, body })
     .catch((error: unknown) => {
       // A Backup that has a Kubernetes resource cannot be changed.
-      if (!(error instanceof BelayError && error.code === 'Refused')) ignoreNotFound(error);
+      if (!hasCode(error, 'Refused') && !hasCode(error, 'NotFound')) throw error;
     });
 }
 

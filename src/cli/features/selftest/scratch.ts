@@ -1,6 +1,7 @@
 /** The scratch database of one run, driven through the API and read through the driver. */
 import { type Document, MongoClient, type MongoClientOptions } from 'mongodb';
 import type { MemberBuilds } from '../../../api/queries.ts';
+import { ignoring } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { nextStepText } from '../../../model/display/summary.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
@@ -10,7 +11,7 @@ import { type ApiClient, getObject, type ObjectOf } from '../../core/connection/
 import type { Context } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
 import type { Attempt } from './checklist.ts';
-import { ignoreNotFound, type Platform } from './platform.ts';
+import type { Platform } from './platform.ts';
 
 const SERVER_SELECTION: Millis = MINUTE;
 const JOBS = { backups: 'Backup', restores: 'Restore', operations: 'Operation' } as const;
@@ -55,7 +56,7 @@ export class Scratch {
     await attempt.until(goal, async () => {
       const found = await this.api
         .call('GET namespaces/{ns}/mongodb/{name}', { params: this.#params })
-        .catch(ignoreNotFound);
+        .catch(ignoring('NotFound'));
       if (found === undefined || !this.#platform.owns(found, this.run))
         throw new Error(`the control plane does not have the scratch database ${this.name}`);
       if (found.status?.observedGeneration !== found.metadata.generation) return 'it has no current status';

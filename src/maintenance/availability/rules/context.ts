@@ -196,3 +196,13 @@ export function faultAndLockText(fault: string | null, ref: LockRef | undefined)
   if (ref === undefined) return fault ?? 'up';
   return fault === null ? lockText(ref) : `${fault}, and ${lockText(ref)}`;
 }
+
+/** The request holds the node, or was granted it earlier in this evaluation. */
+export const holdsNode = (context: CheckContext, index: number): boolean =>
+  context.fleet
+    .refs({ kind: 'node', index })
+    .some((ref) =>
+      ref.kind === 'held'
+        ? ref.permission.entry === context.entry
+        : ref.kind === 'tentative' && ref.evaluation === context.number,
+    );

@@ -9,6 +9,7 @@ import {
   blockingLock,
   type CheckContext,
   freeAt,
+  holdsNode,
   lockedRefusal,
   namesText,
   nodeLocks,
@@ -129,15 +130,8 @@ export function checkTablets(context: CheckContext, n: number): Refusal | null {
 }
 
 /** The request has already locked a node of this limit. */
-function holdsOf(context: CheckContext, set: LimitSet): boolean {
-  for (const n of set.out) {
-    for (const ref of context.fleet.refs({ kind: 'node', index: n })) {
-      if (ref.kind === 'tentative' && ref.evaluation === context.number) return true;
-      if (ref.kind === 'held' && ref.permission.entry === context.entry) return true;
-    }
-  }
-  return false;
-}
+const holdsOf = (context: CheckContext, set: LimitSet): boolean =>
+  [...set.out].some((node) => holdsNode(context, node));
 
 /** A final refusal if the atomic group exceeds the limit by itself. */
 function tooManyTogether(context: CheckContext, set: LimitSet, n: number, most: number): Refusal | null {

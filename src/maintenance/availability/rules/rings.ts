@@ -9,6 +9,7 @@ import type { Blocker, Refusal } from '../types.ts';
 import {
   allFreeAt,
   type CheckContext,
+  holdsNode,
   namesText,
   nodeLocks,
   refuse,
@@ -73,18 +74,8 @@ function tooManyOnOneHost(context: CheckContext, storage: StateStorage, n: numbe
 }
 
 /** The request has already locked a replica of some ring. */
-function holdsRing(context: CheckContext, storage: StateStorage): boolean {
-  for (const ring of storage.rings) {
-    if (ring.bad === 0) continue;
-    for (const n of ring.nodes) {
-      for (const ref of context.fleet.refs({ kind: 'node', index: n })) {
-        if (ref.kind === 'tentative' && ref.evaluation === context.number) return true;
-        if (ref.kind === 'held' && ref.permission.entry === context.entry) return true;
-      }
-    }
-  }
-  return false;
-}
+const holdsRing = (context: CheckContext, storage: StateStorage): boolean =>
+  storage.rings.some((ring) => ring.bad !== 0 && ring.nodes.some((node) => holdsNode(context, node)));
 
 function tooMany(
   context: CheckContext,

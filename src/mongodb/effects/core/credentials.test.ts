@@ -1,6 +1,7 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { admitted, replicaSet } from '../../../../test/support/effects/rig.ts';
+import { singleCa } from '../../../../test/support/effects/singleCa.ts';
 import { ManualClock } from '../../../../test/support/engine/clock.ts';
 import { openMemoryStore } from '../../../../test/support/store/memory.ts';
 import { DAY } from '../../../base/units.ts';
@@ -13,7 +14,6 @@ import { initialState } from '../../plan/core/state.ts';
 import type { Desired, MemberState } from '../../plan/core/types.ts';
 import { desiredFrom } from '../../plan/spec/desired.ts';
 import { Credentials, type MemberCertificate, newPassword } from './credentials.ts';
-import { singleCa } from './databaseCas.ts';
 import { keyFileSecret } from './names.ts';
 
 const UID = 'uid-1';

@@ -11,14 +11,3 @@ export interface DatabaseCas {
   /** Like `read`, but a CA that this process has already read is not read again. */
   load(uid: string): Promise<CertificateAuthority>;
 }
-
-/** One CA for all databases, for simulations and benchmarks that open no TLS connection to a member. */
-export const singleCa = (ca: CertificateAuthority): DatabaseCas => ({
-  ensure: async () => {},
-  read: async () => {
-    await ca.refresh();
-    return ca;
-  },
-  cached: () => ca,
-  load: async () => ca,
-});

@@ -1,5 +1,6 @@
 /** Replaces the password of a MongoDBUser. */
 
+import { pause } from '../../../base/clock.ts';
 import { type BelayError, permanent } from '../../../base/error.ts';
 import { type Secret, secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
@@ -72,7 +73,7 @@ async function isApplied(
   const deadline = clock.now() + CONFIRM_WITHIN;
   while (!(await secrets.get(path))?.reveal().includes(`:${encodeUserInfo(password.reveal())}@`)) {
     if (clock.now() >= deadline) return false;
-    await new Promise<void>((resolve) => clock.at(clock.now() + POLL, resolve));
+    await pause(clock, POLL);
   }
   return true;
 }

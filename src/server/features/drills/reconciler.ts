@@ -1,7 +1,7 @@
 /** Runs restore drills. The scratch database is an ordinary clone, which the MongoDB reconciler creates and deletes. */
 
 import { randomUUID } from 'node:crypto';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError, ignoring } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
 import { keyOf } from '../../../engine/informer.ts';
@@ -31,7 +31,6 @@ import {
 } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { dataCheckSchema } from '../../../protocol/dataCheck.ts';
 import { supports } from '../../../protocol/features.ts';
-import { ignoring } from '../../core/records.ts';
 import { admit } from '../../objects/admission.ts';
 import { withExactVersion } from '../../objects/versions.ts';
 import { type DrillDeps, eventOn, objectsOf, saveSummary, summaryOf } from './objects.ts';

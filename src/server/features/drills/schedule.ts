@@ -1,5 +1,6 @@
 /** Creates the drills that `spec.backup.drill.cron` asks for. */
 
+import { ignoring } from '../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { isChangeOf, keyOf, needsReconcile } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
@@ -7,7 +8,6 @@ import type { RestoreDrill } from '../../../model/kinds/drill.ts';
 import { DRILL_FINALIZER } from '../../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../../mongodb/plan/protection/drill/plan.ts';
 import { advanceSchedule } from '../../../mongodb/plan/protection/drill/summary.ts';
-import { ignoring } from '../../core/records.ts';
 import { type DrillDeps, eventOn, objectsOf, saveSummary, summaryOf } from './objects.ts';
 
 /** A queue of the engine, keyed by the uids of databases. */

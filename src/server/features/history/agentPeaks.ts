@@ -1,11 +1,11 @@
 /** Reads the samples that agents hold, as peaks. */
 import type { Clock } from '../../../base/clock.ts';
+import { hasCode } from '../../../base/error.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import { protocolError } from '../../../channel/wire.ts';
 import { lacks } from '../../../protocol/features.ts';
 import { codesFrom, type Grid, METRICS, type Peaks, peaksOf } from '../../../protocol/peaks.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
-import { hasCode } from '../../core/records.ts';
 
 export class AgentPeaks {
   readonly #agents: Pick<Agents, 'host'>;

@@ -1,5 +1,6 @@
 /** Finds the volumes that are filling or nearly full, and records that in their database's annotation for the planner. */
 import { groupOf } from '../../../api/history.ts';
+import { ignoring } from '../../../base/error.ts';
 import { hash } from '../../../base/rng.ts';
 import { type Bytes, HOUR, MINUTE } from '../../../base/units.ts';
 import type { MemberRef } from '../../../channel/agents.ts';
@@ -15,7 +16,6 @@ import {
 import type { DiskUsage } from '../../../protocol/diskUsage.ts';
 import { gridOver, valuesOf } from '../../../protocol/peaks.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
-import { ignoring } from '../../core/records.ts';
 import { readStored } from './blocks.ts';
 import { dailyGrowth, GROWTH_HOURS } from './growth.ts';
 import { type HistoryDeps, ownDatabases, periodOf, TICKS_PER_MINUTE } from './schedule.ts';

@@ -1,7 +1,7 @@
 import { INCIDENTS, type Incident, type Silence, silenceMillis } from '../../../api/incidents.ts';
 import type { ResponseOf } from '../../../api/route.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { notFound } from '../../../base/error.ts';
+import { ignoring, notFound } from '../../../base/error.ts';
 import { formatMoment } from '../../../base/units.ts';
 import { acknowledgementOf, type StoredIncident } from '../../../engine/incidents.ts';
 import { keyOf } from '../../../engine/informer.ts';
@@ -9,7 +9,7 @@ import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
 import { alertInfo } from '../../../model/kinds/alertTypes.ts';
 import { namespacesWith } from '../../../security/grants.ts';
-import { ignoring, recordKey } from '../../core/records.ts';
+import { recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Call, type CallOf, type Endpoint, implement } from '../../http/route.ts';
 import { isActive, SILENCE_KIND } from '../notifications/silences.ts';

@@ -3,7 +3,7 @@
  * A counter detects concurrent writes by other control planes.
  */
 import type { HealthReceipt } from '../../../api/maintenance.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, hasCode } from '../../../base/error.ts';
 import { formatCount, type Millis } from '../../../base/units.ts';
 import {
   DEFAULT_NAMESPACE,
@@ -27,7 +27,7 @@ export async function recordHealth(
     try {
       return await tryRecord(deps, name, news);
     } catch (failure) {
-      if (!(failure instanceof BelayError) || failure.code !== 'StateConflict' || left <= 1) throw failure;
+      if (!hasCode(failure, 'StateConflict') || left <= 1) throw failure;
     }
   }
 }

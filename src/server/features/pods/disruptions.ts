@@ -1,5 +1,6 @@
 /** Grants the deletion of pods. Each grant is a maintenance task, named `HOST.POD_UID`, that the control plane ends. */
 import type { DisruptionReply, DisruptionRequest } from '../../../api/opsManager.ts';
+import { pause } from '../../../base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import { POD_UID_LABEL } from '../../../channel/registration.ts';
@@ -151,7 +152,7 @@ export class Disruptions {
     const deadline = clock.now() + STEP_DOWN_WAIT;
     let obstacle: Obstacle | null = first;
     while (obstacle !== null && clock.now() < deadline) {
-      await new Promise<void>((resolve) => clock.at(clock.now() + POLL, resolve));
+      await pause(clock, POLL);
       obstacle = obstacleOf(await maintenance.refresh(task));
     }
     return obstacle;

@@ -2,10 +2,11 @@
 
 import { randomInt, randomUUID } from 'node:crypto';
 import type { ApiKey } from '../../../api/projects.ts';
+import { ignoring } from '../../../base/error.ts';
 import { type Secret, secret } from '../../../base/secret.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { Store } from '../../../engine/store.ts';
-import { derivedId, ignoring, isId, recordKey } from '../../core/records.ts';
+import { derivedId, isId, recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { keyDigest } from './digest.ts';
 

@@ -1,11 +1,12 @@
 /** Projects ("groups" in URLs) and their agent keys. */
 
 import { createHash, randomBytes } from 'node:crypto';
+import { hasCode } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey, Store, StoredObject } from '../../../engine/store.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
-import { derivedId, hasCode, isId, randomId, recordKey } from '../../core/records.ts';
+import { derivedId, isId, randomId, recordKey } from '../../core/records.ts';
 import { ApiError, notFound } from './errors.ts';
 
 export const PROJECT_KIND = 'OpsManagerProject';

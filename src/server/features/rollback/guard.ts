@@ -1,4 +1,5 @@
 /** Stops reconciliation and new locks on every control plane from the detection of a rollback until `belay state adopt`. */
+import { pause } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import type { LeaseKeeper } from '../../../engine/leases.ts';
 import { LEASE_RENEW } from '../../../engine/limits.ts';
@@ -82,7 +83,7 @@ export class RollbackGuard {
         return await store.releaseLeases(holder);
       } catch (failure) {
         log.debug('failed to check a store mark', { host, error: asBelayError(failure).message });
-        await new Promise<void>((resolve) => clock.at(clock.now() + LEASE_RENEW, resolve));
+        await pause(clock, LEASE_RENEW);
       }
     }
   }

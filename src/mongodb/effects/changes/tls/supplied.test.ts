@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { makeCertificate, tlsFiles } from '../../../../../test/support/certificates.ts';
+import { singleCa } from '../../../../../test/support/effects/singleCa.ts';
 import { ManualClock } from '../../../../../test/support/engine/clock.ts';
 import { desired, running, seen } from '../../../../../test/support/plan/fixtures.ts';
 import { openMemoryStore } from '../../../../../test/support/store/memory.ts';
@@ -11,7 +12,6 @@ import { masterKeyFrom } from '../../../../security/seal.ts';
 import { openSecrets } from '../../../../security/secrets.ts';
 import type { Desired } from '../../../plan/core/types.ts';
 import { Credentials } from '../../core/credentials.ts';
-import { singleCa } from '../../core/databaseCas.ts';
 import { namedSecret } from '../../core/names.ts';
 import { SuppliedCertificates } from './supplied.ts';
 

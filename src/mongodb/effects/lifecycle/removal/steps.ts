@@ -1,4 +1,4 @@
-import { BelayError } from '../../../../base/error.ts';
+import { BelayError, ignoring } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import { DELETED_SOURCE_ANNOTATION, keepsBackupsByDefault } from '../../../../model/kinds/deletion.ts';
 import type { RemovalStep } from '../../../plan/lifecycle/removal/types.ts';
@@ -57,9 +57,7 @@ async function forget(work: Work): Promise<Effect> {
 async function forgetOperations({ informer, store, object }: Work): Promise<void> {
   for (const operation of informer.all('Operation')) {
     if (!isAbout(operation, object)) continue;
-    await store.update(keyOf(operation), { finalizers: [], delete: true }).catch((failure: unknown) => {
-      if (!(failure instanceof BelayError && failure.code === 'NotFound')) throw failure;
-    });
+    await store.update(keyOf(operation), { finalizers: [], delete: true }).catch(ignoring('NotFound'));
   }
 }
 

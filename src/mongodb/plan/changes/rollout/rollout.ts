@@ -1,5 +1,6 @@
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { upgradeStep } from '../../../../model/index.ts';
+import { compareVersions } from '../../../../model/mongodb/series.ts';
 import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
 import { missingCertificate } from '../../core/certificates/missing.ts';
 import {
@@ -283,7 +284,7 @@ const isRevertedUpgrade = ({ desired }: PlannerInput, view: MemberView): boolean
   isDown(view) &&
   (view.member.unproven === true || view.member.stage === 'upgrading') &&
   view.facts?.configError === null &&
-  desired.version.localeCompare(view.member.deployedVersion ?? '', 'en', { numeric: true }) < 0;
+  compareVersions(desired.version, view.member.deployedVersion ?? '') < 0;
 
 /** A wave has left the member down, and the spec now has another release of the same series, which needs no order. */
 const isCorrectedPatch = ({ desired, state }: PlannerInput, view: MemberView): boolean =>
