@@ -8,10 +8,12 @@ import { unsupportedFeatures } from '../../src/model/kinds/platforms.ts';
 import { CURRENT_REVISION, REVISION_ANNOTATION } from '../../src/model/kinds/specRevision.ts';
 import {
   CANCEL_ANNOTATION,
+  CLUSTER_FINALIZER,
+  namedSecret,
   OPERATION_FINALIZER,
   OPERATION_TARGET_LABEL,
+  USER_FINALIZER,
 } from '../../src/mongodb/effects/core/names.ts';
-import { CLUSTER_FINALIZER, namedSecret, USER_FINALIZER } from '../../src/mongodb/effects/index.ts';
 import type { Edit } from './edits.ts';
 import { clusterNamed, membersOf, objectsOf } from './groundTruth.ts';
 import { BAD_OPTION } from './process.ts';
