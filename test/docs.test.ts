@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { MODULES } from '../scripts/layers.ts';
 import { buildProgram } from '../src/cli/program.ts';
 import { parseDocuments, validate } from '../src/model/index.ts';
+import { PROBLEM_CODES, PROBLEMS } from '../src/model/kinds/problemTable.ts';
 import type { Manifest } from '../src/operator/plan/objects.ts';
 import { check } from '../src/operator/plan/validate.ts';
 import {
@@ -143,6 +144,7 @@ test('every error code of the source is explained', () => {
 
 /** The names in a union type of the planner's vocabulary. */
 function reasonsOf(type: string): readonly string[] {
+  if (type === 'BlockReason') return PROBLEM_CODES.filter((code) => PROBLEMS[code].source === 'Blocked');
   const [, body = ''] =
     new RegExp(`export type ${type} =([^;]*);`).exec(read('src/mongodb/plan/core/decisions.ts')) ?? [];
   return [...body.matchAll(/'(\w+)'/g)].map((m) => m[1] as string);

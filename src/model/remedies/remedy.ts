@@ -30,7 +30,11 @@ type Action =
   | { readonly action: 'CancelOperation'; readonly operation: string }
   | { readonly action: 'CancelBackup'; readonly backup: string }
   | { readonly action: 'RaiseFCV' }
-  | { readonly action: 'CreateBackup'; readonly backupType: 'logical' | 'snapshot' }
+  | {
+      readonly action: 'CreateBackup';
+      readonly backupType: 'logical' | 'physical' | 'snapshot';
+      readonly storage?: string;
+    }
   | { readonly action: 'DeleteRestore'; readonly restore: string }
   | { readonly action: 'ResumeExpiry' }
   | { readonly action: 'AcceptDataLoss' }
@@ -169,7 +173,14 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
     case 'RaiseFCV':
       return belay(namespace, 'raise-fcv', name);
     case 'CreateBackup':
-      return belay(namespace, 'backup', 'create', name, ...option('--type', remedy.backupType));
+      return belay(
+        namespace,
+        'backup',
+        'create',
+        name,
+        ...option('--type', remedy.backupType),
+        ...option('--storage', remedy.storage),
+      );
     case 'DeleteRestore':
       return belay(namespace, 'delete', 'restores', remedy.restore);
     case 'ResumeExpiry':
@@ -212,7 +223,7 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'DeleteRestore':
       return null;
     case 'CreateBackup':
-      return kubectlCreate(namespace, name, 'Backup', { type: remedy.backupType });
+      return kubectlCreate(namespace, name, 'Backup', { type: remedy.backupType, storage: remedy.storage });
     case 'FinishAdoption':
     case 'AbortAdoption':
     case 'ResumeAdoption':

@@ -6,20 +6,21 @@ import { keyOf } from '../../engine/informer.ts';
 import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.ts';
 import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
-import { PLACEMENT_ANNOTATION, placementWarning, risksOf, riskWarning } from '../../model/kinds/risk.ts';
+import { PLACEMENT_ANNOTATION, type Risk, risksOf } from '../../model/kinds/risk.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import { withLeavingShards } from '../plan/core/activity/shardRemoval.ts';
 import type { Plan, Step, StepResult } from '../plan/core/decisions.ts';
 import { views } from '../plan/core/interpret.ts';
 import { migrateState } from '../plan/core/migrateState.ts';
+import { type PlainCode, type ProblemDraft, problemsOf } from '../plan/core/problems.ts';
 import { initialState, isInfrastructure } from '../plan/core/state.ts';
 import type { Disruption } from '../plan/core/stepDefinition.ts';
 import type { Desired, State } from '../plan/core/types.ts';
 import { failureEvents } from '../plan/lifecycle/provisioning/failureEvents.ts';
 import { plan } from '../plan/plan.ts';
 import { withoutBackupSteps } from '../plan/protection/backup/plan.ts';
-import { backupEvents, backupStatuses, backupWarnings } from '../plan/protection/backup/status.ts';
+import { backupEvents, backupStatuses } from '../plan/protection/backup/status.ts';
 import { drillSummary } from '../plan/protection/drill/summary.ts';
 import { desiredFrom } from '../plan/spec/desired.ts';
 import { diskReportOf, diskWarnings } from '../plan/status/diskReport.ts';
@@ -142,12 +143,13 @@ function report(
   const planned = withoutBackupSteps(decided as Plan);
   const plannerInput = { observed: observation, desired, state, now, all: views(state, observation) };
   const warnings = [
-    ...risksOf(object.metadata.annotations).map(riskWarning),
-    ...risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION).map(placementWarning),
+    ...risksOf(object.metadata.annotations).map((risk) => riskProblem('DataAtRisk', risk)),
+    ...risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION).map((risk) =>
+      riskProblem('Placement', risk),
+    ),
     ...diskWarnings(plannerInput, diskReportOf(object.metadata.annotations)),
-    ...warningsOf(object),
-    ...userWarnings(observation.userObjects, state),
-    ...backupWarnings(plannerInput),
+    ...problemsOf('SpecWarning', warningsOf(object)),
+    ...problemsOf('UserNotReady', userWarnings(observation.userObjects, state)),
   ];
   // Changing a MongoDBUser does not take a Ready database out of Ready.
   const staysReady =
@@ -218,6 +220,13 @@ const mayLeave = (user: UserObject, desired: Desired, state: State): boolean =>
   user.desired.deleting &&
   user.object.metadata.finalizers.includes(USER_FINALIZER) &&
   (desired.deleting !== null || !state.users.some((applied) => applied.uid === user.desired.uid));
+
+const riskProblem = (code: PlainCode, { object, message, remedies }: Risk): ProblemDraft => ({
+  code,
+  subject: object,
+  message,
+  operatorRemedies: remedies,
+});
 
 function warningsOf(object: StoredObject): readonly string[] {
   try {

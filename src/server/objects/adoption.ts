@@ -6,14 +6,14 @@ import { isKind } from '../../engine/store.ts';
 import type { BelayObject, Warning } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { adoptionObstacle } from '../../mongodb/plan/core/activity/adoption.ts';
-import type { Notice } from '../../mongodb/plan/core/notices.ts';
+import type { ProblemDraft } from '../../mongodb/plan/core/problems.ts';
 import { abortRefusal } from '../../mongodb/plan/external/adoption/operations.ts';
 import { sharesReplicaSet } from '../../mongodb/plan/external/adoption/state.ts';
 import { OPLOG_HISTORY } from '../../mongodb/plan/external/adoption/status.ts';
 import type { ApiDeps } from '../deps.ts';
 import { sceneOf } from './operationDocuments.ts';
 
-export const asAdoptionWarning = ({ message, remedies = [] }: Notice): Warning => ({
+export const asAdoptionWarning = ({ message, remedies = [] }: ProblemDraft): Warning => ({
   path: 'spec.adoption',
   message: `${message}; ${remedies.map(({ description }) => description).join(', or ')}`,
 });

@@ -1,6 +1,7 @@
 /** Planner output: steps, waits, blocks, their reason codes, and step outcomes. */
 
 import type { Millis } from '../../../base/units.ts';
+import type { BlockCode } from '../../../model/kinds/problemTable.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
 import type { BalancerStep } from '../changes/balancer/types.ts';
 import type { ExposureStep } from '../changes/exposure/types.ts';
@@ -137,48 +138,7 @@ export type WaitReason =
   | 'MaintenanceGrant';
 
 /** Conditions that need intervention. */
-export type BlockReason =
-  | 'Paused'
-  | 'PortTaken'
-  | 'NoExecutables'
-  | 'NoHosts'
-  | 'InvalidCertificate'
-  | 'X509Unavailable'
-  | 'BackupCleanup'
-  | 'OwnershipConflict'
-  | 'ForeignData'
-  | 'SplitIdentity'
-  | 'CannotAdopt'
-  | 'CannotAbort'
-  | 'CannotRemoveShard'
-  | 'OplogTooSmall'
-  | 'AdoptionAborted'
-  | 'MembersUnreachable'
-  | 'ConfigurationConflict'
-  | 'CredentialRepairRequired'
-  | 'ProcessFailing'
-  | 'SnapshotRejected'
-  | 'OwnershipUnreadable'
-  /** Fewer than a majority of the voting members remain. */
-  | 'QuorumLost'
-  /** The volume is missing from its host. It is never recreated under the same name. */
-  | 'VolumeLost'
-  | 'HostLost'
-  | 'TooStale'
-  | 'MemberUnresponsive'
-  | 'DiskFull'
-  | 'WouldInterrupt'
-  | 'FcvTooOld'
-  | 'IncompatibleCollation'
-  | 'ShutdownTimedOut'
-  | 'StoreRolledBack'
-  | 'ExposureUnavailable'
-  | 'RestoreFailed'
-  | 'RestoreOutcomeUnknown'
-  | 'LegacyRestoreUnproven'
-  /** The database or an agent rejected a step permanently. */
-  | 'Refused'
-  | 'VersionStep';
+export type BlockReason = BlockCode;
 
 /** A remedy, or a request to `advice/recovery.ts` to choose the remedies for damage. */
 export type Advice =

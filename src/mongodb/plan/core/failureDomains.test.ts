@@ -25,6 +25,9 @@ test('A15.1 the status names a failure domain that holds a majority', () => {
   const input = { desired: desired(), state: running(desired()) };
   expect(placementWarnings({ ...input, observed: inZones('abc') })).toEqual([]);
   expect(placementWarnings({ ...input, observed: inZones('aab') })).toEqual([
-    '2 of 3 voting members of orders are in failure domain zone=a: losing it stops writes',
+    {
+      code: 'SharedFailureDomain',
+      message: '2 of 3 voting members of orders are in failure domain zone=a: losing it stops writes',
+    },
   ]);
 });

@@ -1,6 +1,7 @@
 /** Host.spec.failureDomains: spreading new members over domains, and reporting a majority that shares one. */
+
 import type { Remedy } from '../../../model/remedies/remedy.ts';
-import { type StatusWarning, warning } from './notices.ts';
+import { type ProblemDraft, problem } from './problems.ts';
 import { wantedMember } from './topology.ts';
 import type { Desired, Observed, ObservedHost, Replacement, State } from './types.ts';
 
@@ -39,7 +40,7 @@ export const matchesPlacement = ({ hosts, hostLabels = {} }: Desired, host: Obse
   Object.entries(hostLabels).every(([key, value]) => host.labels?.[key] === value);
 
 /** Hosts of members that lack a label that spec.placement uses. */
-export function labelWarnings(state: State, desired: Desired, { hosts }: Observed): readonly StatusWarning[] {
+export function labelWarnings(state: State, desired: Desired, { hosts }: Observed): readonly ProblemDraft[] {
   const { hostLabels, spreadLabel } = desired;
   return hosts
     .filter(({ name }) => state.members.some((m) => m.host === name))
@@ -47,12 +48,17 @@ export function labelWarnings(state: State, desired: Desired, { hosts }: Observe
       ...(hostLabels === undefined || matchesPlacement(desired, host) ? [] : [misplaced(state, host.name)]),
       ...(spreadLabel === undefined || domainOf(desired, host) !== undefined
         ? []
-        : [`host ${host.name} has no ${spreadLabel}, so members may share one`]),
+        : [
+            problem(
+              'FailureDomainUnknown',
+              `host ${host.name} has no ${spreadLabel}, so members may share one`,
+            ),
+          ]),
     ]);
 }
 
-const misplaced = ({ members }: State, host: string): StatusWarning =>
-  warning(
+const misplaced = ({ members }: State, host: string): ProblemDraft =>
+  problem(
     'PlacementMismatch',
     `host ${host} no longer matches spec.placement`,
     ...members

@@ -53,7 +53,7 @@ test('members with one cause share a block and a log, and the condition counts t
   );
   expect(actions(status).filter((action) => action === 'ReadLogs')).toHaveLength(2);
   expect(actions(status).filter((action) => action === 'ResyncMember')).toHaveLength(3);
-  expect(JSON.stringify({ ...status, remedies: [] })).not.toMatch(/belay [a-z]/);
+  expect(JSON.stringify({ ...status, remedies: [], problems: [] })).not.toMatch(/belay [a-z]/);
 });
 
 test('a lost majority has no general advice beside that for each lost member', () => {

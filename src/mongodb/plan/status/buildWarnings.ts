@@ -9,10 +9,10 @@ import { editSpec, manual } from '../../../model/remedies/remedy.ts';
 import { lacks } from '../../../protocol/features.ts';
 import { isAdopting } from '../core/activity/adoption.ts';
 import { dependsOnSource, icuOf } from '../core/collation.ts';
-import { type Notice, warning } from '../core/notices.ts';
 import type { PlannerInput } from '../core/planner.ts';
+import { type ProblemDraft, problem } from '../core/problems.ts';
 
-export const buildWarnings = (input: PlannerInput): readonly Notice[] => [
+export const buildWarnings = (input: PlannerInput): readonly ProblemDraft[] => [
   ...mixedWarnings(input),
   ...uncheckedWarnings(input),
   ...advisoryWarnings(input),
@@ -24,11 +24,11 @@ function example(version: string): string {
   return pin === undefined ? '' : `, such as ${pin.version}`;
 }
 
-function advisoryWarnings({ state, desired }: PlannerInput): readonly Notice[] {
+function advisoryWarnings({ state, desired }: PlannerInput): readonly ProblemDraft[] {
   const versions = new Set(state.members.flatMap(({ deployedVersion }) => deployedVersion ?? []));
   return [...versions].flatMap((version) =>
     advisoriesFor(version, desired.sharded !== null).map(({ id, risk, fixedIn }) =>
-      warning(
+      problem(
         'CriticalAdvisory',
         `MongoDB ${version} is under the critical advisory ${id}: ${risk}`,
         editSpec(`set spec.version to ${fixedIn} or later${example(version)}`, 'spec.version'),
@@ -37,12 +37,12 @@ function advisoryWarnings({ state, desired }: PlannerInput): readonly Notice[] {
   );
 }
 
-function debugWarnings({ all }: PlannerInput): readonly Notice[] {
+function debugWarnings({ all }: PlannerInput): readonly ProblemDraft[] {
   const versions = new Set(
     all.flatMap(({ facts, database }) => (facts?.debugBuild && database?.binaryVersion) || []),
   );
   return [...versions].map((version) =>
-    warning(
+    problem(
       'DebugBuild',
       `members run a debug build of MongoDB ${version}, which is slower than a release build`,
       editSpec(`for production, set spec.version to a vendor's release${example(version)}`, 'spec.version'),
@@ -50,7 +50,7 @@ function debugWarnings({ all }: PlannerInput): readonly Notice[] {
   );
 }
 
-function mixedWarnings({ state, observed }: PlannerInput): readonly Notice[] {
+function mixedWarnings({ state, observed }: PlannerInput): readonly ProblemDraft[] {
   const builds = [
     ...state.members
       .filter(({ activated }) => activated !== null)
@@ -62,7 +62,7 @@ function mixedWarnings({ state, observed }: PlannerInput): readonly Notice[] {
   );
   if (groups.length < 2) return [];
   return [
-    warning(
+    problem(
       'MixedCollationVersions',
       `a new index or collection with a collation would stop members, because their builds differ: ${groups.join('; ')}`,
       manual('create no collation until all members run the same version from the same source'),
@@ -74,7 +74,7 @@ function mixedWarnings({ state, observed }: PlannerInput): readonly Notice[] {
 export function uncheckedWarnings({
   all,
   desired,
-}: Pick<PlannerInput, 'all' | 'desired'>): readonly Notice[] {
+}: Pick<PlannerInput, 'all' | 'desired'>): readonly ProblemDraft[] {
   const names = all
     .filter(
       ({ member: { deployedVersion: from }, facts }) =>
@@ -86,7 +86,7 @@ export function uncheckedWarnings({
     .map(({ member }) => member.name);
   if (names.length === 0) return [];
   return [
-    warning(
+    problem(
       'CollationsUnchecked',
       `the agents of ${formatList(names)} are too old to check whether ${desired.version} can open the collations in the data`,
       manual('upgrade these agents before changing spec.version'),

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../test/support/plan/fixtures.ts';
 import { GIB } from '../../../base/units.ts';
 import { views } from '../core/interpret.ts';
-import type { Notice } from '../core/notices.ts';
+import type { ProblemDraft } from '../core/problems.ts';
 import type { State } from '../core/types.ts';
 import { DISKS_ANNOTATION, type DiskReport, diskReportOf, diskWarnings } from './diskReport.ts';
 
@@ -23,7 +23,7 @@ const REPORT: DiskReport = {
   },
 };
 
-function warningAt(freeGib: number, report = REPORT): Notice | undefined {
+function warningAt(freeGib: number, report = REPORT): ProblemDraft | undefined {
   const want = desired();
   const kept = [{ name: 'monday', directories: { members: [{ name: 'orders-1', hasData: true }] } }];
   const state = { ...running(want), restore: { kept } } as unknown as State;
@@ -34,7 +34,7 @@ function warningAt(freeGib: number, report = REPORT): Notice | undefined {
   return diskWarnings(
     { observed, desired: want, state, now: 0, all: views(state, observed) },
     report,
-  )[0] as Notice;
+  )[0] as ProblemDraft;
 }
 const actionsAt = (freeGib: number): unknown => warningAt(freeGib)?.remedies?.map(({ action }) => action);
 
@@ -57,10 +57,10 @@ test('a resync is not advised without space for the copy', () =>
   expect(actionsAt(20)).not.toContain('ResyncMember'));
 
 test('the warning ends when the free space lasts nine days', () =>
-  expect([warningAt(89)?.reason, warningAt(90)]).toEqual(['DiskFilling', undefined]));
+  expect([warningAt(89)?.code, warningAt(90)]).toEqual(['DiskFilling', undefined]));
 
 test('a volume that does not grow is explained only while it is nearly full', () =>
-  expect([9, 10].map((free) => warningAt(free, { ...REPORT, growth: {} })?.reason)).toEqual([
+  expect([9, 10].map((free) => warningAt(free, { ...REPORT, growth: {} })?.code)).toEqual([
     'DiskUsage',
     undefined,
   ]));

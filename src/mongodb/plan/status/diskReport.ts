@@ -1,4 +1,5 @@
 /** Warns that volumes will fill, and says what takes their space. The control plane measures both. */
+
 import { z } from 'zod';
 import { attempt } from '../../../base/attempt.ts';
 import { type Bytes, formatBytes, formatCount, formatList, MIB } from '../../../base/units.ts';
@@ -6,8 +7,8 @@ import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts
 import { type DiskUsage, diskUsage } from '../../../protocol/diskUsage.ts';
 import type { MemberView } from '../core/interpret.ts';
 import { SPACE_WARNING } from '../core/limits.ts';
-import { type StatusWarning, warning } from '../core/notices.ts';
 import { freeDisk, type PlannerInput } from '../core/planner.ts';
+import { type ProblemDraft, problem } from '../core/problems.ts';
 import { rebuildRefusal } from '../repair/operations/resync.ts';
 import { deleteKeptData } from './space.ts';
 
@@ -40,7 +41,7 @@ const LARGE_OPLOG: Bytes = 2048 * MIB;
 const NOTABLE = 0.02;
 
 /** The current free space decides, so the warning ends as soon as a remedy has worked. */
-export function diskWarnings(input: PlannerInput, report: DiskReport | null): readonly StatusWarning[] {
+export function diskWarnings(input: PlannerInput, report: DiskReport | null): readonly ProblemDraft[] {
   if (report === null) return [];
   const filling = input.all
     .flatMap(({ member: { name }, facts }) => {
@@ -54,14 +55,14 @@ export function diskWarnings(input: PlannerInput, report: DiskReport | null): re
   if (first === undefined) {
     const { freeBytes = 0, totalBytes = 0 } = view?.facts?.volume ?? {};
     return usage && freeBytes < totalBytes * SPACE_WARNING
-      ? [warning('DiskUsage', usage.text, ...usage.remedies)]
+      ? [problem('DiskUsage', usage.text, ...usage.remedies)]
       : [];
   }
   const when = first.days < 1 ? 'within a day' : `in about ${formatCount(Math.round(first.days), 'day')}`;
   const next = others.length === 0 ? '' : `, followed by ${formatList(others.map(({ name }) => name))}`;
   const message = `${FILLING}${formatBytes(first.rate)} a day, the volume of ${first.name} will be full ${when}${next}`;
   return [
-    warning(
+    problem(
       'DiskFilling',
       usage ? `${message}; ${usage.text}` : message,
       ...filling.map(({ name }) => freeDisk(input, name)),

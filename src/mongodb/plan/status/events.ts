@@ -2,6 +2,8 @@
 import { formatDuration, type Millis } from '../../../base/units.ts';
 import { isMemberProblem, isWritable, type MemberCause } from '../../../model/kinds/health.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
+import { problemInfo } from '../../../model/kinds/problemTable.ts';
+import { reasonOf } from '../../../model/kinds/statusProblem.ts';
 import type { EventDraft } from '../core/events.ts';
 import { faultText } from '../core/health/text.ts';
 
@@ -10,15 +12,7 @@ export function eventsFor(
   after: MongoDBStatus,
   now: Millis,
 ): readonly EventDraft[] {
-  const events = electionEvents(before, after);
-  const blocked = after.conditions.find((c) => c.type === 'Blocked');
-  const was = before?.conditions.find((c) => c.type === 'Blocked');
-  if (blocked?.status === 'True' && (was?.status !== 'True' || was.reason !== blocked.reason)) {
-    events.push({ type: 'Warning', reason: blocked.reason, message: blocked.message });
-  }
-  const space = after.conditions.find((c) => c.type === 'DiskSpace');
-  if (space?.status === 'False' && before?.conditions.find((c) => c.type === 'DiskSpace')?.status !== 'False')
-    events.push({ type: 'Warning', reason: 'DiskSpaceLow', message: space.message });
+  const events = [...electionEvents(before, after), ...problemEvents(before, after)];
   events.push(...operationEvents(before, after), ...overrideEvents(before, after));
   events.push(...memberEvents(before, after), ...outageEvents(before, after));
   // The phase change comes last, so that it follows its causes.
@@ -30,6 +24,23 @@ export function eventsFor(
       reason: after.phase,
       message: `${after.message ?? ''}${took}`,
     });
+  }
+  return events;
+}
+
+/** One event for each reason that is new in its condition. The status of an earlier release has only the conditions. */
+function problemEvents(before: MongoDBStatus | null, after: MongoDBStatus): readonly EventDraft[] {
+  const known = new Set([
+    ...(before?.conditions ?? []).map(({ type, reason }) => `${type}/${reason}`),
+    ...(before?.problems ?? []).map((old) => `${problemInfo(old.code)?.source}/${reasonOf(old)}`),
+  ]);
+  const events: EventDraft[] = [];
+  for (const problem of after.problems ?? []) {
+    const { source, event } = problemInfo(problem.code) ?? {};
+    const reason = reasonOf(problem);
+    if (event === undefined || known.has(`${source}/${reason}`)) continue;
+    known.add(`${source}/${reason}`);
+    events.push({ type: 'Warning', reason: event === true ? reason : event, message: problem.message });
   }
   return events;
 }

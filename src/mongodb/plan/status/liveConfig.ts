@@ -11,6 +11,7 @@ import {
 } from '../core/availability/check.ts';
 import { latestConfigOf, type MemberView, replicaSetOf } from '../core/interpret.ts';
 import { membersIn, viewNamed } from '../core/memberIndex.ts';
+import { type ProblemDraft, problem, problemsOf } from '../core/problems.ts';
 import { memberHost } from '../core/topology.ts';
 import type { State } from '../core/types.ts';
 
@@ -63,7 +64,7 @@ const unmanaged = (view: MemberView, all: readonly MemberView[]): readonly SetMe
   replicaSetOf(view, all).members.filter(({ name }) => viewNamed(all, name) === undefined);
 
 /** Warnings about changes made directly in MongoDB, which Belay does not revert. */
-export function driftWarnings(state: State, all: readonly MemberView[]): readonly string[] {
+export function driftWarnings(state: State, all: readonly MemberView[]): readonly ProblemDraft[] {
   return state.replicaSets.flatMap(({ name }) => {
     const [view] = membersIn(all, name);
     if (view === undefined) return [];
@@ -71,11 +72,13 @@ export function driftWarnings(state: State, all: readonly MemberView[]): readonl
       (m) => m.fsyncLocked && !snapshotMembers(state).includes(m.name),
     );
     return [
-      ...unmanagedWarnings(state, view, all),
-      ...settingsWarnings(view, all),
-      ...writeConcernWarnings(view, all),
-      ...locked.map((m) => `${m.name} is under fsyncLock and applies no writes until db.fsyncUnlock()`),
-    ];
+      ...problemsOf('UnmanagedMember', unmanagedWarnings(state, view, all)),
+      ...problemsOf('SettingsChanged', settingsWarnings(view, all)),
+      ...problemsOf('WriteConcernTooStrict', writeConcernWarnings(view, all)),
+      ...locked.map((m) =>
+        problem('FsyncLocked', `${m.name} is under fsyncLock and applies no writes until db.fsyncUnlock()`),
+      ),
+    ].map((drift) => ({ ...drift, subject: name }));
   });
 }
 

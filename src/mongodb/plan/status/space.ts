@@ -4,8 +4,8 @@ import { formatBytes, formatList } from '../../../base/units.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
 import type { MemberView } from '../core/interpret.ts';
 import { SPACE_WARNING } from '../core/limits.ts';
-import type { ConditionDraft } from '../core/notices.ts';
 import { freeDisk, type PlannerInput } from '../core/planner.ts';
+import type { Report } from '../core/problems.ts';
 import type { Observed } from '../core/types.ts';
 
 interface Disk {
@@ -20,7 +20,7 @@ interface Disk {
  * Checks the data volumes and the hosts' disks, which hold the logs. Whole percentages limit status writes. Belay only
  * warns: a restart or step-down would move the load to members that are just as full.
  */
-export function diskSpaceCondition(input: PlannerInput): ConditionDraft {
+export function diskSpaceReport(input: PlannerInput): Report {
   const type = 'DiskSpace';
   const disks = [...volumes(input.all), ...hosts(input)];
   if (disks.length === 0)
@@ -43,9 +43,7 @@ export function diskSpaceCondition(input: PlannerInput): ConditionDraft {
   );
   const message = `${said.join(', ')}; members stop when the disk is full`;
   return {
-    type,
-    status: 'False',
-    reason: 'Low',
+    code: 'DiskSpaceLow',
     message,
     remedies: low.flatMap(({ member }) => [freeDisk(input, member), ...deleteKeptData(input, member)]),
   };

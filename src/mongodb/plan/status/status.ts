@@ -2,32 +2,41 @@
 
 import type { Millis } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-import type { Condition, Phase } from '../../../model/schema/meta.ts';
-import { exposedCondition, exposureStatus, publicEndpoints } from '../changes/exposure/status.ts';
+import { CONDITION_TYPES, type Condition, type Phase } from '../../../model/schema/meta.ts';
+import { exposureReports, exposureStatus, publicEndpoints } from '../changes/exposure/status.ts';
 import { parallelRolloutStatus } from '../changes/rollout/parallel.ts';
 import { shardRemovalStatus } from '../changes/shardRemoval/status.ts';
-import { certificateCondition } from '../changes/tls/certificateStatus.ts';
+import { certificateReports } from '../changes/tls/certificateStatus.ts';
 import { dataAccessStatus } from '../changes/users/dataAccess.ts';
 import { awaitsClone } from '../core/activity/restore.ts';
 import { brief } from '../core/brief.ts';
 import type { Plan } from '../core/decisions.ts';
 import { isHealthy, type MemberView, primaryOf, views } from '../core/interpret.ts';
 import { membersIn } from '../core/memberIndex.ts';
-import { type ConditionDraft, type StatusWarning, warningText } from '../core/notices.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { problemStatus } from '../core/problemList.ts';
+import {
+  type ConditionState,
+  conditionOf,
+  isProblem,
+  type ProblemDraft,
+  type Report,
+} from '../core/problems.ts';
+import { scopeOf } from '../core/remedyScope.ts';
 import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { activeOverride } from '../core/windows.ts';
 import { adoptionStatus } from '../external/adoption/status.ts';
 import { workingRouter } from '../lifecycle/sharding/routers.ts';
-import { missingDataConditions } from '../protection/backup/catalog/missingData.ts';
-import { backupCondition, backupSummary } from '../protection/backup/status.ts';
-import { blockedCondition, blocksStatus, remediesStatus } from './blocked.ts';
+import { backupReports } from '../protection/backup/problems.ts';
+import { backupSummary } from '../protection/backup/status.ts';
+import { blockedCondition, blocksStatus, urgentProblems } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { newerVersionStatus } from './newerVersion.ts';
 import { operationSummaries } from './operationSummary.ts';
-import { activityOf, type Readiness, readinessOf } from './phase.ts';
-import { diskSpaceCondition } from './space.ts';
+import { activityOf, readinessOf } from './phase.ts';
+import { diskSpaceReport } from './space.ts';
 import { waitsStatus } from './stalls.ts';
 import { statusWarnings } from './statusWarnings.ts';
 
@@ -37,9 +46,9 @@ export interface StatusInput {
   readonly state: State;
   readonly plan: Plan;
   readonly now: Millis;
-  /** Warnings from admission, such as a deprecated version, and from MongoDBUsers. */
-  readonly warnings: readonly StatusWarning[];
-  /** The previous status, for transition times. */
+  /** The warnings that come from the object's annotations and from its MongoDBUsers. */
+  readonly warnings: readonly ProblemDraft[];
+  /** The previous status, for the start times of problems and conditions. */
   readonly before: MongoDBStatus | null;
 }
 
@@ -69,17 +78,28 @@ export function status(input: StatusInput): MongoDBStatus {
   const fcv = fcvs.size === 1 ? ([...fcvs][0] ?? null) : null;
   const balancer = workingRouter(all)?.database?.router?.balancer ?? null;
   const nowDoing = activityOf(plan);
-  const drafts = conditionDrafts(input, { phase, reason, message }, all);
-  const warnings = [...input.warnings, ...statusWarnings({ ...input, all })];
+  const plannerInput = { ...input, all };
+  const reports = [
+    ...urgentProblems(plannerInput, phase, health),
+    ...input.warnings,
+    ...featureReports(plannerInput),
+  ];
+  const problems = reports.filter(isProblem);
+  const conditions = [
+    { type: 'Ready', status: phase === 'Ready' ? 'True' : 'False', reason, message } as const,
+    progressing(input, phase),
+    blockedCondition(problems),
+    ...reports.map(conditionOf),
+  ];
   return {
     // A clone's spec is not in effect until its data is there. A failure must still be visible to clients that wait.
     observedGeneration: awaitsClone(state) && plan.blocks.length === 0 ? 0 : desired.generation,
     phase,
     message,
     health,
-    conditions: drafts.map((draft) => condition(input, draft)),
+    conditions: firstOfEachType(conditions).map((first) => withTransitionTime(input, first)),
+    ...problemStatus(problems, { scope: scopeOf(desired), before: input.before, now: input.now }),
     ...(state.restore?.expiry?.paused && { expiryPaused: true }),
-    warnings: [...new Set(warnings.map(warningText))],
     ...(nowDoing === null ? {} : { now: nowDoing }),
     ...(version ? { version } : {}),
     ...newerVersionStatus(input),
@@ -95,18 +115,17 @@ export function status(input: StatusInput): MongoDBStatus {
       ...own.filter((v) => desired.sharded === null || isRouter(v.member)).flatMap((v) => endpoint(v)),
       ...publicEndpoints(state),
     ],
-    ...exposureStatus({ ...input, all }),
+    ...exposureStatus(plannerInput),
     ...(uri === null ? {} : { connectionString: uri }),
     ...operationSummaries(state, input.observed, input.before),
     ...overrideStatus(input),
-    ...parallelRolloutStatus({ ...input, all }),
-    ...waitsStatus({ ...input, all }),
-    ...blocksStatus({ ...input, all }),
-    ...remediesStatus({ ...input, all }, phase, health, drafts, warnings),
+    ...parallelRolloutStatus(plannerInput),
+    ...waitsStatus(plannerInput),
+    ...blocksStatus(problems),
     ...dataAccessStatus(input),
     ...adoptionStatus(input),
-    ...shardRemovalStatus({ ...input, all }),
-    ...backupSummary({ ...input, all }, plan),
+    ...shardRemovalStatus(plannerInput),
+    ...backupSummary(plannerInput, plan),
   };
 }
 
@@ -133,32 +152,30 @@ const counted = (all: readonly MemberView[], state: State, desired: Desired): re
 
 // ── conditions ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function conditionDrafts(
-  input: StatusInput,
-  { phase, reason, message }: Readiness,
-  all: readonly MemberView[],
-): readonly ConditionDraft[] {
-  return [
-    { type: 'Ready', status: phase === 'Ready' ? 'True' : 'False', reason, message },
-    progressing(input, phase),
-    blockedCondition({ ...input, all }),
-    systemUsers(input),
-    certificateCondition(input, all),
-    diskSpaceCondition({ ...input, all }),
-    backupCondition({ ...input, all }),
-    exposedCondition({ ...input, all }),
-    ...missingDataConditions(input),
-  ];
-}
+const featureReports = (input: StatusInput & PlannerInput): readonly Report[] => [
+  systemUsers(input),
+  ...certificateReports(input, input.all),
+  diskSpaceReport(input),
+  ...backupReports(input),
+  ...exposureReports(input),
+  ...statusWarnings(input),
+];
 
-function condition(input: StatusInput, { type, status, reason, message }: ConditionDraft): Condition {
+/** DataMissing exists only while it is True. */
+const firstOfEachType = (conditions: readonly ConditionState[]): readonly ConditionState[] =>
+  [...CONDITION_TYPES, 'DataMissing'].flatMap((type) => conditions.find((each) => each.type === type) ?? []);
+
+function withTransitionTime(
+  input: StatusInput,
+  { type, status, reason, message }: ConditionState,
+): Condition {
   const old = input.before?.conditions.find((c) => c.type === type);
   const lastTransitionTime =
     old?.status === status ? old.lastTransitionTime : new Date(input.now).toISOString();
   return { type, status, reason, message, lastTransitionTime, observedGeneration: input.desired.generation };
 }
 
-function progressing(input: StatusInput, phase: Phase): ConditionDraft {
+function progressing(input: StatusInput, phase: Phase): ConditionState {
   const { plan } = input;
   if (plan.act)
     return { type: 'Progressing', status: 'True', reason: plan.act.because, message: brief(plan.act.detail) };
@@ -184,18 +201,17 @@ function stuckMembers({ plan, state, observed }: StatusInput): ReadonlySet<strin
   return new Set(stuck.map((v) => v.member.name));
 }
 
-function systemUsers(input: StatusInput): ConditionDraft {
+function systemUsers(input: StatusInput): Report {
   const type = 'ManagedSystemUsers';
   const retry = input.state.retries.find(
     (r) => r.action === 'reconcileSystemUsers' || r.action === 'createFirstUser',
   );
   if (retry?.code === 'CredentialRepairRequired')
-    return { type, status: 'False', reason: 'CredentialRepairRequired', message: retry.message };
+    return { code: 'SystemUserLockedOut', message: retry.message };
   if (retry)
     return {
-      type,
-      status: 'Unknown',
-      reason: 'RepairRetrying',
+      code: 'SystemUsersFailing',
+      conditionStatus: 'Unknown',
       message: `failed ${retry.failures === 1 ? 'once' : `${retry.failures} times`}: ${retry.message}`,
     };
   const done = input.state.replicaSets.every((r) => r.stage === 'ready');

@@ -6,15 +6,13 @@ import { shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
 import { isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
-import { type StatusWarning, warning } from '../core/notices.ts';
 import type { PlannerInput } from '../core/planner.ts';
+import { type ProblemDraft, problem, problemsOf } from '../core/problems.ts';
 import { groupsOf, isReplacement } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { adoptionWarnings } from '../external/adoption/status.ts';
 import { comparisonWarnings } from '../external/discovery/comparison.ts';
 import { foreignVolume, removeByHand } from '../lifecycle/provisioning/ownership.ts';
-import { storageSearchWarnings } from '../protection/backup/catalog/uncatalogued.ts';
-import { pbmVersionWarnings } from '../protection/backup/pbm/pbmVersions.ts';
 import { restartWarnings } from '../protection/restore/applicationRestarts.ts';
 import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
 import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
@@ -30,7 +28,7 @@ interface WarningInput {
   readonly state: State;
 }
 
-export function statusWarnings(input: PlannerInput): readonly StatusWarning[] {
+export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state, observed, all } = input;
   return [
     ...unappliedFields(desired, state, all),
@@ -39,16 +37,14 @@ export function statusWarnings(input: PlannerInput): readonly StatusWarning[] {
     ...comparisonWarnings(input),
     ...placementWarnings(input),
     ...driftWarnings(state, all),
-    ...overcommitWarnings(all, observed),
-    ...memoryStatusWarnings(desired, state, observed),
+    ...problemsOf('VolumeOvercommitted', overcommitWarnings(all, observed)),
+    ...problemsOf('MemorySize', memoryStatusWarnings(desired, state, observed)),
     ...cleanupWarnings(input),
-    ...shardRemovalWarnings(input),
+    ...problemsOf('ShardRemoval', shardRemovalWarnings(input)),
     ...keptDataWarnings(input),
-    ...storageSearchWarnings(input),
     ...restartWarnings(input),
     ...expiryWarnings(input),
-    ...pbmVersionWarnings(input),
-    ...dataAccessWarnings(state),
+    ...problemsOf('UserNotReady', dataAccessWarnings(state)),
     ...buildWarnings(input),
   ];
 }
@@ -65,7 +61,7 @@ function sharedHosts({ state, desired }: WarningInput): string[] {
 }
 
 /** Warns about members that share a host or failure domain, and about unknown failure domains. */
-export function placementWarnings(input: WarningInput): readonly StatusWarning[] {
+export function placementWarnings(input: WarningInput): readonly ProblemDraft[] {
   // The Kubernetes scheduler spreads pods, and the control plane does not see their nodes.
   if (capabilitiesOf(input.desired).externalRuntimes) return [];
   const members = input.state.members.filter((m) => !isReplacement(input.state, m));
@@ -73,35 +69,41 @@ export function placementWarnings(input: WarningInput): readonly StatusWarning[]
   const labels = labelWarnings(input.state, input.desired, input.observed);
   if (hosts.length < 2) return [...labels];
   if (new Set(hosts).size === 1)
-    return [`all ${hosts.length} members are on host ${hosts[0]}, a single point of failure`, ...labels];
+    return [
+      problem('SharedHost', `all ${hosts.length} members are on host ${hosts[0]}, a single point of failure`),
+      ...labels,
+    ];
   const warnings = [
-    ...sharedHosts(input),
+    ...problemsOf('SharedHost', sharedHosts(input)),
     ...labels,
-    ...domainWarnings(input.state, input.desired, input.observed),
+    ...problemsOf('SharedFailureDomain', domainWarnings(input.state, input.desired, input.observed)),
   ];
   const prints = [...new Set(hosts)].map(
     (h) => input.observed.hosts.find((o) => o.name === h)?.fingerprint ?? null,
   );
   if (prints.includes(null))
-    warnings.push('failure domains of some hosts are unknown, so members may share one');
-  else if (new Set(prints).size < prints.length) warnings.push('some hosts appear to be the same machine');
+    warnings.push(
+      problem('FailureDomainUnknown', 'failure domains of some hosts are unknown, so members may share one'),
+    );
+  else if (new Set(prints).size < prints.length)
+    warnings.push(problem('SharedHost', 'some hosts appear to be the same machine'));
   return warnings;
 }
 
 /** Warns about replaced members that cannot be cleaned up now. */
-function cleanupWarnings({ state, observed }: WarningInput): readonly StatusWarning[] {
-  return (state.retired ?? []).flatMap((m): readonly StatusWarning[] => {
+function cleanupWarnings({ state, observed }: WarningInput): readonly ProblemDraft[] {
+  return (state.retired ?? []).flatMap((m): readonly ProblemDraft[] => {
     const { name, host } = m;
     if (host === null || isOnLostHost(observed, m)) return [];
     if (!observed.hosts.some((h) => h.name === host && h.connected))
       return [
-        warning(
+        problem(
           'CleanupPending',
           `${name} was removed from the replica set; cleanup finishes when host ${host} reconnects`,
           { action: 'DeleteHost', host, description: `if host ${host} is permanently lost, delete it` },
         ),
       ];
     const strange = m.serviceId === null ? foreignVolume({ state, observed }, m) : null;
-    return strange === null ? [] : [warning('OwnershipConflict', strange, removeByHand(m))];
+    return strange === null ? [] : [problem('ForeignVolume', strange, removeByHand(m))];
   });
 }

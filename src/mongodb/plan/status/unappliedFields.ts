@@ -6,7 +6,7 @@ import { enforcedMechanisms } from '../../../model/mongodb/mechanisms.ts';
 import { pendingOplogSize, resizeObstacle } from '../changes/rollout/oplog.ts';
 import { goalHash } from '../core/configInputs.ts';
 import { type MemberView, runsAssignedConfig } from '../core/interpret.ts';
-import { type StatusWarning, warning, warningText } from '../core/notices.ts';
+import { type ProblemDraft, problem, problemsOf } from '../core/problems.ts';
 import { componentOf } from '../core/topology.ts';
 import type { Desired, State } from '../core/types.ts';
 
@@ -15,29 +15,28 @@ export function unappliedFields(
   desired: Desired,
   state: State,
   all: readonly MemberView[],
-): readonly StatusWarning[] {
+): readonly ProblemDraft[] {
   const found = all
     .filter((view) => view.member.stage === 'active' && runsAssignedConfig(view))
     .flatMap((view) => warningsOf(desired, state, view).map((one) => ({ one, name: view.member.name })));
   return [
-    ...(desired.earlierRevision?.warnings ?? []),
-    ...[...Map.groupBy(found, ({ one }) => warningText(one))].map(([text, group]) => {
+    ...problemsOf('SpecWarning', desired.earlierRevision?.warnings ?? []),
+    ...[...Map.groupBy(found, ({ one }) => one.message)].flatMap(([text, group]) => {
       const message = `${text} (${group.map(({ name }) => name).join(', ')})`;
-      const first = group[0]?.one ?? text;
-      return typeof first === 'string' ? message : { ...first, message };
+      return group.slice(0, 1).map(({ one }) => ({ ...one, message }));
     }),
   ];
 }
 
-const notEnforced = (field: string): StatusWarning =>
-  warning('NotEnforced', `${field}: is not enforced on members that an older agent started`, {
+const notEnforced = (field: string): ProblemDraft =>
+  problem('NotEnforced', `${field}: is not enforced on members that an older agent started`, {
     action: 'RestartMembers',
     description: 'upgrade the agents, then restart the members',
   });
 
-function warningsOf(desired: Desired, state: State, view: MemberView): readonly StatusWarning[] {
+function warningsOf(desired: Desired, state: State, view: MemberView): readonly ProblemDraft[] {
   const { member, facts } = view;
-  const warnings: StatusWarning[] = [];
+  const warnings: ProblemDraft[] = [];
   const upToDate = state.goal !== null && member.activated?.configHash === goalHash(state.goal, member);
   const { cpus, memoryBytes, mongodConfig } = componentOf(desired, member) ?? desired;
   if (upToDate && enforcedMechanisms(mongodConfig) !== null && facts?.enforced?.authenticationModes !== true)
@@ -48,7 +47,10 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     facts?.enforced?.resourceLimits === false
   )
     warnings.push(
-      'spec.resources: CPU and memory are not limited on hosts without systemd, or where it lacks their cgroup controllers; memory still sizes the cache',
+      problem(
+        'NotEnforced',
+        'spec.resources: CPU and memory are not limited on hosts without systemd, or where it lacks their cgroup controllers; memory still sizes the cache',
+      ),
     );
   if (
     upToDate &&
@@ -57,12 +59,10 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     facts?.enforced?.clientCertificates !== true
   )
     warnings.push(notEnforced('spec.security.authentication.requireClientTLSAuthentication'));
-  if (facts?.backup?.unconfined !== undefined && state.backup?.storagePaths?.length)
-    warnings.push(
-      `spec.backup: the host cannot confine pbm-agent (${facts.backup.unconfined}), so administrators of other databases on it can read this one's filesystem backups; allow unprivileged user namespaces, or use S3`,
-    );
   const obstacle = pendingOplogSize(desired, member) === null ? null : resizeObstacle(desired, view);
   if (obstacle !== null)
-    warnings.push(`replication.oplogSizeMB: existing oplogs have not been resized; ${obstacle}`);
+    warnings.push(
+      problem('NotEnforced', `replication.oplogSizeMB: existing oplogs have not been resized; ${obstacle}`),
+    );
   return warnings;
 }

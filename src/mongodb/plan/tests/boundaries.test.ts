@@ -16,7 +16,7 @@ import type { Desired, DesiredWindow, MemberState, Observed } from '../core/type
 import { type WindowState, windowAt } from '../core/windows.ts';
 import { plan } from '../plan.ts';
 import { detailedPreview } from '../preview/preview.ts';
-import { diskSpaceCondition } from '../status/space.ts';
+import { diskSpaceReport } from '../status/space.ts';
 import { applyOutcome, startStep } from '../steps.ts';
 import { advance } from '../updateState.ts';
 
@@ -213,7 +213,7 @@ test('STO-06 disk warnings concern only hosts with a member', () => {
   const disk = { totalBytes: 100 * GIB, freeBytes: 5 * GIB };
   const space = (name: string) => {
     const o = { ...set.reading(), hosts: [host('db1'), host(name, { disk }), host('db3')] };
-    return diskSpaceCondition({
+    return diskSpaceReport({
       observed: o,
       desired: set.desired,
       state: set.state,
@@ -221,8 +221,8 @@ test('STO-06 disk warnings concern only hosts with a member', () => {
       all: views(set.state, o),
     });
   };
-  expect(space('db2')).toMatchObject({ status: 'False', reason: 'Low' });
-  expect(space('db9').status).not.toBe('False');
+  expect(space('db2')).toMatchObject({ code: 'DiskSpaceLow' });
+  expect(space('db9')).not.toHaveProperty('code');
 });
 
 test('STK-06 A13.4 an agent whose process is down has its passwords and does not delay a rotation', () => {

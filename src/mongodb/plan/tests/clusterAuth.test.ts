@@ -139,7 +139,7 @@ test('no member restarts while an agent is too old, or other certificates would 
 test('a database that has run without the field only warns', () => {
   const set = new Change({ ...desired(), internalCluster: 'deferred' });
   expect(set.end('keyFile')).toBe(0);
-  expect(set.warnings).toMatchObject([{ reason: 'NotEnforced' }]);
+  expect(set.warnings).toMatchObject([{ code: 'NotEnforced' }]);
 });
 
 test('a store from before the change continues from the mode that the members have', () => {
@@ -196,7 +196,9 @@ test('a replaced member that missed a restore holds the return to X.509', () => 
   } as const;
   set.state = { ...set.state, retired: [retired] };
   expect(updateClusterAuth(set.state, X509, set.reading(), set.now)).toBe(set.state);
-  expect(set.warnings).toEqual([expect.stringContaining('a restore could not stop orders-9')]);
+  expect(set.warnings).toMatchObject([
+    { message: expect.stringContaining('a restore could not stop orders-9') },
+  ]);
   set.state = { ...set.state, retired: [] };
   set.end('x509');
 });

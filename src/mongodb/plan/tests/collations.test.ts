@@ -61,7 +61,7 @@ test('older agents upgrade with a warning', () => {
   const observed = { ...input.observed, icu: {} };
   const all = input.all.map((view) => ({ ...view, facts: view.facts && { ...view.facts, features: [] } }));
   expect(plan(observed, input.desired, input.state, input.now).act?.because).toBe('VersionChanged');
-  expect(buildWarnings({ ...input, observed, all })).toMatchObject([{ reason: 'CollationsUnchecked' }]);
+  expect(buildWarnings({ ...input, observed, all })).toMatchObject([{ code: 'CollationsUnchecked' }]);
 });
 
 test('members with different builds get a warning', () => {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../test/support/plan/backups.ts';
+import { backupCondition, backupWarnings } from '../../../../test/support/plan/problems.ts';
 import { DAY, MINUTE } from '../../../base/units.ts';
 import { timeText } from '../protection/backup/catalog/backups.ts';
 import {
@@ -7,8 +8,8 @@ import {
   isDeletedWithDatabase,
   withNewHistory,
 } from '../protection/backup/catalog/histories.ts';
-import { missingDataConditions, searchWarnings } from '../protection/backup/catalog/missingData.ts';
-import { backupCondition, backupSummary, backupWarnings } from '../protection/backup/status.ts';
+import { missingDataProblems, searchWarnings } from '../protection/backup/catalog/missingData.ts';
+import { backupSummary } from '../protection/backup/status.ts';
 import { finish } from '../protection/restore/outcome.ts';
 import type { ActiveRestore } from '../protection/restore/types.ts';
 import { applyOutcome } from '../steps.ts';
@@ -125,20 +126,20 @@ test('missing data is reported, and none of it expires, until it is restored', (
   });
   f.now += DAY;
   restore(f, { source: { prefix: f.state.backupPrefix } });
-  expect(missingDataConditions(f.scene())).toMatchObject([
-    { reason: 'StartedEmpty', remedies: [{ backup: 'old' }, { action: 'AcceptDataLoss' }] },
+  expect(missingDataProblems(f.scene())).toMatchObject([
+    { code: 'StartedEmpty', remedies: [{ backup: 'old' }, { action: 'AcceptDataLoss' }] },
   ]);
   expect(f.expired()).toEqual([]);
   expect(isDeletedWithDatabase(f.state, directory)).toBe(false);
   restore(f, { source: { prefix: directory } });
   expect(isDeletedWithDatabase(f.state, directory)).toBe(true);
-  expect(missingDataConditions(f.scene())).toEqual([]);
+  expect(missingDataProblems(f.scene())).toEqual([]);
   expect(f.expired()).toEqual(['old']);
 });
 
 test('no backup is advised while earlier data is missing', () => {
   const f = new BackupFixture();
-  const noBackup = expect.objectContaining({ reason: 'NoBackup' });
+  const noBackup = expect.objectContaining({ code: 'NoBackup' });
   expect(backupWarnings(f.scene())).toContainEqual(noBackup);
   const point = { directory: f.state.backupPrefix, backup: 'old', time: f.now, replaysOplog: false };
   search(f, { kind: 'done', result: { recoveryPoints: [point] } });
@@ -148,6 +149,6 @@ test('no backup is advised while earlier data is missing', () => {
 test('a failed search warns, and holds up no backup', () => {
   const f = new BackupFixture();
   search(f, { kind: 'failed', code: 'StorageUnavailable', message: 'timed out', retry: 'later' });
-  expect(searchWarnings(f.scene())).toMatchObject([{ reason: 'EarlierDataUnknown' }]);
+  expect(searchWarnings(f.scene())).toMatchObject([{ code: 'EarlierDataUnknown' }]);
   expect(f.steps()).toMatchObject([{ task: { kind: 'backup' } }]);
 });

@@ -91,7 +91,10 @@ export class Watcher {
     const latest = await store.get(key);
     if (latest?.metadata.uid !== uid || latest.metadata.generation !== generation) return null;
     const before = knownStatus(latest.status);
+    const at = clock.now();
     const drafted = watchedStatus({
+      namespace,
+      now: at,
       name,
       generation,
       expected: spec,
@@ -101,7 +104,6 @@ export class Watcher {
       hostOf: (address, port) => this.#hostOf(spec, before, address, port),
       holderOf: (member) => holderOf(memberKey(namespace, member)),
     });
-    const at = clock.now();
     const value = withTransitionTimes(drafted, before, at) as MongoDBStatus;
     if (!equalValues(value, before)) {
       const regarding = { kind: 'MongoDB', name, uid };

@@ -19,7 +19,6 @@ import { parseDuration } from '../../../model/schema/quantity.ts';
 import { CERTIFICATE_RENEWAL, SPACE_WARNING } from '../../../mongodb/plan/core/limits.ts';
 import { backUpText, scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
 import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
-import type { ArchiveProblem } from '../../../mongodb/plan/protection/backup/archive/archive.ts';
 import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
@@ -366,7 +365,7 @@ const backupFailing: Rule = (database) => {
 };
 
 /** How long each problem lasts before its alert. A late upload has already lasted for six intervals and a minute. */
-const ARCHIVE_ALERT_AFTER: Readonly<Record<ArchiveProblem['reason'], Millis>> = {
+const ARCHIVE_ALERT_AFTER: Readonly<Record<string, Millis>> = {
   LastUploadFailed: 0,
   UploadLate: FIRE_AFTER / 2,
   UploadFailing: FIRE_AFTER,
@@ -388,7 +387,7 @@ const archiveBehind: Rule = (database) => {
   const { problem } = status.backup.archive;
   if (problem === undefined) return isRestoring(database) ? ['ArchiveBehind', 'ArchiveOplogRunningOut'] : [];
   const message = problem.reason === 'NoBase' ? `${problem.message}: ${condition.message}` : problem.message;
-  return [{ ...finding, type: 'ArchiveBehind', after: ARCHIVE_ALERT_AFTER[problem.reason], message }];
+  return [{ ...finding, type: 'ArchiveBehind', after: ARCHIVE_ALERT_AFTER[problem.reason] ?? 0, message }];
 };
 
 /** Read from the ranges, because a new snapshot can end the condition within seconds. A segment can be lost at any age. */

@@ -5,8 +5,8 @@ import { editSpec } from '../../../../model/remedies/remedy.ts';
 import { sharesKey } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { clusterAuthModeOf } from '../../core/clusterAuth.ts';
-import { type StatusWarning, warning } from '../../core/notices.ts';
 import { type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { type ProblemDraft, problem, problemsOf } from '../../core/problems.ts';
 import { everyMember } from '../../core/state.ts';
 import { unconfirmedMembers, wantedAuthMode } from './mode.ts';
 import { FIELD, impostors, x509Obstacle } from './obstacles.ts';
@@ -33,16 +33,16 @@ function broadAttributes({ observed }: PlannerInput): readonly string[] {
       ];
 }
 
-export function clusterAuthWarnings(input: PlannerInput): readonly StatusWarning[] {
+export function clusterAuthWarnings(input: PlannerInput): readonly ProblemDraft[] {
   const { state, desired } = input;
   if (clusterAuthModeOf(state) !== 'keyFile')
     return [
-      ...impostors(input).map(({ message, remedy }) => warning('X509Unavailable', message, remedy)),
-      ...broadAttributes(input),
+      ...impostors(input).map(({ message, remedy }) => problem('X509Impostor', message, remedy)),
+      ...problemsOf('X509WithoutUnit', broadAttributes(input)),
     ];
   if (desired.internalCluster === 'deferred')
     return [
-      warning(
+      problem(
         'NotEnforced',
         `${FIELD}: is not in effect: the database has run without it, and its members use a keyfile`,
         editSpec(`set ${FIELD} to X509, which restarts each member three times`, FIELD),
@@ -50,11 +50,19 @@ export function clusterAuthWarnings(input: PlannerInput): readonly StatusWarning
     ];
   if (desired.internalCluster !== 'X509') return [];
   if (sharesKey(state))
-    return [`${FIELD}: takes effect after the adoption; until then the members use the keyfile`];
+    return [
+      problem(
+        'NotEnforced',
+        `${FIELD}: takes effect after the adoption; until then the members use the keyfile`,
+      ),
+    ];
   const missed = everyMember(state).filter(({ awaitsStart }) => awaitsStart);
   return missed.length === 0 || exclusiveRestore(state) !== null
     ? []
     : [
-        `${FIELD}: the members use a keyfile, because a restore could not stop ${missed.map(({ name }) => name).join(', ')}; they return to X.509 when no member has the replaced data`,
+        problem(
+          'NotEnforced',
+          `${FIELD}: the members use a keyfile, because a restore could not stop ${missed.map(({ name }) => name).join(', ')}; they return to X.509 when no member has the replaced data`,
+        ),
       ];
 }

@@ -2,11 +2,10 @@
 
 import { PUBLIC_HORIZON } from '../../../../model/kinds/horizons.ts';
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
-import type { Remedy } from '../../../../model/remedies/remedy.ts';
 import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { configOf, primaryOf } from '../../core/interpret.ts';
-import type { ConditionDraft } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { type ConditionState, conditionOf, type Report } from '../../core/problems.ts';
 import { ownRemedies } from '../../core/remedyScope.ts';
 import { clientsUseTls, memberHost, replicaSetName, stayingMembers } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
@@ -24,17 +23,11 @@ interface Input extends PlannerInput {
   readonly before: MongoDBStatus | null;
 }
 
-const exposed = (
-  status: ConditionDraft['status'],
-  reason: string,
-  message: string,
-  ...remedies: readonly Remedy[]
-): ConditionDraft => ({
+const exposed = (status: ConditionState['status'], reason: string, message: string): ConditionState => ({
   type: 'Exposed',
   status,
   reason,
   message,
-  remedies,
 });
 const namesOf = (members: readonly MemberState[]): string => members.map(({ name }) => name).join(', ');
 const publicMembers = (state: State): readonly MemberState[] =>
@@ -93,47 +86,56 @@ export function exposureStatus(
   };
 }
 
-export function exposedCondition(input: Input): ConditionDraft {
+export function exposureReports(input: Input): readonly Report[] {
   const current =
     isExposed(input.state) && input.desired.deleting === null ? withRoutes(input) : withoutRoutes(input);
   const deferred = deferral(input);
-  return deferred === null
-    ? current
-    : exposed(
-        current.status,
-        'MaintenanceWindow',
-        `${current.message}; ${deferred.detail}`,
-        ...(current.remedies ?? []),
-        { action: 'OverrideWindows', description: 'apply the change to spec.exposure now' },
-      );
+  if (deferred === null) return [current];
+  const { status, message } = conditionOf(current);
+  return [
+    {
+      code: 'ExposureDeferred',
+      conditionStatus: status,
+      message: `${message}; ${deferred.detail}`,
+      remedies: [{ action: 'OverrideWindows', description: 'apply the change to spec.exposure now' }],
+    },
+    current,
+  ];
 }
 
-function withoutRoutes(input: Input): ConditionDraft {
+function withoutRoutes(input: Input): Report {
   const { state, desired } = input;
   const open = state.members.filter((m) => mayBeOpen(input, m));
   if (open.length > 0)
     return exposed('Unknown', 'RoutesPending', `the public routes of ${namesOf(open)} are not removed yet`);
   const listening = state.members.filter((m) => exposureFacts(input, m)?.listensPublicly);
   if (listening.length > 0)
-    return exposed(
-      'Unknown',
-      'ListensPublicly',
-      `still listening on a public address: ${namesOf(listening)}`,
-      { action: 'RestartMembers', description: "restart the members to apply the agent's --bind-ip" },
-    );
+    return {
+      code: 'ListensPublicly',
+      conditionStatus: 'Unknown',
+      message: `still listening on a public address: ${namesOf(listening)}`,
+      remedies: [
+        { action: 'RestartMembers', description: "restart the members to apply the agent's --bind-ip" },
+      ],
+    };
   const horizons = Object.keys(desired.horizons?.[0] ?? {}).join(', ');
   const more = horizons === '' ? '' : `; Belay does not route or filter the horizons: ${horizons}`;
   return exposed('False', 'Private', `reachable at the host addresses${more}`);
 }
 
-function withRoutes(input: Input): ConditionDraft {
+function withRoutes(input: Input): Report {
   const { state, desired, all } = input;
   if (state.suspended)
     return exposed('False', 'Suspended', 'the routes reopen on the same ports when the database resumes');
   const [block] = routeBlocks(input);
   if (block !== undefined) {
     const partly = state.members.some((m) => mayBeOpen(input, m) || exposureFacts(input, m)?.listensPublicly);
-    return exposed(partly ? 'Unknown' : 'False', block.by, block.detail, ...ownRemedies(block));
+    return {
+      code: 'RouteUnavailable',
+      conditionStatus: partly ? 'Unknown' : 'False',
+      message: block.detail,
+      remedies: ownRemedies(block),
+    };
   }
   const members = publicMembers(state);
   const pending = members.filter(

@@ -3,7 +3,6 @@ import { desired, running, seen } from '../../../../../test/support/plan/fixture
 import { withMechanisms } from '../../../../model/mongodb/mechanisms.ts';
 import type { Step } from '../../core/decisions.ts';
 import { views } from '../../core/interpret.ts';
-import { warningText } from '../../core/notices.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { detailedPreview } from '../../preview/preview.ts';
 import { unappliedFields } from '../../status/unappliedFields.ts';
@@ -41,7 +40,9 @@ test.each<[string, Observed, Desired, State]>([
   ['the next spec change applies it', observation, { ...want, earlierRevision: { warnings: [] } }, start],
 ])('a field that cannot be applied warns and blocks nothing: %s', (warning, observed, goal, state) => {
   expect(detailedPreview(observed, goal, state, 0)).toMatchObject({ steps: [], converges: true });
-  expect(unappliedFields(goal, state, views(state, observed)).map(warningText).join()).toContain(
-    `${warning} (orders-0, orders-1, orders-2)`,
-  );
+  expect(
+    unappliedFields(goal, state, views(state, observed))
+      .map(({ message }) => message)
+      .join(),
+  ).toContain(`${warning} (orders-0, orders-1, orders-2)`);
 });

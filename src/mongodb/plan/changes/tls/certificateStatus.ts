@@ -8,7 +8,7 @@ import { certificateNeed } from '../../core/certificates/need.ts';
 import { usesTls } from '../../core/certificates/supplied.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import type { ConditionDraft } from '../../core/notices.ts';
+import { type ConditionState, type ProblemDraft, problem, type Report } from '../../core/problems.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 
 interface CertificateStatusInput {
@@ -19,7 +19,7 @@ interface CertificateStatusInput {
   readonly now: Millis;
 }
 
-const draft = (status: ConditionDraft['status'], reason: string, message: string): ConditionDraft => ({
+const condition = (status: ConditionState['status'], reason: string, message: string): ConditionState => ({
   type: 'TLSCertificate',
   status,
   reason,
@@ -28,16 +28,19 @@ const draft = (status: ConditionDraft['status'], reason: string, message: string
 
 const rotate = (description: string): Remedy => ({ action: 'RotateCA', description });
 
-export function certificateCondition(
+export function certificateReports(
   input: CertificateStatusInput,
   all: readonly MemberView[],
-): ConditionDraft {
-  const { desired, observed, now } = input;
-  if (desired.tlsMode === 'disabled')
-    return draft('True', 'TLSDisabled', 'spec.security.tls.mode is disabled');
-  if (desired.suppliedCertificates !== undefined) return suppliedCondition(input, all);
+): readonly Report[] {
+  const { tlsMode, suppliedCertificates } = input.desired;
+  if (tlsMode === 'disabled') return [condition('True', 'TLSDisabled', 'spec.security.tls.mode is disabled')];
+  return suppliedCertificates === undefined ? [issuedReport(input, all)] : suppliedReports(input, all);
+}
+
+function issuedReport(input: CertificateStatusInput, all: readonly MemberView[]): Report {
+  const { observed, now } = input;
   const ends = endings(all);
-  if (ends.length === 0) return draft('Unknown', 'NotReported', 'no member has reported its certificate');
+  if (ends.length === 0) return condition('Unknown', 'NotReported', 'no member has reported its certificate');
   const leaf = ends.reduce((a, b) => (a.at <= b.at ? a : b));
   const work = underWay(input, all);
   const authority = observed.authority?.notAfter ?? Number.POSITIVE_INFINITY;
@@ -50,39 +53,43 @@ export function certificateCondition(
   if (leaf.at - now <= timingOf(input.desired).certificateRenewBefore)
     return ending(`certificate of ${leaf.name}`, leaf.at, now, work);
   const until = `valid until ${dateOf(leaf.at)}`;
-  if (work !== null) return draft('True', 'Rotating', brief(`${until}; ${work}`));
-  if (!observed.authority?.shared) return draft('True', 'Valid', until);
+  if (work !== null) return condition('True', 'Rotating', brief(`${until}; ${work}`));
+  if (!observed.authority?.shared) return condition('True', 'Valid', until);
   return {
-    ...draft('True', 'Valid', `${until}; uses the control-plane CA`),
+    code: 'SharedCa',
+    conditionStatus: 'True',
+    message: `${until}; uses the control-plane CA`,
     remedies: [rotate("give the database its own CA instead of the control plane's")],
   };
 }
 
-function suppliedCondition(input: CertificateStatusInput, all: readonly MemberView[]): ConditionDraft {
+const FLAW_CODES = { InvalidCertificate: 'CertificateInvalid', SecretMissing: 'CertificateMissing' } as const;
+
+function suppliedReports(input: CertificateStatusInput, all: readonly MemberView[]): readonly Report[] {
   const { observed, state, now } = input;
-  const [problem] = Object.values(observed.certificates?.problems ?? {});
+  const [flaw] = Object.values(observed.certificates?.problems ?? {});
+  const flaws = (more = ''): readonly ProblemDraft[] =>
+    flaw === undefined ? [] : [problem(FLAW_CODES[flaw.reason], flaw.message + more)];
   const [first] = state.members
     .filter(usesTls)
     .flatMap(({ name, activated }) => (activated?.certificate ? [{ name, ...activated.certificate }] : []))
     .sort((a, b) => a.notAfter - b.notAfter);
   if (first === undefined)
-    return problem === undefined
-      ? draft('Unknown', 'NotReported', 'no member has a certificate yet')
-      : draft('False', problem.reason, problem.message);
+    return [...flaws(), condition('Unknown', 'NotReported', 'no member has a certificate yet')];
   const until = `valid until ${dateOf(first.notAfter)}`;
-  if (problem !== undefined && first.notAfter > now)
-    return draft('False', problem.reason, `${problem.message}; members keep their certificates, ${until}`);
   const work = underWay(input, all);
-  if (first.notAfter - now <= timingOf(input.desired).certificateRenewBefore) {
-    const what = first.expiringCa === undefined ? `certificate of ${first.name}` : `CA ${first.expiringCa}`;
-    const expiring = ending(`the supplied ${what}`, first.notAfter, now, problem?.message ?? work);
-    return work === null
-      ? { ...expiring, remedies: [manual('renew the certificate and update its Secret')] }
-      : expiring;
-  }
-  return work === null
-    ? draft('True', 'Valid', `supplied, ${until}`)
-    : draft('True', 'Rotating', brief(`${until}; ${work}`));
+  const what = first.expiringCa === undefined ? `certificate of ${first.name}` : `CA ${first.expiringCa}`;
+  const expiry = {
+    ...ending(`the supplied ${what}`, first.notAfter, now, flaw?.message ?? work),
+    remedies: work === null ? [manual('renew the certificate and update its Secret')] : [],
+  };
+  if (first.notAfter <= now) return [expiry, ...flaws()];
+  const valid =
+    work === null
+      ? condition('True', 'Valid', `supplied, ${until}`)
+      : condition('True', 'Rotating', brief(`${until}; ${work}`));
+  const isDue = first.notAfter - now <= timingOf(input.desired).certificateRenewBefore;
+  return [...flaws(`; members keep their certificates, ${until}`), isDue ? expiry : valid];
 }
 
 /** Uses the certificate that the agent reports, or else the one last sent. */
@@ -93,11 +100,11 @@ function endings(all: readonly MemberView[]): readonly { readonly name: string; 
   });
 }
 
-function ending(what: string, at: Millis, now: Millis, more: string | null): ConditionDraft {
+function ending(what: string, at: Millis, now: Millis, more: string | null): ProblemDraft {
   const days = Math.floor((at - now) / DAY);
   const left = at <= now ? 'expired' : `expires in ${formatCount(days, 'day')},`;
   const message = `${what} ${left} on ${dateOf(at)}${more === null ? '' : `; ${more}`}`;
-  return draft('False', at <= now ? 'Expired' : 'ExpiresSoon', brief(message));
+  return problem(at <= now ? 'CertificateExpired' : 'CertificateExpiring', brief(message));
 }
 
 /** Null if all certificates are current. */

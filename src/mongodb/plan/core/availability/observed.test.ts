@@ -41,7 +41,9 @@ test('C2.5 an unmanaged voter counts for restarts and evictions, by its heartbea
   for (const all of [withExtraVoter(false), withExtraVoter(true, 60_000)]) {
     expect(restartOfLast(all)).toMatchObject({ kind: 'wait', detail: expect.stringContaining('old:1') });
     expect(failedPeer(all[2]!, all)?.message).toBe('old:1 is unavailable');
-    expect(driftWarnings(state, all)).toEqual([expect.stringContaining('unavailable voting member old:1')]);
+    expect(driftWarnings(state, all)).toMatchObject([
+      { code: 'UnmanagedMember', message: expect.stringContaining('unavailable voting member old:1') },
+    ]);
   }
 });
 

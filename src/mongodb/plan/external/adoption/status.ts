@@ -7,8 +7,8 @@ import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { configOf, views } from '../../core/interpret.ts';
-import { type Notice, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { type ProblemDraft, problem } from '../../core/problems.ts';
 import { ownRemedies } from '../../core/remedyScope.ts';
 import { everyMember } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
@@ -55,26 +55,26 @@ function beforeFirstVote(cluster: Cluster): SharedSet | null {
 const directClientsOf = (set: SharedSet | null): readonly DirectClient[] =>
   set?.observed.adoption?.members.flatMap(({ directClients = [] }) => directClients) ?? [];
 
-export const OPLOG_HISTORY = warning(
+export const OPLOG_HISTORY = problem(
   'OplogHistory',
   'the oplog of a new member starts with its initial sync, so after the takeover change streams cannot resume from an earlier time',
   editSpec(`set ${WINDOW_FIELD} to the time that they may fall behind, such as 1h, or to 0s`, WINDOW_FIELD),
 );
 
-export function clientWarnings(cluster: Cluster): readonly Notice[] {
+export function clientWarnings(cluster: Cluster): readonly ProblemDraft[] {
   const set = beforeFirstVote(cluster);
   const members = cluster.observed.adoption?.members ?? [];
   const read = members.flatMap(({ host, directClients }) => (directClients ? host : []));
   const text = set && directClientsText(set.rows, read, directClientsOf(set));
-  return text === null ? [] : [warning('DirectClients', text, manual(FOLLOW_THE_SET))];
+  return text === null ? [] : [problem('DirectClients', text, manual(FOLLOW_THE_SET))];
 }
 
 /** What has to change before the adoption can be finished. */
-export function finishWarnings(input: PlannerInput): readonly Notice[] {
+export function finishWarnings(input: PlannerInput): readonly ProblemDraft[] {
   const block = isAdoptionAt(input.state, 'AwaitingFinish') ? lastingFinishObstacle(input) : null;
   if (block === null) return [];
   return [
-    warning(
+    problem(
       'FinishInterrupts',
       `the adoption cannot be finished with this spec: ${block.detail}`,
       ...ownRemedies(block),
@@ -82,12 +82,12 @@ export function finishWarnings(input: PlannerInput): readonly Notice[] {
   ];
 }
 
-const AWAITING_FINISH = warning('AwaitingFinish', 'the adoption is not finished and can still be aborted', {
+const AWAITING_FINISH = problem('AwaitingFinish', 'the adoption is not finished and can still be aborted', {
   action: 'FinishAdoption',
   description: 'when all applications use the new connection string, finish the adoption',
 });
 
-export const adoptionWarnings = (input: PlannerInput): readonly Notice[] => [
+export const adoptionWarnings = (input: PlannerInput): readonly ProblemDraft[] => [
   ...(input.desired.adoption?.minOplogWindow === undefined && beforeFirstVote(input) ? [OPLOG_HISTORY] : []),
   ...clientWarnings(input),
   ...finishWarnings(input),

@@ -10,7 +10,7 @@ import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
-import { type Notice, warning } from '../../core/notices.ts';
+import { type ProblemDraft, problem } from '../../core/problems.ts';
 import { ownsPbm } from '../../protection/backup/pbm/existingPbm.ts';
 import { isMuchSmaller, OPTIONS_FIELD, pbmFinding, settingsFindings, uncopiedFindings } from './settings.ts';
 
@@ -126,15 +126,23 @@ export function adoptionFindings(cluster: Cluster): readonly Finding[] {
   ];
 }
 
-export function comparisonWarnings(cluster: Cluster): readonly Notice[] {
+export function comparisonWarnings(cluster: Cluster): readonly ProblemDraft[] {
   const differences = settingsDifferences(cluster) ?? [];
   const keep = editSpec(`to keep a server option, set it in ${OPTIONS_FIELD}`, OPTIONS_FIELD);
   return [
-    ...adoptionFindings(cluster).map(({ code, message, fix }) => warning(code, message, manual(fix))),
+    ...adoptionFindings(cluster).map(
+      ({ code, message, fix }): ProblemDraft => ({
+        code: 'AdoptionFinding',
+        message,
+        remedies: [manual(fix)],
+        subject: code,
+        details: { reason: code },
+      }),
+    ),
     ...(differences.length === 0
       ? []
       : [
-          warning(
+          problem(
             'SettingsDiffer',
             `the new members differ from the old primary: ${differences.join('; ')}`,
             keep,

@@ -1,5 +1,7 @@
 /** The status of a watched replica set. It contains no elapsed times, so that an idle one causes no writes. */
+
 import { hostPort, splitHostPort } from '../../../../base/address.ts';
+import type { Millis } from '../../../../base/units.ts';
 import type { MemberStatus, MongoDBStatus, ReplicaSetStatus } from '../../../../model/kinds/mongodbStatus.ts';
 import type { Timing } from '../../../../model/kinds/timing.ts';
 import type { Condition, Phase } from '../../../../model/schema/meta.ts';
@@ -7,11 +9,13 @@ import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { checkAvailability } from '../../core/availability/check.ts';
 import { causeOf } from '../../core/health/faults.ts';
 import { type Assessment, assessHealth } from '../../core/health/health.ts';
-import { firstRemedy } from '../../core/health/remedies.ts';
+import { healthProblems } from '../../core/health/problems.ts';
 import type { Fault } from '../../core/health/types.ts';
 import { lagOf } from '../../core/interpret.ts';
 import { lockStatus } from '../../core/maintenanceLocks.ts';
 import { settingsOf } from '../../core/memberSettings.ts';
+import { problemStatus } from '../../core/problemList.ts';
+import { type ProblemDraft, problemsOf } from '../../core/problems.ts';
 import type { InMaintenance } from '../../core/types.ts';
 import {
   isKnownByHeartbeats,
@@ -23,7 +27,9 @@ import {
 } from './health.ts';
 
 export interface WatchInput {
+  readonly namespace: string;
   readonly name: string;
+  readonly now: Millis;
   readonly generation: number;
   readonly expected: { readonly members: number; readonly version: string };
   readonly timing: Timing;
@@ -66,23 +72,25 @@ export function watchedStatus(input: WatchInput): WatchStatus {
   };
   const assessed = assess(setName, members, health);
   const phase = phaseOf(assessed);
-  const first = firstRemedy(assessed.health, []);
   const ready = members.filter((member) => member.health === 'healthy').length;
   const message = assessed.summary ?? `${ready} of ${members.length} members healthy (watched only)`;
   const [version, ...others] = new Set(members.flatMap((member) => member.version ?? []));
   const visible = rows.filter(({ hidden, arbiterOnly }) => !hidden && !arbiterOnly).map(({ host }) => host);
+  const differences = [
+    ...(rows.length === expected.members
+      ? []
+      : [`${setName} has ${rows.length} members, but spec.members is ${expected.members}`]),
+    ...(version === undefined || `${version}.`.startsWith(`${expected.version}.`)
+      ? []
+      : [`${setName} runs ${version}, but spec.version is ${expected.version}`]),
+  ];
   return {
     ...header(input, phase, message, null),
     health: assessed.health,
-    ...(first && { remedies: [{ reason: first.reason, ...first.remedy, losesData: false }] }),
-    warnings: [
-      ...(rows.length === expected.members
-        ? []
-        : [`${setName} has ${rows.length} members, but spec.members is ${expected.members}`]),
-      ...(version === undefined || `${version}.`.startsWith(`${expected.version}.`)
-        ? []
-        : [`${setName} runs ${version}, but spec.version is ${expected.version}`]),
-    ],
+    ...listed(input, [
+      ...healthProblems(assessed.health, [], false),
+      ...problemsOf('WatchedSpecDiffers', differences),
+    ]),
     ...(version !== undefined && others.length === 0 && { version }),
     ...(fcv !== undefined && { featureCompatibilityVersion: fcv }),
     readyMembers: ready,
@@ -112,6 +120,9 @@ function assess(name: string, members: readonly MemberStatus[], { views, model }
   return assessHealth({ sets: [{ name, views: all, model, faults, shared: true }] });
 }
 
+const listed = (input: WatchInput, problems: readonly ProblemDraft[]): ReturnType<typeof problemStatus> =>
+  problemStatus(problems, { scope: input, before: input.before, now: input.now });
+
 const phaseOf = ({ health: { state, problems } }: Assessment): Phase =>
   state !== 'Healthy' ? 'Degraded' : problems.length === 0 ? 'Ready' : 'Reconciling';
 
@@ -140,11 +151,13 @@ function unobserved(input: WatchInput): WatchStatus {
     faults: [],
     shared: true,
   }));
+  const { health } = assessHealth({ sets });
+  const block: ProblemDraft = { code: 'WatchFailed', message, details: { members: [] } };
   return {
     ...header(input, members.length === 0 ? 'Failed' : 'Degraded', message, 'WatchFailed'),
-    health: assessHealth({ sets }).health,
+    health,
     blocks: [{ reason: 'WatchFailed', members: [], message }],
-    warnings: [],
+    ...listed(input, [...healthProblems(health, [], true), block]),
     readyMembers: 0,
     totalMembers: members.length || input.expected.members,
     members,

@@ -1,11 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { backupCondition } from '../../../../../test/support/plan/problems.ts';
 import { DAY, HOUR, MINUTE } from '../../../../base/units.ts';
 import { cancelStep, guard, startStep } from '../../steps.ts';
 import { oplogPruning } from './catalog/retention.ts';
 import { withoutBackupSteps } from './plan.ts';
 import { withBackup } from './state.ts';
-import { backupCondition, backupStatuses, backupSummary } from './status.ts';
+import { backupStatuses, backupSummary } from './status.ts';
 import type { BackupStatus, DesiredBackup } from './types.ts';
 
 const STARTS = [{ kind: 'pbmJob', task: { kind: 'backup' } }];

@@ -12,13 +12,14 @@ import {
 import { stable } from '../../core/configInputs.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
+import type { ProblemDraft } from '../../core/problems.ts';
 import { pendingOf } from '../../core/state.ts';
 import { agentWithoutArchive, archiveTargets, isArchiving, stopsForDeletion } from './archive/archive.ts';
 import { mountObstacle } from './mounts.ts';
 import { hasTakenOver, mayUsePbm } from './pbm/existingPbm.ts';
 import { isContinuous, policyOf } from './policy.ts';
 import { backupState } from './state.ts';
-import type { BackupStep, Obstacle } from './types.ts';
+import type { BackupStep } from './types.ts';
 
 type GoalStep = Extract<BackupStep, { kind: 'pbmGoal' }>;
 
@@ -154,15 +155,15 @@ export const isResharding = (input: PlannerInput): boolean =>
   (inventoryOf(input) ?? pbmLeader(input)?.facts?.backup)?.resharding === true;
 
 /** Why the agents cannot run a job, with PBM or without. A secondary without pbm-agent is no obstacle. */
-export function agentObstacle(input: PlannerInput, withPbm = usesPbm(input)): Obstacle | null {
-  const starting = (message: string): Obstacle => ({ reason: 'Starting', message });
+export function agentObstacle(input: PlannerInput, withPbm = usesPbm(input)): ProblemDraft | null {
+  const starting = (message: string): ProblemDraft => ({ code: 'BackupsStarting', message });
   const sets = input.state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered);
   const formed =
     sets.length === input.state.replicaSets.length && sets.every(({ stage }) => stage === 'ready');
   if (input.state.phase === 'creating' && !formed) return starting('the database is being created');
   for (const { name } of sets) {
     const primary = primaryOf(input.all.filter(({ member }) => member.replicaSet === name));
-    if (primary === null) return { reason: 'NoPrimary', message: `no primary of ${name} is known` };
+    if (primary === null) return { code: 'BackupsAwaitPrimary', message: `no primary of ${name} is known` };
     if (!withPbm) continue;
     const unmounted = mountObstacle(input, policyOf(input)?.storage ?? '', [primary]);
     if (unmounted !== null)
@@ -174,12 +175,12 @@ export function agentObstacle(input: PlannerInput, withPbm = usesPbm(input)): Ob
     const { member, facts } = primary;
     if (input.observed.backup?.unsupportedHosts.includes(member.host ?? ''))
       return {
-        reason: 'AgentUnsupported',
+        code: 'AgentUnsupported',
         message: `the agent on ${member.host} cannot run backups: it needs an upgrade, or runs the simulator`,
       };
     const detail = facts?.backup?.message ? `: ${facts.backup.message}` : '';
     return facts?.backup?.agent === 'failed'
-      ? { reason: 'AgentFailed', message: `pbm-agent of ${member.name} failed${detail}` }
+      ? { code: 'AgentFailed', message: `pbm-agent of ${member.name} failed${detail}` }
       : starting(`pbm-agent of ${member.name} is starting${detail}`);
   }
   if (!withPbm) return agentWithoutArchive(input);

@@ -1,8 +1,9 @@
 /** The members whose hosts do not see a storage's marker file. */
+
 import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import type { ProblemDraft } from '../../core/problems.ts';
 import { backupState } from './state.ts';
-import type { Obstacle } from './types.ts';
 
 export const NOT_MOUNTED = 'StorageNotMounted';
 
@@ -24,14 +25,19 @@ function lacksMarker(
 }
 
 /** Names the hosts of those `members` that do not see the storage. */
-export function mountObstacle(input: PlannerInput, storage: string, members = input.all): Obstacle | null {
+export function mountObstacle(
+  input: PlannerInput,
+  storage: string,
+  members = input.all,
+): ProblemDraft | null {
   const hosts = members.flatMap((view) =>
     lacksMarker(input, view, storage) ? (view.member.host ?? []) : [],
   );
   return hosts.length === 0
     ? null
     : {
-        reason: NOT_MOUNTED,
+        code: 'StorageMarkerMissing',
+        subject: storage,
         message: notMountedText(
           [...new Set(hosts)],
           storage,
@@ -41,13 +47,9 @@ export function mountObstacle(input: PlannerInput, storage: string, members = in
 }
 
 /** PBM may choose any member on which pbm-agent runs. */
-export const pbmMountObstacle = (input: PlannerInput, storage: string): Obstacle | null =>
+export const pbmMountObstacle = (input: PlannerInput, storage: string): ProblemDraft | null =>
   mountObstacle(
     input,
     storage,
     input.all.filter(({ facts }) => facts?.backup?.agent === 'running'),
   );
-
-/** One for each of the database's storages that some host does not see. */
-export const mountObstacles = (input: PlannerInput): readonly Obstacle[] =>
-  [...(input.observed.backup?.storages.keys() ?? [])].flatMap((name) => mountObstacle(input, name) ?? []);

@@ -10,6 +10,7 @@ import type { Plan, Step } from '../../core/decisions.ts';
 import { hasEnded } from '../../core/interpret.ts';
 import { busyText } from '../../core/operations/busy.ts';
 import { type PlannerInput, soon } from '../../core/planner.ts';
+import type { ProblemDraft } from '../../core/problems.ts';
 import type { DefinitionOf } from '../../core/stepDefinition.ts';
 import { archiveObstacle, reportedArchive } from './archive/archive.ts';
 import { storageNameOf, storageOf } from './catalog/backups.ts';
@@ -20,7 +21,7 @@ import { claimObstacle, hasTakenOver } from './pbm/existingPbm.ts';
 import { policyOf } from './policy.ts';
 import { isSnapshot, needsPbm, SNAPSHOT_PATIENCE, snapshotWait } from './snapshots/snapshots.ts';
 import { backupState } from './state.ts';
-import type { BackupRequest, Obstacle } from './types.ts';
+import type { BackupRequest } from './types.ts';
 
 const YIELD_LIMIT: Millis = HOUR;
 
@@ -93,18 +94,22 @@ export function otherWork(input: QueueInput, plan: Plan): string | null {
 export const waitedFor = ({ state, now }: PlannerInput, { createdAt }: BackupRequest): Millis =>
   now - Math.max(createdAt, backupState(state).idleSince);
 
+export const notConfigured = ({ desired }: PlannerInput): ProblemDraft => ({
+  code: 'BackupsNotConfigured',
+  message: `set spec.backup of ${desired.name} to enable backups`,
+});
+
 /** Why the database can run no job of the backup planner, with PBM or without. */
 export function databaseObstacle(
   input: PlannerInput,
   withPbm = backupState(input.state).withoutPbm === undefined,
-): Obstacle | null {
+): ProblemDraft | null {
   const { desired, state } = input;
-  if (policyOf(input) === undefined)
-    return { reason: 'NotConfigured', message: `set spec.backup of ${desired.name} to enable backups` };
-  if (desired.deleting !== null) return { reason: 'Deleting', message: 'the database is being deleted' };
-  if (desired.paused) return { reason: 'Paused', message: 'the database is paused' };
-  if (desired.suspend) return { reason: 'Suspended', message: 'the database is suspended' };
-  if (restoreOwnsPbm(state)) return { reason: 'Restoring', message: 'a restore is in progress' };
+  if (policyOf(input) === undefined) return notConfigured(input);
+  if (desired.deleting !== null) return { code: 'BackupsEnded', message: 'the database is being deleted' };
+  if (desired.paused) return { code: 'BackupsPaused', message: 'the database is paused' };
+  if (desired.suspend) return { code: 'BackupsSuspended', message: 'the database is suspended' };
+  if (restoreOwnsPbm(state)) return { code: 'BackupsAwaitRestore', message: 'a restore is in progress' };
   return (withPbm || !hasTakenOver(state) ? claimObstacle(input) : null) ?? agentObstacle(input, withPbm);
 }
 
@@ -126,7 +131,7 @@ export function queueReason(input: PlannerInput, backup: BackupRequest, busy: st
 }
 
 /** The archive must begin before the snapshot that it is to continue. If it does not, a snapshot alone is better than none. */
-function archiveWait(input: PlannerInput, backup: BackupRequest): Obstacle | null {
+function archiveWait(input: PlannerInput, backup: BackupRequest): ProblemDraft | null {
   const begun = reportedArchive(input, storageOf(input, policyOf(input)?.storage)?.location) !== undefined;
   return begun || waitedFor(input, backup) > SNAPSHOT_PATIENCE ? null : archiveObstacle(input);
 }

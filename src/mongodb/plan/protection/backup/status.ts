@@ -1,17 +1,14 @@
 /** The status of each Backup, and the backup part of the database's status. */
 
 import { equalValues } from '../../../../base/equal.ts';
-import { formatMoment, HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
+import { HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
-import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
-import { isTakingSnapshot, sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
-import { brief } from '../../core/brief.ts';
+import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
-import { type ConditionDraft, type Notice, type StatusWarning, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { type ArchiveSummary, archiveObstacle, archiveSummary, oplogRunningOut } from './archive/archive.ts';
-import { archiveProblem } from './archive/coverage.ts';
+import { type ArchiveSummary, archiveObstacle, archiveSummary } from './archive/archive.ts';
+import { coverageProblems } from './archive/coverage.ts';
 import {
   backupsOf,
   goodBackups,
@@ -20,45 +17,26 @@ import {
   isEarlier,
   isUnfinished,
   storageNameOf,
-  storageOf,
   timeOf,
   timeText,
-  unfinishedBackups,
 } from './catalog/backups.ts';
-import { clockWarnings, positionSummary } from './catalog/clockSkew.ts';
-import { backupEncryptionWarnings, encryptionWarnings } from './catalog/encryption.ts';
-import { historyWarnings } from './catalog/histories.ts';
+import { positionSummary } from './catalog/clockSkew.ts';
+import { backupEncryptionWarnings } from './catalog/encryption.ts';
 import { lostRanges } from './catalog/lostRanges.ts';
-import { missingDataConditions, searchWarnings, sourceWarnings } from './catalog/missingData.ts';
 import { rangeEndOf, restorableRanges, withRange } from './catalog/ranges.ts';
-import { nextRenewal, renewalReason } from './catalog/renewal.ts';
 import { compareEnds, endPointOf } from './catalog/restorePoints.ts';
-import { failedRuns, finishedBackups, lastGoodRun } from './catalog/scheduleResults.ts';
-import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './catalog/schedules.ts';
-import { inventoryOf, isResharding, usesPbm } from './goals.ts';
+import { lastGoodRun } from './catalog/scheduleResults.ts';
+import { awaitsBaseCheck } from './catalog/schedules.ts';
+import { inventoryOf, usesPbm } from './goals.ts';
 import { reportOf, startedStatus } from './jobs.ts';
-import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
-import { bypassesPbm, configObstacle, failureOf, pbmStorageRefusal, storageObstacle } from './pbm/config.ts';
-import { foreignAgents } from './pbm/existingPbm.ts';
-import { pbmPolicyRefusal } from './pbm/pbmVersions.ts';
+import { bypassesPbm, configObstacle, failureOf } from './pbm/config.ts';
 import { activeBackup, deletionTask } from './plan.ts';
 import { isContinuous } from './policy.ts';
 import { databaseObstacle, queueReason } from './queue.ts';
 import { stallLimitOf } from './snapshots/snapshotLock.ts';
-import {
-  alwaysStalling,
-  failingUpload,
-  isSnapshot,
-  outdatedAgent,
-  plannedStall,
-  prefersSnapshots,
-  SNAPSHOT_PATIENCE,
-  snapshotRefusal,
-  snapshotWait,
-  stallAdvice,
-} from './snapshots/snapshots.ts';
-import { backupState, isBackupAction } from './state.ts';
-import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
+import { alwaysStalling, isSnapshot } from './snapshots/snapshots.ts';
+import { backupState } from './state.ts';
+import type { BackupRequest, BackupStatus } from './types.ts';
 
 const PHASES: Readonly<Record<NonNullable<BackupStatus['state']>, Phase>> = {
   Waiting: 'Pending',
@@ -203,9 +181,18 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
   };
 }
 
+const ARCHIVE_CAUSES: Readonly<Record<string, NonNullable<ArchiveSummary['problem']>['reason']>> = {
+  ArchiveUploadFailing: 'UploadFailing',
+  ArchiveUploadLate: 'UploadLate',
+  ArchiveWithoutBase: 'NoBase',
+  ArchiveStorageFailing: 'StorageFailing',
+  LastUploadFailed: 'LastUploadFailed',
+};
+
 function archiveStatus(input: PlannerInput): ArchiveSummary {
   const known = timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil);
-  const problem = archiveProblem(input);
+  const [first] = coverageProblems(input);
+  const problem = first && { reason: ARCHIVE_CAUSES[first.code] ?? 'Starting', message: first.message };
   return { ...archiveSummary(input, known), ...(problem && { problem }) };
 }
 
@@ -221,223 +208,6 @@ function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['p
   const running = isContinuous(input) ? archiveObstacle(input) === null : inventoryOf(input)?.pitr.running;
   return running ? 'Running' : 'Starting';
 }
-
-export function backupCondition(input: PlannerInput): ConditionDraft {
-  const type = 'BackupReady';
-  const obstacle =
-    oplogRunningOut(input) ??
-    unreachableStorage(input) ??
-    databaseObstacle(input) ??
-    foreignAgents(inventoryOf(input)?.foreignAgents?.join(', ')) ??
-    mountObstacles(input)[0] ??
-    policyObstacle(input) ??
-    continuousObstacle(input) ??
-    failingUpload(input) ??
-    backupObstacle(finishedBackups(input).at(-1)) ??
-    pitrObstacle(input) ??
-    snapshotObstacle(input) ??
-    scheduleObstacle(input);
-  if (obstacle !== null) {
-    const failure =
-      obstacle.reason === 'Starting'
-        ? input.state.retries.find(({ action }) => isBackupAction(action))
-        : undefined;
-    return {
-      type,
-      status: 'False',
-      ...obstacle,
-      ...(failure && { message: `${obstacle.message}; last error: ${failure.message}` }),
-    };
-  }
-  const last = goodBackups(input).at(-1);
-  const message =
-    last === undefined
-      ? 'no backup has been taken yet'
-      : `the last good backup is ${last.name}, with data as of ${last.status.restoreTo}`;
-  return { type, status: 'True', reason: 'Configured', message };
-}
-
-/** The storage's own message about a missing marker has a command, so it becomes the remedy. */
-function storageNotice(input: PlannerInput, name: string): Notice | null {
-  const obstacle = storageObstacle(input, name);
-  return obstacle?.reason === NOT_MOUNTED
-    ? warning(NOT_MOUNTED, `no host sees the marker file of BackupStorage ${name}`, manual(obstacle.message))
-    : obstacle;
-}
-
-/** No host sees the main storage. */
-function unreachableStorage(input: PlannerInput): Notice | null {
-  const obstacle = input.desired.backup && storageNotice(input, input.desired.backup.storage);
-  return obstacle?.reason === NOT_MOUNTED ? obstacle : null;
-}
-
-export const backupWarnings = (input: PlannerInput): readonly StatusWarning[] => [
-  ...protectionWarnings(input),
-  ...clockWarnings(input),
-  ...stallWarnings(input),
-  ...historyWarnings(input),
-  ...searchWarnings(input),
-  ...sourceWarnings(input),
-  ...encryptionWarnings(input),
-];
-
-function stallWarnings(input: PlannerInput): readonly StatusWarning[] {
-  const { schedules = [], storage: main = '' } = input.desired.backup ?? {};
-  const next =
-    unfinishedBackups(input).find(isSnapshot)?.spec ?? schedules.find(({ type }) => type === 'snapshot');
-  const stall = next && plannedStall(input, next.storage ?? main);
-  return stall ? [`during a snapshot, ${stall}`] : [];
-}
-
-function protectionWarnings(input: PlannerInput): readonly StatusWarning[] {
-  const { backup, name, deleting } = input.desired;
-  if (backup === undefined || deleting !== null) return [];
-  if (goodBackups(input).length > 0) return snapshotWarnings(input);
-  // The advice to take a backup would come before the restore of the missing data.
-  if (input.state.earlierData?.missing !== undefined) return [];
-  const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
-  const backupType = isContinuous(input) || prefersSnapshots(input) ? 'snapshot' : 'logical';
-  const remedy = { action: 'CreateBackup', backupType, description: 'take a backup' } as const;
-  const remedies = isTakingSnapshot(input.state) ? [] : [remedy];
-  return [warning('NoBackup', `${name} has no usable backup${unscheduled}`, ...remedies)];
-}
-
-/** The first snapshot for which no member can be locked. */
-function stuckSnapshot(input: PlannerInput): { readonly backup: BackupRequest; readonly why: string } | null {
-  const backup = unfinishedBackups(input).find(isSnapshot);
-  if (backup === undefined || isTakingSnapshot(input.state) || databaseObstacle(input)) return null;
-  const why = snapshotWait(input, storageNameOf(input, backup));
-  return why === null ? null : { backup, why };
-}
-
-/** With a window, only a snapshot starts a restorable range. */
-const awaitsSnapshot = (input: PlannerInput): boolean => isContinuous(input) && needsBase(input);
-
-function snapshotWarnings(input: PlannerInput): readonly StatusWarning[] {
-  const backup = stuckSnapshot(input)?.backup;
-  if (backup === undefined) return [];
-  const advice = stallAdvice(input, storageNameOf(input, backup));
-  const risk = awaitsSnapshot(input) ? '; without it, new writes cannot be restored from the archive' : '';
-  return [
-    warning(
-      'SnapshotWaiting',
-      `snapshot ${backup.name} cannot start, and its status says why${risk}`,
-      ...(advice === null ? [] : [editSpec(advice, 'spec.backup.maxWriteStall')]),
-      { action: 'CreateBackup', backupType: 'logical', description: 'take a logical backup' },
-    ),
-  ];
-}
-
-/** Any backup that has succeeded since the snapshot was due covers for it, except as the base of the archive. */
-function snapshotObstacle(input: PlannerInput): Obstacle | null {
-  const stuck = stuckSnapshot(input);
-  if (stuck === null || input.now - stuck.backup.createdAt < SNAPSHOT_PATIENCE) return null;
-  const covered = timeOf(goodBackups(input).at(-1)?.status.startedAt) > stuck.backup.createdAt;
-  if (covered && !awaitsSnapshot(input)) return null;
-  return {
-    reason: 'SnapshotWaiting',
-    message: brief(`snapshot ${stuck.backup.name} cannot start: ${stuck.why}`),
-  };
-}
-
-function policyObstacle(input: PlannerInput): Notice | null {
-  const { storage: main = '', schedules = [] } = input.desired.backup ?? {};
-  const obstacle =
-    configObstacle(input, main) ??
-    schedules.flatMap(
-      ({ storage = main, type }) =>
-        storageNotice(input, storage) ??
-        (type === 'snapshot' && isContinuous(input) ? null : pbmStorageRefusal(input, storage)) ??
-        (type === 'snapshot' ? (snapshotRefusal(input, storage) ?? outdatedAgent(input)) : null) ??
-        [],
-    )[0];
-  if (obstacle !== undefined) return obstacle;
-  const unsupported = pbmPolicyRefusal(input);
-  if (unsupported !== null) return { reason: 'PbmTooOld', message: unsupported };
-  const attempts = backupState(input.state).base?.attempts ?? 0;
-  return needsBase(input) &&
-    !isContinuous(input) &&
-    attempts >= BASE_ATTEMPTS &&
-    unfinishedBackups(input).length === 0
-    ? {
-        reason: 'BaseBackupFailed',
-        message: `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${main} does`,
-      }
-    : null;
-}
-
-function continuousObstacle(input: PlannerInput): Notice | null {
-  const { storage = '', continuous } = input.desired.backup ?? {};
-  if (continuous === undefined) return null;
-  if (storageOf(input, storage)?.passwordRevision === null)
-    return {
-      reason: 'SecretMissing',
-      message: `the Secret in spec.encryption of BackupStorage ${storage} does not exist or lacks the key; apply it`,
-    };
-  const stopping = hasBase(input) && inventoryOf(input)?.pitr.running;
-  return (
-    archiveObstacle(input) ??
-    (needsBase(input) ? snapshotObstacle(input) : null) ??
-    (stopping || backupState(input.state).withoutPbm === 'hasKeys'
-      ? { reason: 'Starting', message: 'PBM is being stopped' }
-      : null)
-  );
-}
-
-function scheduleObstacle(input: PlannerInput): Obstacle | null {
-  const [run] = failedRuns(input);
-  const obstacle = backupObstacle(run);
-  return (
-    obstacle && {
-      ...obstacle,
-      message: `schedule ${run?.spec.schedule} needs a new backup of its type on its storage: ${obstacle.message}`,
-    }
-  );
-}
-
-function backupObstacle(last: BackupRequest | undefined): Obstacle | null {
-  const state = last?.status.problem?.reason ?? last?.status.state;
-  if (last === undefined || state === 'Succeeded') return null;
-  return { reason: `LastBackup${state}`, message: `backup ${last.name}: ${last.status.message}` };
-}
-
-function pitrObstacle(input: PlannerInput): Obstacle | null {
-  if (needsBase(input)) {
-    const { previous } = backupState(input.state).archive ?? {};
-    const meanwhile =
-      previous && previous.storage !== input.desired.backup?.storage
-        ? `; until then, the oplog is also archived to ${previous.storage}`
-        : '';
-    return { reason: 'WaitingForBase', message: `waiting for a new base backup${meanwhile}` };
-  }
-  if (awaitsBaseCheck(input))
-    return { reason: 'WaitingForBase', message: 'waiting for the storage check to find the new base backup' };
-  const ended = renewalReason(input);
-  if (ended !== null) {
-    const next = nextRenewal(input);
-    const when =
-      next > input.now && unfinishedBackups(input).length === 0
-        ? `is due at ${formatMoment(next)}; any earlier backup also starts a new range`
-        : isResharding(input)
-          ? 'follows when resharding has finished'
-          : 'is being taken';
-    return {
-      reason: 'PitrRangeEnded',
-      message: `the restorable range has ended: ${ended}; a new base backup ${when}`,
-    };
-  }
-  const { applied, job, idleSince } = backupState(input.state);
-  if (pitrState(input) !== 'Starting' || job?.task.kind === 'backup') return null;
-  return input.now - Math.max(applied?.at ?? 0, idleSince) < SLICING_START
-    ? { reason: 'Starting', message: 'oplog slicing is starting' }
-    : {
-        reason: 'PitrStopped',
-        message: `the oplog is not being saved: ${inventoryOf(input)?.pitr.error ?? 'PBM reports no error, but no pbm-agent has taken over; this can follow a lost member or a forced reconfiguration; if it lasts, read the pbm-agent logs'}`,
-      };
-}
-
-/** Reasons of BackupReady that need an operator's attention. */
-const ALARMING = /^(Storage|Secret|Agent|Archive|Configuration|Base|LastBackup|Pitr|Pbm|Snapshot)/;
 
 export function backupEvents(
   input: PlannerInput,
@@ -467,14 +237,9 @@ export function backupEvents(
         reason: 'BackupSkipped',
         message: `schedule ${name} skipped a run: its previous backup has not finished`,
       });
-  if (!before?.conditions.some(({ type }) => type === 'DataMissing'))
-    for (const { reason, message } of missingDataConditions(input))
-      events.push({ type: 'Warning', reason, message });
   const [was, is] = [before, after].map((status) =>
     status?.conditions.find(({ type }) => type === 'BackupReady'),
   );
-  if (is !== undefined && is.reason !== was?.reason && ALARMING.test(is.reason))
-    events.push({ type: 'Warning', reason: is.reason, message: is.message });
   if (was?.status === 'False' && is?.status === 'True')
     events.push({ type: 'Normal', reason: 'BackupReady', message: `backups are ready; ${is.message}` });
   return events;

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { backupCondition, backupWarnings } from '../../../../../test/support/plan/problems.ts';
 import { MINUTE } from '../../../../base/units.ts';
 import { endFields, knownEnd, RANGE_ENDS } from '../../../../model/kinds/rangeEnd.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
@@ -7,7 +8,7 @@ import { restorableRanges } from './catalog/ranges.ts';
 import { BASE_ATTEMPTS } from './catalog/schedules.ts';
 import { pbmGoalsAcknowledged } from './goals.ts';
 import { withBackup } from './state.ts';
-import { backupCondition, backupStatuses, backupWarnings } from './status.ts';
+import { backupStatuses } from './status.ts';
 import type { BackupStatus } from './types.ts';
 
 const UNMOUNTED = { agent: 'stopped', unmounted: ['/main'] } as const;
@@ -125,7 +126,7 @@ describe('a storage with a password', () => {
     f.add('safety', 'Waiting');
     expect([backupWarnings(f.scene()), statusOf(f, 'run')?.warnings]).toEqual([[], []]);
     f.storage = { encrypted: true };
-    expect(backupWarnings(f.scene())).toEqual([
+    expect(backupWarnings(f.scene()).map(({ message }) => message)).toEqual([
       'the password of BackupStorage main encrypts only snapshots, and not the oplog or the logical backups of schedule nightly or logical backup safety',
     ]);
     expect(['run', 'snapshot', 'safety'].map((name) => statusOf(f, name)?.warnings?.length)).toEqual([

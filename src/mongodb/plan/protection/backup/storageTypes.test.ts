@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { backupCondition } from '../../../../../test/support/plan/problems.ts';
 import { DAY, SECOND } from '../../../../base/units.ts';
-import { backupCondition } from './status.ts';
 
 const AZURE = { withoutPbm: true, encrypted: true, passwordRevision: '1', revision: '2' };
 

@@ -65,7 +65,8 @@ export interface ObservedStorage {
   readonly passwordRevision?: string | null;
   /** When the last check of the current spec began; null before the first. */
   readonly checkedAt: Millis | null;
-  readonly problem: Obstacle | null;
+  /** The reason and message of its Ready condition, if that is False. */
+  readonly problem: { readonly reason: string; readonly message: string } | null;
   /** Uids of the Backups whose files are gone. */
   readonly missing: readonly string[];
   readonly findings?: readonly StorageFinding[];
@@ -73,11 +74,6 @@ export interface ObservedStorage {
   readonly unchecked?: readonly string[];
   readonly unreported?: readonly UnreportedBackup[];
   readonly hostsWithoutMarker?: readonly string[];
-}
-
-export interface Obstacle {
-  readonly reason: string;
-  readonly message: string;
 }
 
 /** What a member reports about its archives. */

@@ -4,8 +4,8 @@ import { DAY, formatList, formatMoment, MINUTE, type Millis } from '../../../../
 import { manual } from '../../../../model/remedies/remedy.ts';
 import { clientAddresses, withClients } from '../../core/activity/clients.ts';
 import { type MemberView, views } from '../../core/interpret.ts';
-import { type StatusWarning, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { type ProblemDraft, problem } from '../../core/problems.ts';
 import type { Observed, State } from '../../core/types.ts';
 import { hasPrimaries } from './members.ts';
 
@@ -53,11 +53,11 @@ function restartCauses(input: PlannerInput): readonly string[] {
   ];
 }
 
-export function restartWarnings(input: PlannerInput): readonly StatusWarning[] {
+export function restartWarnings(input: PlannerInput): readonly ProblemDraft[] {
   const causes = input.state.clients === undefined ? [] : restartCauses(input);
   if (causes.length === 0) return [];
   return [
-    warning(
+    problem(
       'RestartApplications',
       `restart the applications that were connected before ${input.desired.name} was recovered or created again, because it ${formatList(causes)}`,
       manual('restart the applications, with the current connection string and CA'),

@@ -3,8 +3,8 @@
 import { DAY, type Millis, SECOND } from '../../../../base/units.ts';
 import type { DataFacts, KeptNote } from '../../../../protocol/dataDirectory.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import { type StatusWarning, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { type ProblemDraft, problem } from '../../core/problems.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { formatTime } from './checks.ts';
@@ -131,11 +131,11 @@ export const recreationSteps = ({
     .filter(({ recovered, expired }) => recovered === 'pending' && !expired)
     .map(({ uid, name }) => ({ kind: 'recreateRestore', uid, name }));
 
-export const keptDataWarnings = ({ state }: Pick<PlannerInput, 'state'>): readonly StatusWarning[] =>
+export const keptDataWarnings = ({ state }: Pick<PlannerInput, 'state'>): readonly ProblemDraft[] =>
   (state.restore?.kept ?? [])
     .filter(({ unidentified, expired }) => unidentified && !expired)
     .map(({ name, until }) =>
-      warning(
+      problem(
         'KeptData',
         `the members keep the data from before a restore that the control plane has no record of, until ${formatTime(until)}`,
         { action: 'UndoRestore', restore: name, description: 'if the kept data is needed, return to it' },

@@ -112,7 +112,7 @@ const SAFETY_BACKUP = when(
 );
 
 const canSaveArchive: Condition = (_, input) =>
-  input.all.some(isArchiving) && hasPrimaries(input) && archiveObstacle(input)?.reason !== 'ArchiveBehind';
+  input.all.some(isArchiving) && hasPrimaries(input) && failureIn(archiveObstacle(input)) === null;
 
 const SAVE_OPLOG = [...when(canSaveArchive, 'saveArchive'), ...when(canSaveOplog, 'saveOplog')];
 

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { seen } from '../../../../../test/support/plan/fixtures.ts';
+import { backupCondition } from '../../../../../test/support/plan/problems.ts';
 import { MINUTE } from '../../../../base/units.ts';
 import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
 import { withFailure, withMember, withReplicaSet } from '../../core/state.ts';
 import { preview } from '../../preview/preview.ts';
 import { describeLoss } from '../../preview/restore.ts';
 import { status } from '../../status/status.ts';
-import { backupCondition } from '../backup/status.ts';
 import { restoreObstacle } from './queue.ts';
 import { newRestore, withRestore } from './state.ts';
 

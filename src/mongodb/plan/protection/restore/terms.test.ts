@@ -6,7 +6,6 @@ import { EPOCH_STEP } from '../../../../protocol/dataDirectory.ts';
 import type { DatabaseFacts } from '../../../../protocol/facts.ts';
 import { epochAt, withPredecessor } from '../../core/activity/clients.ts';
 import type { StepOutcome } from '../../core/decisions.ts';
-import { warningText } from '../../core/notices.ts';
 import type { RunningOperation } from '../../core/operations/types.ts';
 import { applyOutcome } from '../../steps.ts';
 import { restartWarnings } from './applicationRestarts.ts';
@@ -52,7 +51,9 @@ class Fixture extends BackupFixture {
   }
 
   get warnings(): string {
-    return restartWarnings(this.scene()).map(warningText).join();
+    return restartWarnings(this.scene())
+      .map(({ message }) => message)
+      .join();
   }
 }
 

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
 import { configInputs } from '../../core/configInputs.ts';
-import { warningText } from '../../core/notices.ts';
 import { finish } from './outcome.ts';
 import { newRestore, withExpiry, withRestore } from './state.ts';
 import { expiryProblem, expiryWarnings, planTtlExpiry, trackExpiry } from './ttlExpiry.ts';
@@ -24,7 +23,7 @@ test('an agent that cannot pause expiry refuses the restore, and is named if it 
   expect(expiryProblem(input, REQUEST)?.message).toContain('upgrade it');
   expect(
     expiryWarnings({ ...input, state: withExpiry(input.state, true, 1) })
-      .map(warningText)
+      .map(({ message }) => message)
       .join(),
   ).toContain('needs an upgrade');
 });

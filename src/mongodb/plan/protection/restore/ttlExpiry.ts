@@ -3,9 +3,9 @@
 import { lacks, supports } from '../../../../protocol/features.ts';
 import { expiryGoal } from '../../core/activity/restore.ts';
 import { type MemberView, stateOf } from '../../core/interpret.ts';
-import { type StatusWarning, warning } from '../../core/notices.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
+import { type ProblemDraft, problem } from '../../core/problems.ts';
 import type { State } from '../../core/types.ts';
 import type { RestoreProblem } from './checks.ts';
 import { withExpiry, withRestore } from './state.ts';
@@ -74,14 +74,14 @@ const unconfirmed = ({ state, all }: Input): readonly MemberView[] =>
     );
   });
 
-export function expiryWarnings(input: Input): readonly StatusWarning[] {
+export function expiryWarnings(input: Input): readonly ProblemDraft[] {
   if (!input.state.restore?.expiry?.paused) return [];
   const others = unconfirmed(input).map(({ member, facts }) =>
     lacks(facts, 'pauseExpiry') ? `${member.name} (its agent needs an upgrade)` : member.name,
   );
   const except = others.length === 0 ? '' : `, which is not confirmed on ${others.join(', ')}`;
   return [
-    warning('ExpiryPaused', `expiry is paused since a restore${except}: TTL indexes delete no documents`, {
+    problem('ExpiryPaused', `expiry is paused since a restore${except}: TTL indexes delete no documents`, {
       action: 'ResumeExpiry',
       description: 'when the expired documents are no longer needed, resume expiry',
     }),

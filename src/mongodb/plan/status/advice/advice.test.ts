@@ -52,7 +52,7 @@ function remediesWith(damage: string, fixture = backedUp()) {
   fixture.observed = { members, hosts };
   const result = status({ ...fixture.scene(), plan: fixture.plan(), warnings: [], before: null });
   return (mongodbStatusSchema.parse(result).remedies ?? []).filter(
-    ({ action }) => action !== 'Manual' && action !== 'ReadLogs',
+    ({ action, source }) => action !== 'Manual' && action !== 'ReadLogs' && source !== 'Warning',
   );
 }
 

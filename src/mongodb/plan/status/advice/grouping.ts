@@ -1,16 +1,17 @@
 /** Reports a cause that several members share once. */
 import { formatList } from '../../../../base/units.ts';
 import type { Remedy } from '../../../../model/remedies/remedy.ts';
-import type { Subject } from '../../core/decisions.ts';
+import type { BlockReason, Subject } from '../../core/decisions.ts';
 
-export interface Problem extends Subject {
-  readonly by: string;
+/** A block with its remedies. */
+export interface Blockage extends Subject {
+  readonly by: BlockReason;
   readonly detail: string;
   readonly remedies: readonly Remedy[];
 }
 
 /** Each group takes the place of its first problem. */
-export function grouped<T extends Problem>(problems: readonly T[]): readonly T[] {
+export function grouped<T extends Blockage>(problems: readonly T[]): readonly T[] {
   const groups = new Map<string, [T, ...T[]]>();
   for (const problem of problems) {
     const key = JSON.stringify([problem.by, problem.replicaSet, problem.cause ?? problem.detail]);
@@ -19,7 +20,7 @@ export function grouped<T extends Problem>(problems: readonly T[]): readonly T[]
   return [...groups.values()].map(merged);
 }
 
-function merged<T extends Problem>(group: readonly [T, ...T[]]): T {
+function merged<T extends Blockage>(group: readonly [T, ...T[]]): T {
   const [first] = group;
   if (group.length === 1) return first;
   const members = [...new Set(group.flatMap(({ members = [] }) => members))].sort(byIndex);

@@ -1,4 +1,5 @@
 /** What the members are told about the oplog archive, and what they report. */
+
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import { editSpec } from '../../../../../model/remedies/remedy.ts';
@@ -8,12 +9,12 @@ import type { CheckedRanges } from '../../../../../protocol/oplogRanges.ts';
 import { restoreOwnsPbm } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
-import { type Notice, warning } from '../../../core/notices.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { mountObstacle } from '../mounts.ts';
 import { isContinuous } from '../policy.ts';
 import { backupState } from '../state.ts';
-import type { ArchiveTarget, MemberArchives, Obstacle } from '../types.ts';
+import type { ArchiveTarget, MemberArchives } from '../types.ts';
 
 export type ArchiveSummary = NonNullable<NonNullable<MongoDBStatus['backup']>['archive']>;
 
@@ -75,12 +76,12 @@ export const lastUploaders = (input: PlannerInput): readonly MemberView[] =>
     ({ member, database }) => database !== null || primaryOf(viewsOfSet(input, member.replicaSet)) === null,
   );
 
-export function agentWithoutArchive({ all }: Pick<PlannerInput, 'all'>): Obstacle | null {
+export function agentWithoutArchive({ all }: Pick<PlannerInput, 'all'>): ProblemDraft | null {
   const outdated = all.find(({ member, facts }) => member.role !== 'router' && lacks(facts, 'oplogArchive'));
   return outdated === undefined
     ? null
     : {
-        reason: 'AgentUnsupported',
+        code: 'AgentUnsupported',
         message: `the agent on ${outdated.member.host} cannot use the oplog archive; upgrade it`,
       };
 }
@@ -164,10 +165,8 @@ export const hasUploadedLastWrites = (input: PlannerInput, location: string | un
     );
   });
 
-export type ArchiveProblem = NonNullable<ArchiveSummary['problem']>;
-
 /** Why the archive in this directory does not follow the writes; null if it does. */
-export function archiveLag(input: PlannerInput, location: string | undefined): ArchiveProblem | null {
+export function archiveLag(input: PlannerInput, location: string | undefined): ProblemDraft | null {
   const reports = reportsOf(input, location);
   const isLate = (report: SetReport): boolean =>
     endOf(report) > 0 && input.now - endOf(report) > lagLimit(input);
@@ -175,34 +174,32 @@ export function archiveLag(input: PlannerInput, location: string | undefined): A
   if (stopped === undefined)
     return reports.every(({ state }) => state === 'active')
       ? null
-      : { reason: 'Starting', message: 'the oplog archive is starting' };
+      : { code: 'ArchiveStarting', message: 'the oplog archive is starting' };
   const { replicaSet, member, error, state } = stopped;
   const since = endOf(stopped) > 0 ? ` after ${formatMoment(endOf(stopped))}` : '';
   const cause =
     error ??
     (state === 'active' ? 'the upload is slow or hangs, or the clock is wrong' : 'no member is uploading');
   return {
-    reason: error === undefined ? 'UploadLate' : 'UploadFailing',
+    code: error === undefined ? 'ArchiveUploadLate' : 'ArchiveUploadFailing',
     message: `the oplog of ${replicaSet} is not archived${since}: ${member}: ${cause}`,
   };
 }
 
 /** Ignores an archive that is only starting. */
-export const failureIn = (lag: ArchiveProblem | null): ArchiveProblem | null =>
-  lag?.reason === 'Starting' ? null : lag;
+export const failureIn = (lag: ProblemDraft | null): ProblemDraft | null =>
+  lag?.code === 'ArchiveStarting' ? null : lag;
 
-/** The lag of the archive on the main storage, with its reason for BackupReady. */
-export function archiveObstacle(input: PlannerInput): Notice | null {
-  const lag = archiveLag(input, mainLocation(input));
-  return lag && { ...lag, reason: failureIn(lag) ? 'ArchiveBehind' : 'Starting' };
-}
+/** The lag of the archive on the main storage. */
+export const archiveObstacle = (input: PlannerInput): ProblemDraft | null =>
+  archiveLag(input, mainLocation(input));
 
 /** Half of an oplog is taken up by entries that are not archived. */
-export function oplogRunningOut(input: PlannerInput): Notice | null {
+export function oplogRunningOut(input: PlannerInput): ProblemDraft | null {
   const report = currentReports(input).find(({ backlogShare = 0 }) => backlogShare >= 0.5);
   return report === undefined
     ? null
-    : warning(
+    : problem(
         'ArchiveOplogRunningOut',
         `entries that are not archived fill over half of the oplog of ${report.replicaSet}, and the restorable range ends when it is full: ${report.error ?? 'the upload is too slow'}`,
         editSpec(

@@ -1,6 +1,8 @@
 /** Whether a snapshot and an archive, on any storage, can restore the latest writes. */
+
 import { awaitsClone, restoreOwnsPbm } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import type { ProblemDraft } from '../../../core/problems.ts';
 import { goodBackups, hasArchive, storageOf } from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
 import { inventoryOf } from '../goals.ts';
@@ -9,7 +11,7 @@ import { hasTakenOver } from '../pbm/existingPbm.ts';
 import { isContinuous } from '../policy.ts';
 import { backupState } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
-import { type ArchiveProblem, archiveLag, failureIn, isArchivedTo, mainLocation } from './archive.ts';
+import { archiveLag, failureIn, isArchivedTo, mainLocation } from './archive.ts';
 
 export const locationOf = (input: PlannerInput, { status }: BackupRequest): string | undefined =>
   storageOf(input, status.storage)?.location;
@@ -28,21 +30,26 @@ export function continuedSnapshots(
 }
 
 /** The last of these problems, unless one of the archives has none. */
-const commonProblem = (problems: readonly (ArchiveProblem | null)[]): ArchiveProblem | null =>
+const commonProblem = (problems: readonly (ProblemDraft | null)[]): ProblemDraft | null =>
   problems.includes(null) ? null : (problems.at(-1) ?? null);
 
 /** Why no archive that continues a snapshot follows the writes. Null if one does, or if there is no such archive. */
-export const continuedLag = (input: PlannerInput): ArchiveProblem | null =>
+export const continuedLag = (input: PlannerInput): ProblemDraft | null =>
   commonProblem(continuedSnapshots(input).map((backup) => archiveLag(input, locationOf(input, backup))));
 
 /** A storage that fails its check may have lost the snapshot, even if uploads succeed. */
-function storageProblem(input: PlannerInput, name = ''): ArchiveProblem | null {
+function storageProblem(input: PlannerInput, name = ''): ProblemDraft | null {
   const lag = archiveLag(input, storageOf(input, name)?.location);
   const failure = storageObstacle(input, name);
   if (failureIn(lag)) return lag;
-  if (failure !== null && failure.reason !== 'Starting')
-    return { reason: 'StorageFailing', message: failure.message };
-  return lag && { ...lag, message: `not every replica set is uploading its oplog to BackupStorage ${name}` };
+  if (failure !== null && failure.code !== 'StorageUnchecked')
+    return { code: 'ArchiveStorageFailing', message: failure.message };
+  return (
+    lag && {
+      code: 'ArchiveIncomplete',
+      message: `not every replica set is uploading its oplog to BackupStorage ${name}`,
+    }
+  );
 }
 
 /** PBM saves the oplog until the archive has its first snapshot. */
@@ -61,7 +68,7 @@ const hasWrites = ({ state }: PlannerInput): boolean =>
   !restoreOwnsPbm(state);
 
 /** Why the latest writes cannot be restored; null if they can. */
-function unprotectedWrites(input: PlannerInput): ArchiveProblem | null {
+function unprotectedWrites(input: PlannerInput): ProblemDraft | null {
   if (!isContinuous(input) || !hasWrites(input) || isSavedByPbm(input)) return null;
   const { stoppingSince, lastUploadPending } = backupState(input.state).archive ?? {};
   // The range of a snapshot with a removed shard ends at the removal, even if the archive has not reached it yet.
@@ -70,12 +77,15 @@ function unprotectedWrites(input: PlannerInput): ArchiveProblem | null {
     replicaSets.every((name) => sets.includes(name)),
   );
   if (snapshots.length === 0)
-    return { reason: 'NoBase', message: 'new writes cannot be restored until a base snapshot succeeds' };
+    return {
+      code: 'ArchiveWithoutBase',
+      message: 'new writes cannot be restored until a base snapshot succeeds',
+    };
   if (stoppingSince === undefined && !input.state.suspended)
     return commonProblem(snapshots.map(({ status }) => storageProblem(input, status.storage)));
   return lastUploadPending && input.state.suspended
     ? {
-        reason: 'LastUploadFailed',
+        code: 'LastUploadFailed',
         message:
           'the last writes before the suspension are only on the volumes; resume the database to archive them',
       }
@@ -83,9 +93,9 @@ function unprotectedWrites(input: PlannerInput): ArchiveProblem | null {
 }
 
 /** For the status. A failing upload to a new storage counts, although the previous one still protects the writes. */
-export function archiveProblem(input: PlannerInput): ArchiveProblem | null {
+export function coverageProblems(input: PlannerInput): readonly ProblemDraft[] {
   const { state } = input;
   const stopped = backupState(state).archive?.stoppingSince !== undefined || restoreOwnsPbm(state);
   const lag = stopped ? null : archiveLag(input, mainLocation(input));
-  return failureIn(lag) ?? unprotectedWrites(input);
+  return [failureIn(lag), unprotectedWrites(input)].filter((each) => each !== null);
 }

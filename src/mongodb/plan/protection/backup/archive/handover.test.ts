@@ -1,76 +1,13 @@
 import { expect, test } from 'vitest';
-import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
-import { DAY, HOUR, MINUTE, SECOND } from '../../../../../base/units.ts';
-import type { ArchiveFacts } from '../../../../../protocol/archive.ts';
+import { Archived } from '../../../../../../test/support/plan/archived.ts';
+import { backupCondition } from '../../../../../../test/support/plan/problems.ts';
+import { DAY, HOUR, MINUTE } from '../../../../../base/units.ts';
 import { rangeWarnings } from '../../../preview/archive.ts';
-import { restorableRanges } from '../catalog/ranges.ts';
 import { archivePruning } from '../catalog/retention.ts';
-import { backupCondition, backupStatuses } from '../status.ts';
-import { archiveTargets } from './archive.ts';
-import { archiveProblem } from './coverage.ts';
+import { coverageProblems } from './coverage.ts';
 
 const DEAD = { problem: { reason: 'StorageUnavailable', message: 'no answer' } };
 const MOVED = 'the backups moved to another storage';
-
-/** A replica set with a base snapshot on `main`, whose primary archives to the storages of its goal. */
-class Archived extends BackupFixture {
-  readonly #reports = new Map<string, ArchiveFacts>();
-  failing: readonly string[] = [];
-
-  constructor() {
-    super({ pitr: true, continuous: { window: DAY, interval: 10 * SECOND } });
-    this.storage = { encrypted: true, passwordRevision: '1' };
-    this.otherStorages = { second: {}, third: {} };
-    this.features = [...this.features, 'snapshots', 'oplogArchive', 'previousArchive'];
-    this.wait();
-    this.snapshot('main');
-  }
-
-  get targets(): readonly string[] {
-    const scene = this.scene();
-    return archiveTargets(scene, scene.all[0]!).map(({ storage }) => storage);
-  }
-
-  get endReasons(): readonly (string | undefined)[] {
-    return restorableRanges(this.scene()).map(({ endReason }) => endReason);
-  }
-
-  get problem(): string | undefined {
-    return archiveProblem(this.scene())?.reason;
-  }
-
-  /** The archivers that have left the goal make a last upload. */
-  wait(duration = 10 * SECOND): void {
-    const { targets } = this;
-    const start = this.now;
-    this.now += duration;
-    const stopping = [...this.#reports].flatMap(([name, { state }]) => (state === 'stopped' ? [] : name));
-    const [archive, previousArchive] = [...new Set([...targets, ...stopping])].map((name) => {
-      const [range = { start, end: start }] = this.#reports.get(name)?.ranges ?? [];
-      const fails = this.failing.includes(name);
-      const report: ArchiveFacts = {
-        location: `/${name}`,
-        state: targets.includes(name) ? (fails ? 'standby' : 'active') : 'stopped',
-        ...(fails ? { ranges: [range], error: 'no answer' } : { ranges: [{ ...range, end: this.now }] }),
-      };
-      this.#reports.set(name, report);
-      return report;
-    });
-    if (archive) this.pbm = { 'orders-0': { archive, ...(previousArchive && { previousArchive }) } };
-    this.backups = [...backupStatuses(this.scene(), this.plan())];
-  }
-
-  snapshot(storage: string): void {
-    this.add(`at-${this.now}`, 'Succeeded', { type: 'snapshot', schedule: '@base' });
-    const replicaSets = this.state.replicaSets.map(({ name }) => name);
-    Object.assign(this.backups.at(-1)!.status, { continuous: true, storage, replicaSets });
-    this.wait();
-  }
-
-  moveTo(storage: string): void {
-    this.desired = { ...this.desired, backup: { ...this.desired.backup!, storage } };
-  }
-}
 
 test('the old storage gets the oplog until a check has found the base on the new one', () => {
   const db = new Archived();
@@ -127,7 +64,7 @@ test('a dead storage is given up at the first base on the new one', () => {
     { message: expect.stringContaining('cannot be restored') },
   ]);
   db.wait();
-  expect(db.problem).toBe('UploadFailing');
+  expect(db.problem).toBe('ArchiveUploadFailing');
   db.snapshot('second');
   expect([db.targets, db.endReasons, db.problem]).toEqual([['second'], [MOVED, undefined], undefined]);
 });
@@ -149,7 +86,7 @@ test('an agent of 0.4.0 moves at once, and the plan, the status and the range sa
   ]);
   db.wait();
   db.wait(HOUR);
-  expect([db.targets, db.problem]).toEqual([['second'], 'Starting']);
+  expect([db.targets, db.problem]).toEqual([['second'], 'ArchiveIncomplete']);
   db.snapshot('second');
   expect(db.endReasons).toEqual([MOVED, undefined]);
 });
@@ -174,15 +111,15 @@ test('a pause does not hide an archive that is behind', () => {
   const db = new Archived();
   db.desired = { ...db.desired, paused: true };
   db.now += 50 * MINUTE;
-  expect([backupCondition(db.scene()).reason, db.problem]).toEqual(['Paused', 'UploadLate']);
+  expect([backupCondition(db.scene()).reason, db.problem]).toEqual(['Paused', 'ArchiveUploadLate']);
 });
 
 test('writes count as unprotected without a snapshot, and while its storage fails the check', () => {
   const db = new Archived();
   db.storage = { ...db.storage, ...DEAD };
-  expect(db.problem).toBe('StorageFailing');
+  expect(db.problem).toBe('ArchiveStorageFailing');
   db.backups = [];
-  expect(db.problem).toBe('NoBase');
+  expect(db.problem).toBe('ArchiveWithoutBase');
 });
 
 test('the oplog on the new storage is not pruned before its first snapshot', () => {
@@ -217,7 +154,7 @@ test.each([
   db.wait();
   const scene = db.scene();
   const suspended = { ...scene, state: { ...scene.state, suspended: true } };
-  expect(archiveProblem(suspended)?.reason).toBe(problem);
+  expect(coverageProblems(suspended)[0]?.code).toBe(problem);
 });
 
 test('a deletion whose last upload fails waits, unless the user accepts the loss', () => {

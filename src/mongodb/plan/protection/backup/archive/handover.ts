@@ -35,7 +35,7 @@ function isNeeded(input: PlannerInput, { storage, location }: ArchiveTarget): bo
   if (base === undefined || location === mainLocation(input)) return true;
   const end = endOf(input, snapshot);
   const hasStopped =
-    archiveLag(input, location)?.reason === 'UploadFailing' || input.now - end > lagLimit(input);
+    archiveLag(input, location)?.code === 'ArchiveUploadFailing' || input.now - end > lagLimit(input);
   return end < timeOf(base.status.restoreTo) && !hasStopped;
 }
 

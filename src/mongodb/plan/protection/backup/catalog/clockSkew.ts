@@ -4,7 +4,6 @@ import { joinPeriods, type Period } from '../../../../../base/uncertainTimes.ts'
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import { clockSkewText } from '../../../../../model/kinds/clockSkew.ts';
-import type { StatusWarning } from '../../../core/notices.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { goodBackups } from './backups.ts';
 import { rangeEndOf } from './ranges.ts';
@@ -41,7 +40,7 @@ export function positionSummary(
   };
 }
 
-export function clockWarnings(input: PlannerInput): readonly StatusWarning[] {
+export function clockWarnings(input: PlannerInput): readonly string[] {
   const period = clockSkewOf(input);
   return period === undefined
     ? []

@@ -2,7 +2,6 @@
 import { formatBytes, formatCount, type Millis } from '../../../../../base/units.ts';
 import { restoreOwnsPbm } from '../../../core/activity/restore.ts';
 import { type HistoryKind, nextDirectory, parseDirectory } from '../../../core/backupDirectory.ts';
-import type { StatusWarning } from '../../../core/notices.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
 import { backupState, withBackup } from '../state.ts';
@@ -37,7 +36,7 @@ export function leaveMixedDirectory(input: PlannerInput): State {
 export const isDeletedWithDatabase = ({ backupPrefix }: State, directory = backupPrefix): boolean =>
   directory === backupPrefix || parseDirectory(backupPrefix).kind === 'continued';
 
-export function historyWarnings(input: PlannerInput): readonly StatusWarning[] {
+export function historyWarnings(input: PlannerInput): readonly string[] {
   const earlier = allStoredBackups(input).filter((backup) => isEarlier(input, backup));
   if (new Set(earlier.map(({ status }) => status.prefix)).size <= HISTORIES_WITHOUT_WARNING) return [];
   const size = formatBytes(earlier.reduce((sum, { status }) => sum + (status.sizeBytes ?? 0), 0));

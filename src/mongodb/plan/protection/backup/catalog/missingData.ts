@@ -1,10 +1,11 @@
 /** Reports a database in pods that began without the data that was backed up under its name. */
+
 import { formatMoment, type Millis } from '../../../../../base/units.ts';
 import type { Remedy } from '../../../../../model/remedies/remedy.ts';
 import { runningBackup } from '../../../core/activity/backup.ts';
-import { type ConditionDraft, type StatusWarning, warning } from '../../../core/notices.ts';
 import type { OperationRule } from '../../../core/operations/rule.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
 import { storageObstacle } from '../pbm/config.ts';
@@ -50,11 +51,10 @@ export function remedyTargetOf({ time, replaysOplog, position }: Omit<RecoveryPo
   return replaysOplog ? { time: formatMoment(time) } : {};
 }
 
-/** The condition exists only while it is True. */
-export function missingDataConditions({
+export function missingDataProblems({
   state,
   desired,
-}: Pick<PlannerInput, 'state' | 'desired'>): readonly ConditionDraft[] {
+}: Pick<PlannerInput, 'state' | 'desired'>): readonly ProblemDraft[] {
   const { source, missing } = state.earlierData ?? {};
   if (missing === undefined) return [];
   const start = source ? `from a backup in ${source.directory}` : 'empty';
@@ -68,20 +68,19 @@ export function missingDataConditions({
   );
   return [
     {
-      type: 'DataMissing',
-      status: 'True',
-      reason: source ? 'StartedFromOtherData' : 'StartedEmpty',
+      conditionStatus: 'True',
+      code: source ? 'StartedFromOtherData' : 'StartedEmpty',
       message: `${desired.name} started ${start}, although its earlier data is backed up in ${missing.map(describeHistory).join(' and ')}; restore it or accept the loss, as status.remedies shows`,
       remedies: [...restores, ACCEPT],
     },
   ];
 }
 
-export function searchWarnings({ state }: PlannerInput): readonly StatusWarning[] {
+export function searchWarnings({ state }: PlannerInput): readonly ProblemDraft[] {
   const failure = state.earlierData && retryOf(state, 'findEarlierData', 'cluster');
   return failure
     ? [
-        warning(
+        problem(
           'EarlierDataUnknown',
           `the search for backups of earlier data failed, and is retried: ${failure.message}`,
           ACCEPT,
@@ -90,7 +89,7 @@ export function searchWarnings({ state }: PlannerInput): readonly StatusWarning[
     : [];
 }
 
-export const sourceWarnings = ({ state, desired }: PlannerInput): readonly StatusWarning[] =>
+export const sourceWarnings = ({ state, desired }: PlannerInput): readonly string[] =>
   desired.clone && state.sourceIgnoredIn === desired.generation
     ? [
         'spec.dataSource: was not restored, because the volumes still have their data; to replace it, create a Restore',

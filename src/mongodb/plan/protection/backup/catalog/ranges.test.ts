@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
+import { backupCondition, backupWarnings } from '../../../../../../test/support/plan/problems.ts';
 import { DAY, HOUR, MINUTE } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import type { OplogRange } from '../../../../../protocol/oplogRanges.ts';
 import { withBackup } from '../state.ts';
-import { backupCondition, backupWarnings } from '../status.ts';
 import { backupsOf, timeText } from './backups.ts';
 import { listedRangeOf, rangeOf, restorableRanges } from './ranges.ts';
 import { renewalReason } from './renewal.ts';

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
+import { backupCondition } from '../../../../../../test/support/plan/problems.ts';
 import { DAY } from '../../../../../base/units.ts';
-import { backupCondition, backupSummary } from '../status.ts';
+import { backupSummary } from '../status.ts';
 
 test.each([
   [{ schedule: 'hourly' }, false],

@@ -5,7 +5,6 @@
 import type { Millis } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { parseDirectory } from '../../../core/backupDirectory.ts';
-import type { StatusWarning } from '../../../core/notices.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
 import { withResult } from '../jobs.ts';
@@ -78,7 +77,7 @@ export function withStorageSearched(
   });
 }
 
-export const storageSearchWarnings = ({ state }: PlannerInput): readonly StatusWarning[] =>
+export const storageSearchWarnings = ({ state }: PlannerInput): readonly string[] =>
   state.retries
     .filter(({ action }) => action === 'searchStorage')
     .map(

@@ -1,35 +1,42 @@
 /** Keeps PBM's config equal to the spec: one main storage with the oplog, and a profile for each other storage. */
+
 import { equalValues } from '../../../../../base/equal.ts';
 import { MINUTE } from '../../../../../base/units.ts';
+import { codeFor } from '../../../../../model/kinds/problemTable.ts';
 import { withoutPbmText } from '../../../../../model/kinds/storageTypes.ts';
 import { profileName, storageOfProfile } from '../../../../../model/mongodb/pbm/support.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import type { PlainCode, ProblemDraft } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
 import { backupsOf, hasBase, mainBackups, storageOf } from '../catalog/backups.ts';
 import { inventoryOf, usesPbm } from '../goals.ts';
 import { isContinuous, policyOf } from '../policy.ts';
 import { isSnapshot, savesOplogOnly } from '../snapshots/snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from '../state.ts';
-import type { BackupRequest, Obstacle, PbmConfig, PbmTask } from '../types.ts';
+import type { BackupRequest, PbmConfig, PbmTask } from '../types.ts';
 
 /** The least time between two repairs of an unchanged config. */
 const REPAIR_INTERVAL = MINUTE;
 
-export function storageObstacle(input: PlannerInput, name: string): Obstacle | null {
+export function storageObstacle(input: PlannerInput, name: string): ProblemDraft | null {
   const storage = storageOf(input, name);
   if (storage === undefined)
-    return { reason: 'StorageNotFound', message: `BackupStorage ${name} does not exist; apply it` };
+    return { code: 'StorageNotFound', message: `BackupStorage ${name} does not exist; apply it` };
   if (storage.checkedAt === null)
-    return { reason: 'Starting', message: `BackupStorage ${name} is being checked` };
-  return (
-    storage.problem && { ...storage.problem, message: `BackupStorage ${name}: ${storage.problem.message}` }
-  );
+    return { code: 'StorageUnchecked', message: `BackupStorage ${name} is being checked` };
+  if (storage.problem === null) return null;
+  const { reason } = storage.problem;
+  const message = `BackupStorage ${name}: ${storage.problem.message}`;
+  const code = codeFor('BackupReady', reason) as PlainCode | undefined;
+  return code === undefined
+    ? { code: 'StorageCheckFailed', message, details: { reason } }
+    : { code, message };
 }
 
 /** Why PBM cannot write to a storage until a spec changes. */
-export function pbmStorageRefusal(input: PlannerInput, name?: string): Obstacle | null {
+export function pbmStorageRefusal(input: PlannerInput, name?: string): ProblemDraft | null {
   const refused = [name, policyOf(input)?.storage].find((each) => storageOf(input, each)?.withoutPbm);
-  return refused === undefined ? null : { reason: 'ConfigurationFailed', message: withoutPbmText(refused) };
+  return refused === undefined ? null : { code: 'ConfigurationFailed', message: withoutPbmText(refused) };
 }
 
 /** The job that corrects PBM's main config; null if it is right. */
@@ -116,7 +123,7 @@ export function failureOf({ state }: PlannerInput, task: PbmTask): string | unde
 }
 
 /** Why PBM is not set up to use a storage. It needs a working main storage even to write to another. */
-export function configObstacle(input: PlannerInput, name: string): Obstacle | null {
+export function configObstacle(input: PlannerInput, name: string): ProblemDraft | null {
   const obstacle =
     (isContinuous(input) ? null : pbmStorageRefusal(input, name)) ??
     storageObstacle(input, name) ??
@@ -125,8 +132,8 @@ export function configObstacle(input: PlannerInput, name: string): Obstacle | nu
   if (obstacle !== null || task === null) return obstacle;
   const failure = failureOf(input, task);
   return failure === undefined
-    ? { reason: 'Starting', message: 'PBM is being configured' }
-    : { reason: 'ConfigurationFailed', message: `PBM could not be configured: ${failure}` };
+    ? { code: 'PbmConfiguring', message: 'PBM is being configured' }
+    : { code: 'ConfigurationFailed', message: `PBM could not be configured: ${failure}` };
 }
 
 /** PBM is not given work while a storage fails its check. A full one must still be freed, so the files are deleted directly. */

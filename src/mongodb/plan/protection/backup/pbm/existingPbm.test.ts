@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
 import { effectiveSettings, OWN_PBM } from '../../../../../../test/support/plan/effectiveSettings.ts';
+import { backupCondition } from '../../../../../../test/support/plan/problems.ts';
 import { NEW_ADOPTION } from '../../../core/activity/adoption.ts';
 import { withFailure } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
 import { goalSteps } from '../goals.ts';
-import { backupCondition } from '../status.ts';
 import type { DesiredBackup } from '../types.ts';
 import { CLAIM_TARGET, restoreObstacle } from './existingPbm.ts';
 

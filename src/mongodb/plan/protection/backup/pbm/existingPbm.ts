@@ -2,13 +2,14 @@
  * PBM keeps one configuration and one job queue in a replica set, and an adopted set may already use them. Belay starts
  * its pbm-agents only after a claim, which needs the owner's choice and sets that configuration aside for an abort.
  */
+
 import { editSpec, manual } from '../../../../../model/remedies/remedy.ts';
 import { lacks, supports } from '../../../../../protocol/features.ts';
 import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../../protocol/pbm/commands.ts';
 import { isAdoptionAt } from '../../../core/activity/adoption.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
-import { type Notice, warning } from '../../../core/notices.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
 import { backupState } from '../state.ts';
@@ -62,24 +63,24 @@ export function claimSteps(input: PlannerInput): readonly ClaimStep[] {
   return [{ kind: 'claimPbm', via: leader.member.name, replace }];
 }
 
-export const foreignAgents = (addresses: string | undefined): Notice | null =>
+export const foreignAgents = (addresses: string | undefined): ProblemDraft | null =>
   addresses === undefined
     ? null
-    : warning(
+    : problem(
         PBM_AGENTS_FOREIGN,
         `pbm-agents that Belay does not run are connected from ${addresses}, and take any job that PBM is given`,
         manual("stop and disable pbm-agent beside the replica set's old members"),
       );
 
 /** Why Belay does not use PBM in an adopted replica set; null if it does. */
-export function claimObstacle(input: PlannerInput): Notice | null {
+export function claimObstacle(input: PlannerInput): ProblemDraft | null {
   const { state, desired } = input;
   if (mayUsePbm(input)) return null;
   if (isAdoptionAt(state, 'Aborting', 'Aborted'))
-    return { reason: 'NotConfigured', message: 'the adoption was aborted' };
+    return { code: 'BackupsNotConfigured', message: 'the adoption was aborted' };
   const storage = foreignStorage(state);
   if (storage !== undefined && desired.backup?.replacePbmConfig !== true)
-    return warning(
+    return problem(
       PBM_CONFIG_EXISTS,
       `Belay takes no backups, because the replica set has its own PBM configuration, for ${storage}`,
       editSpec(
@@ -89,15 +90,15 @@ export function claimObstacle(input: PlannerInput): Notice | null {
     );
   const leader = leaderOf(input);
   if (leader === null)
-    return { reason: 'Starting', message: "backups begin when Belay's members have taken over" };
+    return { code: 'BackupsStarting', message: "backups begin when Belay's members have taken over" };
   if (lacks(leader.facts, 'claimPbm')) {
     const message = `the agent on ${leader.member.host} needs an upgrade to set PBM's configuration aside`;
-    return { reason: 'AgentUnsupported', message };
+    return { code: 'AgentUnsupported', message };
   }
   const retry = retryOf(state, 'claimPbm', CLAIM_TARGET);
   return (
     foreignAgents(retry?.code === PBM_AGENTS_FOREIGN ? retry.message : undefined) ?? {
-      reason: 'Starting',
+      code: 'BackupsStarting',
       message: 'checking for an existing PBM installation',
     }
   );

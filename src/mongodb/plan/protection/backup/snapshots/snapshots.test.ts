@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
+import { backupCondition, backupWarnings } from '../../../../../../test/support/plan/problems.ts';
 import { GIB, MINUTE } from '../../../../../base/units.ts';
 import type { SnapshotProgress } from '../../../../../protocol/snapshot.ts';
 import type { DesiredMember } from '../../../core/types.ts';
@@ -8,7 +9,7 @@ import { oplogPruning } from '../catalog/retention.ts';
 import { configTask } from '../pbm/config.ts';
 import { withoutBackupSteps } from '../plan.ts';
 import { withBackup } from '../state.ts';
-import { backupCondition, backupStatuses, backupSummary, backupWarnings } from '../status.ts';
+import { backupStatuses, backupSummary } from '../status.ts';
 import type { BackupStatus, DesiredBackup } from '../types.ts';
 import { snapshotRefusal } from './snapshots.ts';
 
@@ -186,7 +187,9 @@ describe('with a member down', () => {
         snapshot: { member: nameOf(f, 1), interrupts: false, stallLimit },
       });
       expect(backupSummary(f.scene(), f.plan()).backup?.maxWriteStall).toBe(text);
-      expect(backupWarnings(f.scene())).toContainEqual(expect.stringContaining('writes stall for up to'));
+      expect(backupWarnings(f.scene())).toContainEqual(
+        expect.objectContaining({ message: expect.stringContaining('writes stall for up to') }),
+      );
     },
   );
 

@@ -7,6 +7,7 @@ import { sentJobs } from '../../../core/activity/backup.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { configRowOf, type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import type { ProblemDraft } from '../../../core/problems.ts';
 import type { ReplicaSetState } from '../../../core/replicaSetState.ts';
 import { componentOf, memberHost } from '../../../core/topology.ts';
 import type { Desired } from '../../../core/types.ts';
@@ -23,7 +24,7 @@ import { fileLayoutOf } from '../fileLayout.ts';
 import { inventoryOf } from '../goals.ts';
 import { mountObstacle } from '../mounts.ts';
 import { isContinuous } from '../policy.ts';
-import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from '../types.ts';
+import type { BackupRequest, BackupTask, SnapshotTask } from '../types.ts';
 import { plannedLock, stallLimitOf } from './snapshotLock.ts';
 
 /** A member that is only restarting is back within this time. */
@@ -75,32 +76,32 @@ export function stallRefusal(desired: Desired, sets: readonly SetIdentity[]): st
 }
 
 /** Why no snapshot can be taken to this storage until a spec changes. */
-export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle | null {
+export function snapshotRefusal(input: PlannerInput, storage: string): ProblemDraft | null {
   const message =
     (input.desired.sharded && seriesRefusal(input)) ??
     (storageOf(input, storage)?.encrypted === false ? noPasswordText(storage) : null) ??
     stallRefusal(input.desired, setsToCopy(input));
-  return message === null ? null : { reason: 'SnapshotRefused', message };
+  return message === null ? null : { code: 'SnapshotRefused', message };
 }
 
 /** The error that a running snapshot keeps getting from its storage. */
-export function failingUpload({ state, all }: PlannerInput): Obstacle | null {
+export function failingUpload({ state, all }: PlannerInput): ProblemDraft | null {
   const [error] = sentJobs(state).flatMap(({ via, requestId }) => {
     const requests = all.find(({ member }) => member.name === via)?.facts?.backup?.requests;
     return requests?.find(({ id }) => id === requestId)?.progress?.storageError ?? [];
   });
   return error === undefined
     ? null
-    : { reason: 'StorageUnavailable', message: `the running snapshot cannot use its storage: ${error}` };
+    : { code: 'SnapshotUploadFailing', message: `the running snapshot cannot use its storage: ${error}` };
 }
 
 /** An older agent would overlook the snapshots when it configures PBM or deletes oplog. */
-export function outdatedAgent({ observed, desired, all }: PlannerInput): Obstacle | null {
+export function outdatedAgent({ observed, desired, all }: PlannerInput): ProblemDraft | null {
   const outdated = desired.sharded && all.find(({ facts }) => lacks(facts, 'shardedSnapshots'));
   const host = observed.backup?.hostsWithoutSnapshots?.[0] ?? outdated?.member.host ?? undefined;
   return host === undefined
     ? null
-    : { reason: 'AgentUnsupported', message: `the agent on ${host} cannot take snapshots; upgrade it` };
+    : { code: 'AgentUnsupported', message: `the agent on ${host} cannot take snapshots; upgrade it` };
 }
 
 /**

@@ -1,0 +1,139 @@
+/** The problems of a database's backups and ranges that do not depend on a method. */
+
+import { formatMoment } from '../../../../../base/units.ts';
+import { codeFor } from '../../../../../model/kinds/problemTable.ts';
+import type { Remedy } from '../../../../../model/remedies/remedy.ts';
+import { isTakingSnapshot } from '../../../core/activity/backup.ts';
+import { awaitsClone } from '../../../core/activity/restore.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { type PlainCode, type ProblemDraft, problem, problemsOf } from '../../../core/problems.ts';
+import { isResharding } from '../goals.ts';
+import { isContinuous } from '../policy.ts';
+import { prefersSnapshots } from '../snapshots/snapshots.ts';
+import { backupState } from '../state.ts';
+import type { BackupRequest } from '../types.ts';
+import { goodBackups, storageNameOf, unfinishedBackups } from './backups.ts';
+import { clockWarnings } from './clockSkew.ts';
+import { historyWarnings } from './histories.ts';
+import { missingDataProblems, searchWarnings, sourceWarnings } from './missingData.ts';
+import { nextRenewal, renewalReason } from './renewal.ts';
+import { failedRuns, finishedBackups } from './scheduleResults.ts';
+import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase } from './schedules.ts';
+import { storageSearchWarnings } from './uncatalogued.ts';
+
+type BackupType = BackupRequest['spec']['type'];
+
+/** New backups are only expected and advised while the database `isRunning` its backups. */
+export const catalogProblems = (input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] => [
+  ...(input.desired.backup === undefined ? [] : [...unusableBackups(input, isRunning), ...noBackup(input)]),
+  ...(isRunning ? baseProblems(input) : []),
+  ...missingDataProblems(input),
+  ...searchWarnings(input),
+  ...problemsOf('DataSourceIgnored', sourceWarnings(input)),
+  ...problemsOf('ClockSkew', clockWarnings(input)),
+  ...problemsOf('ReplacedDataKept', historyWarnings(input)),
+  ...problemsOf('StorageSearchFailed', storageSearchWarnings(input)),
+];
+
+const preferredType = (input: PlannerInput): BackupType =>
+  isContinuous(input) || prefersSnapshots(input) ? 'snapshot' : 'logical';
+
+/** The remedy for a problem that a new backup ends. It is left out while such a backup is queued or running. */
+function newBackup(
+  input: PlannerInput,
+  backupType: BackupType,
+  storage = input.desired.backup?.storage,
+): readonly Remedy[] {
+  const isUnderWay = unfinishedBackups(input).some(
+    (backup) => backup.spec.type === backupType && storageNameOf(input, backup) === storage,
+  );
+  if (isUnderWay) return [];
+  const isMain = storage === undefined || storage === input.desired.backup?.storage;
+  const description = `correct any cause, and take a new ${backupType} backup`;
+  return [{ action: 'CreateBackup', backupType, ...(!isMain && { storage }), description }];
+}
+
+function noBackup(input: PlannerInput): readonly ProblemDraft[] {
+  const { desired, state } = input;
+  if (desired.deleting !== null || goodBackups(input).length > 0) return [];
+  // The advice to take a backup would come before the restore of the data.
+  if (state.earlierData?.missing !== undefined || awaitsClone(state)) return [];
+  const isScheduled = desired.backup?.pitr || desired.backup?.schedules.length;
+  const message = `${desired.name} has no usable backup${isScheduled ? '' : ', and none is scheduled'}`;
+  const remedy = {
+    action: 'CreateBackup',
+    backupType: preferredType(input),
+    description: 'take a backup',
+  } as const;
+  return [{ code: 'NoBackup', message, remedies: isTakingSnapshot(state) ? [] : [remedy] }];
+}
+
+/** The reason of BackupReady for a finished backup. Null if the backup is usable. */
+function failureReason({ status }: BackupRequest): string | null {
+  const state = status.problem?.reason ?? status.state;
+  return state === 'Succeeded' ? null : `LastBackup${state}`;
+}
+
+/** The newest backup and the last run of each schedule, if they are unusable. */
+function unusableBackups(input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] {
+  const newest = finishedBackups(input).at(-1);
+  const runs = failedRuns(input);
+  return [...new Set([newest ?? [], runs].flat())].flatMap((backup): readonly ProblemDraft[] => {
+    const reason = failureReason(backup);
+    if (reason === null) return [];
+    const { name, spec, status } = backup;
+    const message = `backup ${name}: ${status.message}`;
+    const schedule = input.desired.backup?.schedules.find((each) => each.name === spec.schedule);
+    // Any backup replaces one that was taken on demand. A recovery window can only use a snapshot.
+    const replacement =
+      schedule !== undefined && runs.includes(backup)
+        ? newBackup(input, schedule.type, schedule.storage)
+        : newBackup(input, isContinuous(input) ? 'snapshot' : spec.type);
+    const remedies = isRunning ? replacement : [];
+    const code = (codeFor('BackupReady', reason) ?? 'LastBackupFailed') as PlainCode;
+    if (backup === newest) return [{ code, message, remedies }];
+    return [
+      {
+        code: 'ScheduledBackupUnusable',
+        subject: spec.schedule ?? name,
+        message: `schedule ${spec.schedule} needs a new backup of its type on its storage: ${message}`,
+        remedies,
+        details: { reason },
+      },
+    ];
+  });
+}
+
+/** Why the oplog that is being saved continues no backup. */
+function baseProblems(input: PlannerInput): readonly ProblemDraft[] {
+  if (needsBase(input)) return [...failedBases(input), awaitedBase(input)];
+  if (awaitsBaseCheck(input))
+    return [problem('WaitingForBase', 'waiting for the storage check to find the new base backup')];
+  const endReason = renewalReason(input);
+  if (endReason === null) return [];
+  const ended = `the restorable range has ended: ${endReason}; a new base backup`;
+  const next = nextRenewal(input);
+  if (next > input.now && unfinishedBackups(input).length === 0) {
+    const message = `${ended} is due at ${formatMoment(next)}; any earlier backup also starts a new range`;
+    return [problem('PitrRangeEnded', message, ...newBackup(input, preferredType(input)))];
+  }
+  const when = isResharding(input) ? 'follows when resharding has finished' : 'is being taken';
+  return [problem('PitrRangeEnded', `${ended} ${when}`)];
+}
+
+function awaitedBase({ state, desired }: PlannerInput): ProblemDraft {
+  const { previous } = backupState(state).archive ?? {};
+  const meanwhile =
+    previous && previous.storage !== desired.backup?.storage
+      ? `; until then, the oplog is also archived to ${previous.storage}`
+      : '';
+  return problem('WaitingForBase', `waiting for a new base backup${meanwhile}`);
+}
+
+/** With a recovery window, the attempts never end. The last ones are logical backups. */
+function failedBases(input: PlannerInput): readonly ProblemDraft[] {
+  const attempts = backupState(input.state).base?.attempts ?? 0;
+  if (isContinuous(input) || attempts < BASE_ATTEMPTS || unfinishedBackups(input).length > 0) return [];
+  const message = `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${input.desired.backup?.storage} does`;
+  return [problem('BaseBackupFailed', message, ...newBackup(input, 'logical'))];
+}

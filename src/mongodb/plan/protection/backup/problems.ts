@@ -1,0 +1,72 @@
+/** The backup problems of a database, from its storages, its catalog and each method. */
+
+import { PROBLEM_CODES } from '../../../../model/kinds/problemTable.ts';
+import { reasonOf } from '../../../../model/kinds/statusProblem.ts';
+import { manual } from '../../../../model/remedies/remedy.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { ConditionState, ProblemDraft, Report } from '../../core/problems.ts';
+import { archiveProblems } from './archive/problems.ts';
+import { goodBackups } from './catalog/backups.ts';
+import { catalogProblems } from './catalog/problems.ts';
+import { mountObstacle } from './mounts.ts';
+import { storageObstacle } from './pbm/config.ts';
+import { pbmProblems } from './pbm/problems.ts';
+import { databaseObstacle, notConfigured } from './queue.ts';
+import { snapshotProblems } from './snapshots/problems.ts';
+import { isBackupAction } from './state.ts';
+
+/** Every problem that holds, in the order of the table, and then the state of BackupReady without problems. */
+export function backupReports(input: PlannerInput): readonly Report[] {
+  const obstacle = input.desired.backup === undefined ? notConfigured(input) : databaseObstacle(input);
+  // A pause stops new backups, but the members keep saving the oplog.
+  const unpaused = { ...input, desired: { ...input.desired, paused: false } };
+  const interruption = obstacle?.code === 'BackupsPaused' ? databaseObstacle(unpaused) : obstacle;
+  const isRunning = interruption === null;
+  const problems = [
+    ...[...new Set([obstacle, interruption])].filter((each) => each !== null),
+    ...storageProblems(input),
+    ...catalogProblems(input, isRunning),
+    ...snapshotProblems(input),
+    ...archiveProblems(input, isRunning),
+    ...pbmProblems(input, isRunning),
+  ].sort((a, b) => PROBLEM_CODES.indexOf(a.code) - PROBLEM_CODES.indexOf(b.code));
+  return [...problems.map((each) => withLastError(input, each)), readyCondition(input)];
+}
+
+/** A start that does not finish is often explained by a step that is being retried. */
+function withLastError({ state }: PlannerInput, problem: ProblemDraft): ProblemDraft {
+  const failure = state.retries.find(({ action }) => isBackupAction(action));
+  return failure !== undefined && reasonOf(problem) === 'Starting'
+    ? { ...problem, message: `${problem.message}; last error: ${failure.message}` }
+    : problem;
+}
+
+function readyCondition(input: PlannerInput): ConditionState {
+  const last = goodBackups(input).at(-1);
+  const message =
+    last === undefined
+      ? 'no backup has been taken yet'
+      : `the last good backup is ${last.name}, with data as of ${last.status.restoreTo}`;
+  return { type: 'BackupReady', status: 'True', reason: 'Configured', message };
+}
+
+function storageProblems(input: PlannerInput): readonly ProblemDraft[] {
+  const policy = input.desired.backup;
+  if (policy === undefined) return [];
+  const used = new Set([policy.storage, ...policy.schedules.flatMap(({ storage }) => storage ?? [])]);
+  const failures = [...used].flatMap((name): readonly ProblemDraft[] => {
+    const failure = storageObstacle(input, name);
+    if (failure?.code !== 'StorageNotMounted') return failure === null ? [] : [{ ...failure, subject: name }];
+    // The storage's own message about a missing marker has a command, so it becomes the remedy.
+    return [
+      {
+        code: name === policy.storage ? 'StorageNotMounted' : 'StorageMarkerMissing',
+        subject: name,
+        message: `no host sees the marker file of BackupStorage ${name}`,
+        remedies: [manual(failure.message)],
+      },
+    ];
+  });
+  const observed = [...(input.observed.backup?.storages.keys() ?? [])];
+  return [...observed.flatMap((name) => mountObstacle(input, name) ?? []), ...failures];
+}

@@ -1,0 +1,66 @@
+/** Why snapshots are refused, wait, fail to upload or stall writes. */
+
+import { editSpec, type Remedy } from '../../../../../model/remedies/remedy.ts';
+import { isTakingSnapshot } from '../../../core/activity/backup.ts';
+import { brief } from '../../../core/brief.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { type ProblemDraft, problem } from '../../../core/problems.ts';
+import { goodBackups, storageNameOf, timeOf, unfinishedBackups } from '../catalog/backups.ts';
+import { needsBase } from '../catalog/schedules.ts';
+import { isContinuous } from '../policy.ts';
+import { databaseObstacle } from '../queue.ts';
+import type { BackupRequest } from '../types.ts';
+import {
+  failingUpload,
+  isSnapshot,
+  outdatedAgent,
+  plannedStall,
+  SNAPSHOT_PATIENCE,
+  snapshotRefusal,
+  snapshotWait,
+  stallAdvice,
+} from './snapshots.ts';
+
+export function snapshotProblems(input: PlannerInput): readonly ProblemDraft[] {
+  const { storage: main = '', schedules = [] } = input.desired.backup ?? {};
+  const scheduled = schedules.filter(({ type }) => type === 'snapshot');
+  const queued = unfinishedBackups(input).find(isSnapshot);
+  const next = queued?.spec ?? scheduled[0];
+  const stall = next && plannedStall(input, next.storage ?? main);
+  return [
+    ...scheduled.flatMap(({ storage = main }) => [snapshotRefusal(input, storage), outdatedAgent(input)]),
+    failingUpload(input),
+    stall ? problem('SnapshotStallsWrites', `during a snapshot, ${stall}`) : null,
+    ...(queued === undefined ? [] : waitProblems(input, queued)),
+  ].filter((each) => each !== null);
+}
+
+/** A snapshot for which no member can be locked is a warning at first, and later makes BackupReady False. */
+function waitProblems(input: PlannerInput, backup: BackupRequest): readonly (ProblemDraft | null)[] {
+  if (isTakingSnapshot(input.state) || databaseObstacle(input) !== null) return [];
+  const storage = storageNameOf(input, backup);
+  const cause = snapshotWait(input, storage);
+  if (cause === null) return [];
+  // With a recovery window, only a snapshot starts a restorable range.
+  const isBase = isContinuous(input) && needsBase(input);
+  const lastGood = goodBackups(input).at(-1);
+  const isCovered = !isBase && timeOf(lastGood?.status.startedAt) > backup.createdAt;
+  const isOverdue = !isCovered && input.now - backup.createdAt >= SNAPSHOT_PATIENCE;
+  const advice = stallAdvice(input, storage);
+  const remedies: readonly Remedy[] = [
+    ...(advice === null ? [] : [editSpec(advice, 'spec.backup.maxWriteStall')]),
+    { action: 'CreateBackup', backupType: 'logical', description: 'take a logical backup' },
+  ];
+  const waiting = `snapshot ${backup.name} cannot start`;
+  const risk = isBase ? '; without it, new writes cannot be restored from the archive' : '';
+  return [
+    lastGood ? problem('SnapshotQueued', `${waiting}, and its status says why${risk}`, ...remedies) : null,
+    isOverdue
+      ? problem(
+          isBase ? 'BaseSnapshotWaiting' : 'SnapshotWaiting',
+          brief(`${waiting}: ${cause}`),
+          ...remedies.filter(({ action }) => !isBase || action !== 'CreateBackup'),
+        )
+      : null,
+  ];
+}
