@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 
 const source = stripTypeScriptTypes(readFileSync(new URL('./scripts/layers.ts', import.meta.url), 'utf8'));
-const { LAYERS, MODULES, PLANNER_UNIONS, PURE_FOLDERS } = await import(
+const { LAYERS, MODULES, PBM_IMPORTERS, PLANNER_UNIONS, PURE_FOLDERS } = await import(
   `data:text/javascript,${encodeURIComponent(source)}`
 );
 
@@ -48,6 +48,11 @@ const forbidden = [
     name: 'planner:unions-import-only-types',
     from: { path: unions },
     to: { path: planner, pathNot: core, dependencyTypesNot: ['type-only'] },
+  },
+  {
+    name: 'pbm-is-a-leaf',
+    from: product('^src/', '/pbm/', ...PBM_IMPORTERS.map((path) => `^src/${path}`)),
+    to: { path: '^src/.*/pbm/' },
   },
   // Includes type-only imports, because of tsPreCompilationDeps.
   { name: 'no-cycles', from: { path: '^src/' }, to: { circular: true } },

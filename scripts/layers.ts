@@ -66,7 +66,7 @@ export const MODULES: readonly Module[] = [
   },
   {
     name: 'backup',
-    purpose: "backup storages and their contents: PBM's files, the oplog, restic repositories",
+    purpose: 'backup storages, and the files that each backup method keeps on them',
     imports: ['base', 'model', 'protocol', 'net', 'system', 'install', 'driver'],
   },
   {
@@ -203,16 +203,18 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
   backup: [
     ['rawDocument.ts', 'BSON that is read and edited without conversion'],
     ['redact.ts', 'removes secrets from messages'],
-    ['pbmMetadata.ts', "PBM's records of backups and oplog chunks"],
-    ['existingPbm.ts', 'finds a PBM that Belay did not install'],
-    ['storage/', "directories, S3 and rclone, compression, PBM's file layout"],
-    ['restic/', 'repositories of snapshots'],
+    ['storage/', 'directories, S3 and rclone, listings and compression'],
     ['oplog/', 'reading a saved or live oplog, and what its entries mean'],
-    ['archive/', 'the oplog archive, and reading the saved oplog in either format'],
-    ['search/', 'finding drops and bursts in the saved oplog'],
     ['settings/', "a database's settings and catalog"],
-    ['replay/', 'correcting the oplog for a restore, and checking the result'],
-    ['stored/', 'listing, verifying and deleting backups'],
+    ['replay/', 'checking restored data against the replayed oplog'],
+    ['method.ts', 'what a backup method keeps on a storage'],
+    ['snapshots/', 'restic repositories'],
+    ['archive/', 'the oplog archive'],
+    ['pbm/', "PBM's backups and oplog chunks, and correcting them for a restore"],
+    ['methods.ts', 'the list of methods'],
+    ['effectiveSettings.ts', 'the settings that an adoption carries over'],
+    ['search/', 'finding drops and bursts in the saved oplog'],
+    ['stored/', 'the storage commands: checking, listing and deleting'],
   ],
   server: [
     ['core/', 'clock, addresses, readiness, internal records, requests to agents'],
@@ -263,7 +265,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['core/database/', 'connections to a member, and its observation'],
     ['core/host/', 'inventory, volumes, executables and facts of the host'],
     ['core/config/', '`mongod.conf` and its checks'],
-    ['jobs/', 'job store and runner, the backup queue, budgets, the temporary mongod'],
+    ['jobs/', 'job store and runner, budgets, the temporary mongod'],
     ['features/routes/', 'public routes'],
     ['features/hostOperations/', 'creating, changing and deleting services and volumes'],
     ['features/commands/', 'commands on replica sets, shards and users'],
@@ -272,12 +274,17 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/profiler/', "borrowing and restoring a member's profiler"],
     ['features/settings/', 'changes without restarts'],
     ['features/databaseSettings/', 'the settings that a backup records and a restore sets'],
-    ['features/snapshot/', 'taking snapshots'],
-    ['features/archive/', 'archiving the oplog'],
+    ['features/backup/queue/', 'the journalled jobs of all backup methods'],
+    ['features/backup/cluster.ts', "connections to the database's primaries"],
+    ['features/backup/method.ts', 'what a backup method does beside a member'],
+    ['features/backup/session.ts', 'drives the methods and the queue'],
+    ['features/backup/snapshots/', 'taking snapshots'],
+    ['features/backup/archive/', 'archiving the oplog'],
+    ['features/backup/pbm/', 'pbm-agent, its backups and restores, and its oplog chunks'],
+    ['features/backup/methods.ts', 'the list of methods'],
     ['features/snapshotRestore/', 'restoring a snapshot, or one collection of it'],
     ['features/seeding/', 'filling a new member from a snapshot'],
     ['features/rehearsal/', 'sampling commands and running them on a copy'],
-    ['features/pbm/', 'pbm-agent, its backups and restores, and the saved oplog'],
     ['features/external/', 'replica sets under adoption'],
     ['member/', 'composes the features for one member; the table of commands'],
     ['agent.ts', 'composes the members of a host'],
@@ -332,6 +339,18 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
 
 /** The only exception: these assemble `State` and `Step`, so they may import types from each feature's `types.ts`. */
 export const PLANNER_UNIONS: readonly string[] = ['core/types.ts', 'core/decisions.ts'];
+
+/** PBM is a leaf. A folder named `pbm` is imported only from another such folder, and from these lists and adapters. */
+export const PBM_IMPORTERS: readonly string[] = [
+  'protocol/backups.ts',
+  'protocol/wireNames.ts',
+  'install/backupTools.ts',
+  'backup/methods.ts',
+  'agent/features/backup/methods.ts',
+  'server/objects/objects.ts',
+  'cli/features/install/commands.ts',
+  'mongodb/',
+];
 
 /** Folders that must stay pure. Keep tsconfig.pure.json in step. */
 export const PURE_FOLDERS: readonly string[] = [

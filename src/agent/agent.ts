@@ -13,13 +13,13 @@ import {
   connectAgent,
   FenceGate,
 } from '../channel/index.ts';
+import type { BackupInstallers } from '../install/backupTools.ts';
 import { type Installer, UNUSABLE_FIX } from '../install/installer.ts';
-import { obtainPbm, type PbmBuild } from '../install/pbm/installer.ts';
 import { useRclone } from '../install/rclone.ts';
 import { obtainRestic, type ResticBuild } from '../install/restic.ts';
 import { UNKNOWN_ICU } from '../model/mongodb/collation.ts';
 import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
-import { FEATURES, type Feature } from '../protocol/features.ts';
+import { FEATURES, type Feature, featureFields } from '../protocol/features.ts';
 import { systemClock } from '../system/clock.ts';
 import { takeLock } from '../system/lock.ts';
 import { keepReserve } from '../system/reserve.ts';
@@ -67,11 +67,8 @@ export interface AgentOptions {
   readonly binDir?: string | null;
   /** Installs missing versions; the agent closes it. Without one, the installation cache is not used either. */
   readonly installer?: Installer | null;
-  /** The agent closes it. Absent for the simulator, which has no backups. */
-  readonly pbmInstaller?: Installer | null;
-  /** Without it, snapshots are not supported. */
-  readonly resticInstaller?: Installer | null;
-  readonly rcloneInstaller?: Installer | null;
+  /** The agent closes them. Absent for the simulator, which has no backups. */
+  readonly backupInstallers?: BackupInstallers | undefined;
   /** Addresses members listen on when their config says "all"; absent: really all. */
   readonly bindIp?: readonly string[];
   /** Absent: this host opens no public routes. */
@@ -159,8 +156,7 @@ class Agent implements LocalAgent {
     this.#release = takeLock(this.#layout.lock);
     this.#inventory = new Inventory(this.#layout, options.name);
     this.#executables = openExecutables(options.binDir ?? null, undefined, options.installer?.directories);
-    if (options.rcloneInstaller)
-      useRclone(options.rcloneInstaller, [options.binDir, process.env['PATH']].join(delimiter));
+    if (options.backupInstallers?.rclone) useRclone(options.backupInstallers.rclone, this.#searchPath);
     this.#routes = new Routes({
       settings: options.public,
       layout: this.#layout,
@@ -343,7 +339,7 @@ class Agent implements LocalAgent {
         ...this.#executables,
         find: (product, version) => this.#findOrRestore(product, version, icu()),
       },
-      installPbm: (mongodVersion, progress) => this.#installPbm(mongodVersion, progress),
+      backupTools: { installers: this.#options.backupInstallers, searchPath: this.#searchPath },
       installMongod: (version) =>
         this.#install({ product: 'mongod', version, icu: icu() }).then(() =>
           this.#executables.find('mongod', version),
@@ -396,25 +392,20 @@ class Agent implements LocalAgent {
     this.#log.info('installed', { version, directory });
   }
 
-  async #installPbm(mongodVersion: string, progress: (message: string) => void): Promise<PbmBuild> {
-    const { pbmInstaller, binDir } = this.#options;
-    if (!pbmInstaller)
-      throw new BelayError('Unsupported', 'backups need real MongoDB, and this host runs the simulator');
-    return obtainPbm(pbmInstaller, [binDir, process.env['PATH']].join(delimiter), mongodVersion, progress);
+  get #searchPath(): string {
+    return [this.#options.binDir, process.env['PATH']].join(delimiter);
   }
 
   get #features(): readonly Feature[] {
-    const { pbmInstaller, resticInstaller } = this.#options;
-    return FEATURES.filter(
-      (feature) => (feature !== 'backups' || pbmInstaller) && (feature !== 'snapshots' || resticInstaller),
-    );
+    if (this.#options.backupInstallers) return FEATURES;
+    return FEATURES.filter((feature) => feature !== 'backups' && feature !== 'snapshots');
   }
 
   async #restic(): Promise<ResticBuild> {
-    const { resticInstaller, binDir } = this.#options;
-    if (!resticInstaller)
+    const { backupInstallers } = this.#options;
+    if (!backupInstallers)
       throw new BelayError('Unsupported', 'snapshots need real MongoDB, and this host runs the simulator');
-    const build = await obtainRestic(resticInstaller, [binDir, process.env['PATH']].join(delimiter));
+    const build = await obtainRestic(backupInstallers.restic, this.#searchPath);
     if (build.version !== this.#resticVersion) {
       this.#resticVersion = build.version;
       this.#refreshHost();
@@ -495,11 +486,7 @@ class Agent implements LocalAgent {
     const host: HostFacts = {
       ...read,
       ...builds,
-      features: this.#features,
-      // For a control plane that does not read `features`.
-      backups: this.#options.pbmInstaller ? 'supported' : 'simulated',
-      confinesPbm: true,
-      snapshots: Boolean(this.#options.resticInstaller),
+      ...featureFields(this.#features),
       ...(this.#resticVersion && { resticVersion: this.#resticVersion }),
       unusable: unusable.map(([version]) => version),
       warnings: [
@@ -531,9 +518,7 @@ class Agent implements LocalAgent {
     this.#disconnect();
     this.#tunnels.close();
     await this.#options.installer?.close();
-    await this.#options.pbmInstaller?.close();
-    await this.#options.resticInstaller?.close();
-    await this.#options.rcloneInstaller?.close();
+    for (const installer of Object.values(this.#options.backupInstallers ?? {})) await installer.close();
     const members = [...this.#members.values()];
     if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
     await Promise.all(members.map((member) => member.close()));

@@ -14,7 +14,7 @@ import {
   OPLOG_SIZE,
 } from '../model/mongodb/serverOptions.ts';
 import type { EffectiveSettings, OptionValue } from '../protocol/effectiveSettings.ts';
-import { readExistingPbm } from './pbm/existing.ts';
+import { readExistingBackups } from './methods.ts';
 import { clusterSettingsOf, describeValue, normalised, readClusterDocuments } from './settings/cluster.ts';
 import { ask, type OptionsInEffect, readOptions, recordedValue } from './settings/options.ts';
 
@@ -63,7 +63,7 @@ export async function readEffectiveSettings(client: MongoClient): Promise<Effect
     { count: 'system.preimages', readConcern: { level: 'local' } },
     'config',
   );
-  const pbm = await readExistingPbm(client);
+  const existingBackups = await readExistingBackups(client);
   return {
     options: recorded(options),
     parameters: recorded(withoutKnownDefault(inEffect, series).filter(([name]) => !options.has(name))),
@@ -75,7 +75,7 @@ export async function readEffectiveSettings(client: MongoClient): Promise<Effect
       .sort()
       .slice(0, LISTED_NAMES),
     hasPreImages: preImages['n'] > 0,
-    ...(pbm && { pbm }),
+    ...existingBackups,
   };
 }
 

@@ -1,4 +1,4 @@
-/** Requests to outside services. They choose a proxy by the rules of Go's HTTP client, so that they take PBM's route. */
+/** Requests to outside services. They choose a proxy by the rules of Go's HTTP client, so that they take the same route as the backup tools. */
 import { BlockList, isIP } from 'node:net';
 import type { Dispatcher } from 'undici';
 

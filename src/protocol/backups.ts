@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { archiveFacts, archiveGoal } from './archive.ts';
 import { BACKUP_STATES, backupInfo } from './backupInfo.ts';
-import { pbmCommands } from './pbm/commands.ts';
+import { type ExistingPbm, pbmCommands } from './pbm/commands.ts';
 import { pbmFactsFields, pbmGoalFields, pbmJobs } from './pbm/contract.ts';
 import { clusterSettings } from './recordedSettings.ts';
 import { flag, list, number, object, text, type UnionOf, union } from './schema.ts';
@@ -49,6 +49,17 @@ export const isBackupCommand = (command: { readonly kind: string }): command is 
 
 /** The commands with which a method changes its own collections in the database. */
 export const backupDatabaseCommands = pbmCommands;
+export type BackupDatabaseCommand = UnionOf<typeof backupDatabaseCommands>;
+/** The one that also runs on a member of an external replica set. */
+export type ExternalBackupCommand = Extract<BackupDatabaseCommand, { readonly kind: 'returnPbm' }>;
+
+/** The backup tools that an adopted replica set had before Belay. */
+export interface ExistingBackups {
+  readonly pbm?: ExistingPbm;
+}
+
+/** The `appName` of each backup tool that connects to a member. */
+export const BACKUP_APPS: readonly string[] = ['pbm', 'pbm-agent', 'pbm-physical-restore'];
 
 const backupJobReport = object({
   id: text,
@@ -81,7 +92,7 @@ export const backupFacts = object({
   unmounted: list(text).exactOptional(),
   /** This member's latest jobs, oldest first. */
   requests: list(backupJobReport),
-  /** A collection is being resharded or moved. The config servers' primary reports it here if it has no `inventory`. */
+  /** A collection is being resharded or moved. The config servers' primary reports it. Agents before 0.5.0 omit it if they have an `inventory`. */
   resharding: flag.exactOptional(),
   archive: archiveFacts.exactOptional(),
   previousArchive: archiveFacts.exactOptional(),

@@ -1,9 +1,11 @@
 /** The settings in effect on a member of an adopted replica set. No value is a secret. */
+
 import type { Bytes } from '../base/units.ts';
+import type { ExistingBackups } from './backups.ts';
 
 export type OptionValue = string | number | boolean | readonly string[];
 
-export interface EffectiveSettings {
+export interface EffectiveSettings extends ExistingBackups {
   /** By dotted name, the options of a configuration file that would give these values. Options that Belay manages are left out. */
   readonly options: Readonly<Record<string, OptionValue>>;
   /** The run-time parameters whose default is unknown, so that only another member shows whether they were changed. */
@@ -16,14 +18,4 @@ export interface EffectiveSettings {
   /** Collections that users have created in `local`. */
   readonly localCollections: readonly string[];
   readonly hasPreImages: boolean;
-  readonly pbm?: ExistingPbm;
-}
-
-/** A configuration of Percona Backup for MongoDB in the replica set. */
-export interface ExistingPbm {
-  /** A path, or a bucket and prefix. */
-  readonly storage: string;
-  readonly pitr: boolean;
-  /** `host:port` of the members that have a pbm-agent. */
-  readonly agents: readonly string[];
 }

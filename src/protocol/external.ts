@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { AuthMode, TlsMode } from '../model/kinds/security.ts';
 import type { CollationUse } from '../model/mongodb/collation.ts';
+import type { ExternalBackupCommand } from './backups.ts';
 import { type Client, type DirectClient, MOST_CLIENTS } from './clients.ts';
 import type { EffectiveSettings } from './effectiveSettings.ts';
 import { databaseFacts } from './facts.ts';
@@ -76,10 +77,12 @@ export interface ExternalClient extends Client {
   readonly connected: boolean;
 }
 
-type Supported = Extract<
-  DatabaseCommand,
-  { readonly kind: 'reconfig' | 'stepDown' | 'reconcileUsers' | 'setDefaultConcerns' | 'returnPbm' }
->;
+type Supported =
+  | ExternalBackupCommand
+  | Extract<
+      DatabaseCommand,
+      { readonly kind: 'reconfig' | 'stepDown' | 'reconcileUsers' | 'setDefaultConcerns' }
+    >;
 
 export const externalCommand = object({
   host: text,

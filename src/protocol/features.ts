@@ -82,6 +82,16 @@ export const FEATURES = [
 
 export type Feature = (typeof FEATURES)[number];
 
+/** The fields in which a host reports its features. All but the list are for a control plane that does not read it. */
+export const featureFields = (
+  features: readonly Feature[],
+): Pick<HostFacts, 'features' | 'backups' | 'confinesPbm' | 'snapshots'> => ({
+  features,
+  backups: features.includes('backups') ? 'supported' : 'simulated',
+  confinesPbm: true,
+  snapshots: features.includes('snapshots'),
+});
+
 type Report = Partial<HostFacts & MemberFacts>;
 
 /** Two generations of agents, each recognised by a field of its host reports and one of its member reports. */

@@ -88,7 +88,7 @@ const jobFields = {
 };
 
 const recoveryJob = union('kind', {
-  /** Creates a data directory that is set aside under this number. It has the snapshot's users, and no PBM collections. */
+  /** Creates a data directory that is set aside under this number. It has the snapshot's users, and none of the source's backup state. */
   directory: { ...jobFields, directory: z.int().min(1), seed: replicaSetSeed },
   /** Creates such a directory for a member that is about to join the snapshot's replica set. Addresses are `host:port`. */
   seed: {

@@ -49,7 +49,7 @@ const methodFields = {
   stalledWrites: flag.exactOptional(),
 };
 
-/** `storage` is the database's own directory, as for PBM. */
+/** `storage` is the database's own directory. */
 const snapshotRepository = object({ storage, password: secretText });
 export type SnapshotRepository = z.output<typeof snapshotRepository>;
 
@@ -64,7 +64,7 @@ const snapshotSource = object({
   /** The non-default options that determine the format of the data files. */
   fileLayout: record(text),
   origin: backupOrigin.exactOptional(),
-  /** The oplog archive continues the snapshot, instead of PBM's chunks. */
+  /** The oplog archive continues the snapshot, instead of oplog chunks. */
   continuous: flag.exactOptional(),
 });
 export type SnapshotSource = z.output<typeof snapshotSource>;

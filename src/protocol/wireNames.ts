@@ -14,6 +14,10 @@ const WIRE_KINDS: Readonly<Record<BackupCommand['kind'], string>> = {
 };
 const KINDS = new Map(Object.entries(WIRE_KINDS).map(([kind, wireKind]) => [wireKind, kind]));
 
+/** The codes with which an agent refuses a backup command. */
+export const BACKUPS_NOT_ENABLED = 'PbmNotEnabled';
+export const STALE_BACKUP_GOAL = 'StalePbmGoal';
+
 const hasField = <Name extends string>(value: unknown, name: Name): value is Record<Name, unknown> =>
   typeof value === 'object' && value !== null && name in value;
 

@@ -76,8 +76,10 @@ export class PodSite {
       binDir: MONGODB_DIR,
       bindIp: [hostname],
       ...(this.backupEnvironment && {
-        pbmInstaller: pbmInstaller({ installSources: 'none' }, this.backupEnvironment),
-        resticInstaller: resticInstaller({ installSources: 'none' }, this.backupEnvironment),
+        backupInstallers: {
+          pbm: pbmInstaller({ installSources: 'none' }, this.backupEnvironment),
+          restic: resticInstaller({ installSources: 'none' }, this.backupEnvironment),
+        },
       }),
       log,
     });

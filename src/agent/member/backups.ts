@@ -1,213 +1,140 @@
-/** Composes a member's backup queue, snapshots, oplog archive and PBM. A member that never had a goal has no files, timers or facts. */
+/** A member's backups: its goal on disk, and the commands that change it. Without a goal it has no files, timers or facts. */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { asBelayError } from '../../base/error.ts';
 import { decode, reveal } from '../../channel/wire.ts';
-import type { BackupCommand, BackupFacts, BackupGoal, BackupJob } from '../../protocol/backups.ts';
-import { backupGoal } from '../../protocol/backups.ts';
+import { type BackupCommand, type BackupFacts, type BackupGoal, backupGoal } from '../../protocol/backups.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
+import { BACKUPS_NOT_ENABLED, STALE_BACKUP_GOAL } from '../../protocol/wireNames.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../core/database/commandContext.ts';
-import type { MemberStop } from '../features/backup/archive/lastWrites.ts';
-import { MemberArchive } from '../features/backup/archive/memberArchive.ts';
-import { KeptConfig } from '../features/backup/pbm/keptConfig.ts';
-import { runPbmJob } from '../features/backup/pbm/run.ts';
-import { Sidecar, type SidecarOptions } from '../features/backup/pbm/sidecar.ts';
-import { BackupQueue, type JobResult, type QueuedJob } from '../features/backup/queue/queue.ts';
-import { DataClone } from '../features/backup/snapshots/clone.ts';
-import { completeSnapshot } from '../features/backup/snapshots/complete.ts';
-import type { SnapshotMember } from '../features/backup/snapshots/context.ts';
-import { FsyncLock } from '../features/backup/snapshots/fsyncLock.ts';
-import { takeSnapshot } from '../features/backup/snapshots/take.ts';
+import type { BackupMember, BackupMethod, MemberStop } from '../features/backup/method.ts';
+import { backupMethods } from '../features/backup/methods.ts';
+import { BackupSession, JOBS_DIRECTORY } from '../features/backup/session.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
-
-interface Options
-  extends SidecarOptions,
-    Pick<SnapshotMember, 'pid' | 'dataPath' | 'restic' | 'redirectSecondaries' | 'endSampling'> {
-  /** A snapshot has released its `fsyncLock`. */
-  readonly unlocked: () => void;
-  /** A physical restore has ended, so mongod may start. */
-  readonly released: () => void;
-}
 
 const refuse = (codeName: string, message: string): CommandOutcome =>
   refusedHere(codeName, message, 'transient');
 
 export class MemberBackups {
-  readonly #options: Options;
-  readonly #path: string;
-  readonly #lock: FsyncLock;
-  readonly #clone: DataClone;
-  readonly #archive: MemberArchive;
-  readonly #keptConfig: KeptConfig;
-  #puttingBack: { readonly abort: AbortController; readonly ended: Promise<void> } | null = null;
+  readonly #member: BackupMember;
+  readonly #goalPath: string;
+  readonly #methods: readonly BackupMethod[];
   #goal: BackupGoal | null = null;
-  #sidecar: Sidecar | null = null;
+  #session: BackupSession | null = null;
+  #reported: BackupFacts | undefined;
   #closed = false;
   #resetting = false;
 
-  constructor(options: Options) {
-    this.#options = options;
-    this.#path = join(options.directory, 'goal.json');
-    this.#lock = new FsyncLock({ ...options, path: join(options.directory, 'fsync-lock') });
-    this.#keptConfig = new KeptConfig(options.directory);
-    this.#archive = new MemberArchive(options);
-    this.#clone = new DataClone(options.dataPath);
+  constructor(member: BackupMember) {
+    const changed = (): void => {
+      const facts = this.#session?.facts;
+      if (isDeepStrictEqual(facts, this.#reported)) return;
+      this.#reported = facts;
+      member.changed();
+    };
+    this.#member = { ...member, changed };
+    this.#goalPath = join(member.directory, 'goal.json');
+    this.#methods = backupMethods(this.#member);
   }
 
-  /** Damaged PBM files do not keep mongod from starting. */
+  /** Loads the goal. Damaged files do not keep mongod from starting. */
   open(): void {
-    void this.#lock.release();
-    void this.#discardClone();
-    if (!existsSync(this.#path)) return;
+    for (const method of this.#methods) method.open?.();
+    if (!existsSync(this.#goalPath)) return;
     try {
-      this.#follow(decode(backupGoal, readJson(this.#path), 'goal'));
+      this.#follow(decode(backupGoal, readJson(this.#goalPath), 'goal'));
     } catch (error) {
-      this.#options.log.error('cannot load the PBM state', {
-        directory: this.#options.directory,
-        error: asBelayError(error).message,
-      });
+      const { log, directory } = this.#member;
+      log.error('cannot load the backup state', { directory, error: asBelayError(error).message });
     }
   }
 
   get facts(): { readonly backup?: BackupFacts } {
-    return this.#sidecar === null ? {} : { backup: { ...this.#sidecar.facts, ...this.#archive.facts } };
+    return this.#session === null ? {} : { backup: this.#session.facts };
   }
 
   redact(text: string): string {
-    return this.#sidecar?.redact(text) ?? text;
+    return this.#session?.queue.redactor.text(text) ?? text;
   }
 
-  get ownsMongod(): boolean {
-    return this.#goal?.physicalRestore === true || this.#puttingBack !== null;
+  /** Why mongod must not be started now. */
+  get mongodHeldBecause(): string | undefined {
+    return this.#methods.map((method) => method.mongodHeldBecause).find(Boolean);
   }
 
   run(command: BackupCommand): CommandOutcome {
     if (this.#closed) return refuse('ServiceNotFound', 'the member is being removed');
-    if (this.#resetting) return refuse('PbmNotEnabled', 'the member is switching its data directory');
+    if (this.#resetting) return refuse(BACKUPS_NOT_ENABLED, 'the member is switching its data directory');
+    const queue = this.#session?.queue;
     if (command.kind === 'setBackupGoal') {
       const { goal } = command;
       if (this.#goal !== null && goal.version < this.#goal.version)
-        return refuse('StalePbmGoal', `PBM goal ${goal.version} is older than ${this.#goal.version}`);
-      makeFolder(this.#options.directory);
-      writeJson(this.#path, reveal(goal), PRIVATE);
+        return refuse(STALE_BACKUP_GOAL, `backup goal ${goal.version} is older than ${this.#goal.version}`);
+      makeFolder(this.#member.directory);
+      writeJson(this.#goalPath, reveal(goal), PRIVATE);
       this.#follow(goal);
-    } else if (this.#sidecar && command.kind === 'cancelBackupJob')
-      this.#sidecar.queue.cancel(command.requestId);
-    else if (this.#sidecar && command.kind === 'allowSnapshotLock')
-      this.#sidecar.queue.allowLock(command.requestId);
-    else if (this.#sidecar && command.kind === 'startBackupJob' && this.#goal?.run)
-      this.#sidecar.queue.add(command.requestId, command.job);
-    else return refuse('PbmNotEnabled', 'PBM is not enabled on this member');
-    this.#sidecar?.wake();
-    this.#options.changed();
+    } else if (queue && command.kind === 'cancelBackupJob') queue.cancel(command.requestId);
+    else if (queue && command.kind === 'allowSnapshotLock') queue.allowLock(command.requestId);
+    else if (queue && command.kind === 'startBackupJob' && this.#goal?.run)
+      queue.add(command.requestId, command.job);
+    else return refuse(BACKUPS_NOT_ENABLED, 'backups are not enabled on this member');
+    this.wake();
+    this.#member.changed();
     return done();
   }
 
   wake(): void {
-    this.#sidecar?.wake();
+    this.#session?.wake();
   }
 
+  /** The methods get the goal even if no session can start, because it may require that mongod stays stopped. */
   #follow(goal: BackupGoal): void {
-    const owned = this.ownsMongod;
     this.#goal = goal;
-    if (!this.ownsMongod && this.#keptConfig.exists) {
-      const abort = new AbortController();
-      this.#puttingBack = { abort, ended: this.#putConfigBack(abort.signal) };
+    for (const method of this.#methods) method.follow?.(goal);
+    if (this.#session === null) {
+      this.#session = new BackupSession(this.#member, this.#methods, goal);
+      this.wake();
     }
-    if (owned && !this.ownsMongod) this.#options.released();
-    this.#sidecar ??= this.#openSidecar(goal);
-    this.#sidecar.setGoal(goal);
-    this.#archive.follow(goal);
+    this.#session.follow(goal);
   }
 
-  #openSidecar(goal: BackupGoal): Sidecar {
-    const queue = new BackupQueue({
-      directory: join(this.#options.directory, 'requests'),
-      // The inventory is read first, so that it is reported together with the result.
-      execute: (context, job) => this.#execute(context, job, sidecar).finally(() => sidecar.refresh()),
-      changed: () => sidecar.report(),
-    });
-    const sidecar: Sidecar = new Sidecar(this.#options, goal, queue);
-    return sidecar;
+  async beforeMongodStops(stop: MemberStop): Promise<void> {
+    for (const method of this.#methods) await method.beforeMongodStops?.(stop);
   }
 
-  #execute(context: QueuedJob, job: BackupJob, { tools }: Sidecar): Promise<JobResult> {
-    const workDirectory = join(this.#options.directory, 'restic');
-    const member = { ...this.#options, lock: this.#lock, clone: this.#clone, workDirectory };
-    if (job.kind === 'snapshot') return takeSnapshot({ ...context, member }, job);
-    if (job.kind !== 'completeSnapshot') return runPbmJob({ ...context, ...tools, member }, job);
-    const cluster = {
-      shards: () => tools.collections.shards(),
-      isResharding: () => tools.collections.isResharding(),
-      withPrimary: tools.access.withClusterPrimary,
-    };
-    return completeSnapshot({ ...context, ...cluster, member }, job);
+  async #stopMethods(): Promise<void> {
+    await this.#session?.end();
+    await Promise.all(this.#methods.map((method) => method.stop?.(this.#session)));
   }
 
-  /** After a failure, the restore still sets the replica set's settings with a command. */
-  async #putConfigBack(signal: AbortSignal): Promise<void> {
-    const { config, database, mongod, dataPath, log, released } = this.#options;
-    try {
-      const [executable, member] = [await mongod(), config()];
-      if (member !== null && database()?.kind !== 'reachable')
-        await this.#keptConfig.putBack(member, executable, dataPath(), signal).finally(() => {
-          if (!signal.aborted) this.#keptConfig.discard();
-        });
-      else this.#keptConfig.discard();
-    } catch (error) {
-      log.warn('cannot put the replica set configuration back', { error: asBelayError(error).message });
-    }
-    this.#puttingBack = null;
-    if (!signal.aborted) released();
-  }
-
-  async #stopProcesses(): Promise<void> {
-    this.#puttingBack?.abort.abort();
-    await this.#puttingBack?.ended;
-    await this.#sidecar?.stop();
-    await this.#discardClone();
-  }
-
-  /** Stops pbm-agent and forgets its goal and jobs, which belong to the data that is being set aside. */
+  /** Stops the methods and forgets the goal and the jobs, which belong to the data that is being set aside. */
   async reset(): Promise<void> {
     this.#resetting = true;
     try {
-      this.#archive.close();
-      await this.#stopProcesses();
-      this.#keptConfig.discard();
-      this.#sidecar = null;
+      await this.#stopMethods();
+      this.#session = null;
       this.#goal = null;
-      for (const path of [this.#path, join(this.#options.directory, 'requests')])
+      this.#reported = undefined;
+      for (const method of this.#methods) method.forget?.();
+      for (const path of [this.#goalPath, join(this.#member.directory, JOBS_DIRECTORY)])
         rmSync(path, { recursive: true, force: true });
     } finally {
       this.#resetting = false;
     }
   }
 
-  /** Ends the writes of a member with an archive, and uploads the last ones. */
-  archiveLastWrites(stop: MemberStop): Promise<void> {
-    return this.#archive.beforeStop(stop);
-  }
-
   /** The archive continues until `close`, because mongod is still running. */
   async stop(): Promise<void> {
     this.#closed = true;
-    await this.#stopProcesses();
-  }
-
-  #discardClone(): Promise<void> {
-    return this.#clone.discard().catch((error: unknown) => {
-      this.#options.log.warn("cannot delete a snapshot's clone", { error: asBelayError(error).message });
-    });
+    await this.#stopMethods();
   }
 
   /** Resolves when a member that a snapshot had locked is unlocked, or does not answer. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#closed = true;
-    this.#archive.close();
-    this.#puttingBack?.abort.abort();
-    this.#sidecar?.close();
-    return this.#lock.close();
+    void this.#session?.end();
+    await Promise.all(this.#methods.map((method) => method.close()));
   }
 }

@@ -32,7 +32,7 @@ interface Parts {
   readonly clock: Clock;
   readonly clients: ClientPool;
   readonly observer: Observer;
-  readonly pbm: MemberBackups;
+  readonly backups: MemberBackups;
   readonly recoveries: Recoveries;
   readonly data: MemberData;
   readonly settings: MemberSettings;
@@ -63,8 +63,8 @@ export class MemberCommands {
 
   /** Database commands run one after the other. A repeated step runs again only if it did not succeed. */
   run(command: MemberCommand, options: RunOptions): Promise<CommandOutcome> {
-    const { pbm, recoveries, data, settings, observer, config, changed } = this.#parts;
-    if (isBackupCommand(command)) return Promise.resolve(pbm.run(command));
+    const { backups, recoveries, data, settings, observer, config, changed } = this.#parts;
+    if (isBackupCommand(command)) return Promise.resolve(backups.run(command));
     if (isRecoveryCommand(command)) return recoveries.run(command);
     if (isRepairCommand(command)) return this.#repair(command, options);
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);

@@ -62,7 +62,7 @@ export class MemberData {
     return (config?.data?.epoch ?? 0) > this.facts.epoch;
   }
 
-  /** Call before every start, with mongod stopped, and before a switch also pbm-agent. */
+  /** Call before every start, with mongod stopped, and before a switch also the backup methods. */
   async prepare(config: MemberGoalConfig, mongod: string): Promise<void> {
     const { inventory, clock } = this.#options;
     const [service, goal] = [this.#service, config.data];
@@ -134,7 +134,7 @@ export class MemberData {
   }
 }
 
-/** A physical restore runs its own mongod on the data directory, and that process outlives pbm-agent. */
+/** A physical restore runs its own mongod on the data directory, and that process outlives the restore's sidecar. */
 async function killLockHolder(dataPath: string): Promise<void> {
   const pid = Number(readText(join(dataPath, 'mongod.lock')));
   const holder = pid > 0 && commandLine(pid).includes(dataPath) ? identify(pid) : null;

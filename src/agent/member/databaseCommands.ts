@@ -5,7 +5,7 @@ import type { Millis } from '../../base/units.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
 import { type CommandContext, tryLogin } from '../core/database/commandContext.ts';
 import { mayHaveHappened, refusal } from '../core/database/mongo.ts';
-import { claimPbm, returnPbm } from '../features/backup/pbm/existing.ts';
+import { runBackupDatabaseCommand } from '../features/backup/methods.ts';
 import { rotateCertificates } from '../features/commands/certificates.ts';
 import { checkData } from '../features/commands/checkData.ts';
 import { initiate } from '../features/commands/initiate.ts';
@@ -14,7 +14,6 @@ import { resizeOplog } from '../features/commands/oplog.ts';
 import { reopenReplicaSet } from '../features/commands/reopen.ts';
 import {
   checkSelection,
-  clearPbmConfig,
   dropData,
   dropIndexes,
   resetUsers,
@@ -124,12 +123,6 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return resetUsers(context, command);
     case 'reopenReplicaSet':
       return reopenReplicaSet(context, command);
-    case 'clearPbmConfig':
-      return clearPbmConfig(context, command);
-    case 'claimPbm':
-      return claimPbm(context, command);
-    case 'returnPbm':
-      return returnPbm(context, command);
     case 'setFcv':
       return setFcv(context, command);
     case 'stepDown':
@@ -144,5 +137,7 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return changeShard(context, command);
     case 'setBalancer':
       return setBalancer(context, command);
+    default:
+      return runBackupDatabaseCommand(context, command);
   }
 }

@@ -29,7 +29,8 @@ import { localProcess } from '../core/process/localProcess.ts';
 import { rotateLog } from '../core/process/logRotation.ts';
 import { type Goal, type RunPlan, Supervisor } from '../core/process/supervisor.ts';
 import { WorkWatch } from '../core/process/workWatch.ts';
-import type { PbmProcessOptions } from '../features/backup/pbm/process.ts';
+import type { BackupMember } from '../features/backup/method.ts';
+import { BACKUP_DIRECTORY } from '../features/backup/methods.ts';
 import { refuseIfPrimary } from '../features/commands/localRefusals.ts';
 import { Diagnostics } from '../features/monitor/diagnostics.ts';
 import { Sampler } from '../features/monitor/sampler.ts';
@@ -52,7 +53,7 @@ export interface MemberOptions {
   readonly paths: ServicePaths;
   readonly inventory: Inventory;
   readonly executables: Executables;
-  readonly installPbm: PbmProcessOptions['install'];
+  readonly backupTools: Pick<BackupMember, 'installers' | 'searchPath'>;
   /** Installs this version if it is missing, and returns the path of its mongod. */
   readonly installMongod: (version: string) => Promise<string>;
   readonly restic: () => Promise<ResticBuild>;
@@ -77,7 +78,7 @@ export class Member {
   readonly #observer: Observer;
   readonly #clients: ClientPool;
   readonly #firstElection: FirstElection;
-  readonly #pbm: MemberBackups;
+  readonly #backups: MemberBackups;
   readonly #data: MemberData;
   readonly #settings: MemberSettings;
   readonly #expiry: MemberExpiry;
@@ -118,8 +119,8 @@ export class Member {
       paths,
       config: () => this.#config,
       ownsPort: (config) => this.#ownsPort(config),
-      // pbm-agent must be seen restarting before the step ends, or a job could be sent to the old process.
-      beforeRotation: () => this.#pbm.wake(),
+      // A backup sidecar must be seen restarting before the step ends, or a job could be sent to the old process.
+      beforeRotation: () => this.#backups.wake(),
       rotated: () => this.#supervisor.tookCertificates(),
       changed: () => this.#report(),
     });
@@ -141,7 +142,7 @@ export class Member {
       extendsShutdown: () => this.shutdownTimeoutMillis === undefined && this.#work.facts !== undefined,
       beforeShutdown: () =>
         this.#config?.product === 'mongod' && this.#observer.client !== null
-          ? this.diagnostics.beforeShutdown().then(() => this.#archiveLastWrites())
+          ? this.diagnostics.beforeShutdown().then(() => this.#beforeMongodStops())
           : undefined,
       beforeRestart: () => this.#shutDownOutgoing() ?? this.redirectSecondaries(),
       beforeStop: async () => this.#shutDownOutgoing(),
@@ -166,13 +167,13 @@ export class Member {
       changed: () => this.#report(),
     });
     const dataPath = (): string => options.inventory.dataPath(this.#record?.volumeId ?? '');
-    this.#pbm = new MemberBackups({
+    this.#backups = new MemberBackups({
       endSampling: () =>
         removeSamples(this.#config, { log: paths.log, dataPath: dataPath() }).catch((failure) =>
           log.warn('cannot check the data files for samples of a rehearsal', { error: String(failure) }),
         ),
-      directory: `${paths.folder}/pbm`,
-      install: options.installPbm,
+      directory: `${paths.folder}/${BACKUP_DIRECTORY}`,
+      ...options.backupTools,
       mongod: () => options.executables.find('mongod', this.#record?.version ?? ''),
       pid: () => this.pid,
       mongodVersion: () => this.#supervisor.version,
@@ -239,7 +240,7 @@ export class Member {
       clock,
       clients: this.#clients,
       observer: this.#observer,
-      pbm: this.#pbm,
+      backups: this.#backups,
       recoveries: this.#recoveries,
       data: this.#data,
       settings: this.#settings,
@@ -261,7 +262,7 @@ export class Member {
     this.look();
     this.#identity.open();
     this.#data.refresh();
-    this.#pbm.open();
+    this.#backups.open();
     this.#recoveries.open();
     this.#supervisor.adopt();
     this.#processChanged();
@@ -290,7 +291,7 @@ export class Member {
       features: this.#options.features,
       commands: ['applySettings', 'switchover'],
       ...this.#assigned,
-      ...this.#pbm.facts,
+      ...this.#backups.facts,
       ...this.#expiry.facts,
       ...this.#supervisor.killed,
       ...(this.#work.facts && { work: this.#work.facts }),
@@ -416,8 +417,8 @@ export class Member {
         await this.#options.beforeStart?.();
         const executable = await this.#options.executables.find(config.product, version);
         await this.#prepareData(config, executable);
-        if (this.#pbm.ownsMongod)
-          throw new BelayError('PhysicalRestore', 'mongod stays stopped while PBM restores its data files');
+        const { mongodHeldBecause } = this.#backups;
+        if (mongodHeldBecause !== undefined) throw new BelayError('PhysicalRestore', mongodHeldBecause);
         const problem = volumeProblem(this.#options.inventory, record);
         if (problem !== null) throw problem;
         writeFiles(this.#options.paths, this.#options.inventory, this.#bound(config), record);
@@ -427,10 +428,10 @@ export class Member {
   }
 
   /** Data that a restore replaces, or has replaced elsewhere, does not continue the archive. */
-  async #archiveLastWrites(): Promise<void> {
+  async #beforeMongodStops(): Promise<void> {
     const config = this.#running;
     if (config === null || this.#outgoing !== null || this.#identity.refusal !== null) return;
-    await this.#pbm.archiveLastWrites({ config, uncoordinated: this.#stopsUncoordinated });
+    await this.#backups.beforeMongodStops({ config, uncoordinated: this.#stopsUncoordinated });
   }
 
   #shutDownOutgoing(): Promise<void> | undefined {
@@ -441,7 +442,7 @@ export class Member {
     if (!this.#data.mustSwitch(config)) return this.#data.prepare(config, mongod);
     this.#outgoing = null;
     this.#recoveries.switching(config.data?.directory);
-    await this.#pbm.reset();
+    await this.#backups.reset();
     await this.#data.prepare(config, mongod);
     this.#identity.switched();
     this.#volume.expireUsage();
@@ -449,9 +450,9 @@ export class Member {
     this.look();
   }
 
-  /** Masks the credentials of the member and of its PBM agent. */
+  /** Masks the credentials of the member and of its backups. */
   redact(text: string): string {
-    return this.#pbm.redact(redactSecrets(this.#config, text));
+    return this.#backups.redact(redactSecrets(this.#config, text));
   }
 
   // ── process and database ───────────────────────────────────────────────────────────────────────────────────────
@@ -544,7 +545,7 @@ export class Member {
   /** Stops the process permanently. An `uncoordinated` stop was not ordered by the control plane. */
   async stop({ uncoordinated = false } = {}): Promise<void> {
     this.#stopsUncoordinated ||= uncoordinated;
-    await Promise.all([this.#pbm.stop(), this.#recoveries.close(), this.#supervisor.stop()]);
+    await Promise.all([this.#backups.stop(), this.#recoveries.close(), this.#supervisor.stop()]);
     await this.close();
   }
 
@@ -553,7 +554,7 @@ export class Member {
     this.#data.close();
     this.sampler.close();
     this.diagnostics.close();
-    const unlocked = this.#pbm.close();
+    const unlocked = this.#backups.close();
     void this.#recoveries.close();
     this.#supervisor.close();
     this.#work.close();

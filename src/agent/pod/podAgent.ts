@@ -23,17 +23,7 @@ import { healthStatus, unreadyReason } from './health.ts';
 const REGISTER_AFTER: Millis = 15 * SECOND;
 
 export interface PodAgentOptions
-  extends Pick<
-    AgentOptions,
-    | 'dataDir'
-    | 'binDir'
-    | 'installer'
-    | 'pbmInstaller'
-    | 'resticInstaller'
-    | 'rcloneInstaller'
-    | 'bindIp'
-    | 'log'
-  > {
+  extends Pick<AgentOptions, 'dataDir' | 'binDir' | 'installer' | 'backupInstallers' | 'bindIp' | 'log'> {
   readonly baseUrl: string;
   readonly project: string;
   readonly hostname: string;

@@ -6,15 +6,15 @@ import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { secret } from '../../base/secret.ts';
 import { DAY, MIB, SECOND } from '../../base/units.ts';
 import { RANGE_ENDS } from '../../model/kinds/rangeEnd.ts';
-import { listFiles } from '../pbm/layout.ts';
+import { pruneOplog } from '../methods.ts';
 import type { StorageFiles } from '../storage/files.ts';
+import { listFiles } from '../storage/listing.ts';
 import { archiveRanges, segmentsAfter } from './chains.ts';
 import { SegmentDraft } from './draft.ts';
 import { segmentEntries } from './frames.ts';
 import { ArchiveKeys } from './keys.ts';
 import { type Segment, segmentsAmong } from './layout.ts';
 import { MERGE_PERIOD, Merger, mergeGroups } from './merge.ts';
-import { pruneOplog } from './saved.ts';
 import { ArchiveWriter } from './writer.ts';
 
 const stored = new Map<string, Buffer>();

@@ -3,9 +3,8 @@
 import { SECOND } from '../../base/units.ts';
 import { type EndCause, endFields, knownEnd, otherEnd } from '../../model/kinds/rangeEnd.ts';
 import type { OplogRange } from '../../protocol/oplogRanges.ts';
-import { timestampAt } from '../oplog/space.ts';
-import { splitRanges, UNCHECKED } from '../pbm/breaks.ts';
-import { timeOf } from '../pbm/layout.ts';
+import { splitAtBreaks } from '../oplog/ranges.ts';
+import { timeOf, timestampAt } from '../oplog/space.ts';
 import { clockMarkOf, uncertainPeriods } from './clockSkew.ts';
 import { type Position, type Segment, samePosition } from './layout.ts';
 
@@ -64,20 +63,18 @@ function rangesOfChain(chain: Chain, gapAfter: EndCause | undefined): readonly O
     .map(({ kind, ...period }) => ({ ...period, ...(BREAK_CAUSES.get(kind) ?? otherEnd(kind)) }));
   const periods = uncertainPeriods(chain);
   const mark = clockMarkOf(last);
-  return splitRanges([{ start: timeOf(first.ts), end: timeOf(limit) }], { ...UNCHECKED, breaks }).map(
-    (range) => {
-      const reachesEnd = range.endReason === undefined && range.end === timeOf(limit);
-      const uncertain = periods.filter(({ from, to }) => from < range.end && to > range.start);
-      return {
-        ...(gapAfter && endFields(gapAfter)),
-        ...range,
-        first: opTimeOf(first),
-        limit: opTimeOf({ ts: reachesEnd ? limit : timestampAt(range.end), term: last.end.term }),
-        ...(mark && { writtenAt: Math.min(range.end, mark.to - SECOND) }),
-        ...(uncertain.length > 0 && { uncertain }),
-      };
-    },
-  );
+  return splitAtBreaks({ start: timeOf(first.ts), end: timeOf(limit) }, breaks).map((range) => {
+    const reachesEnd = range.endReason === undefined && range.end === timeOf(limit);
+    const uncertain = periods.filter(({ from, to }) => from < range.end && to > range.start);
+    return {
+      ...(gapAfter && endFields(gapAfter)),
+      ...range,
+      first: opTimeOf(first),
+      limit: opTimeOf({ ts: reachesEnd ? limit : timestampAt(range.end), term: last.end.term }),
+      ...(mark && { writtenAt: Math.min(range.end, mark.to - SECOND) }),
+      ...(uncertain.length > 0 && { uncertain }),
+    };
+  });
 }
 
 export const archiveRanges = (segments: readonly Segment[]): readonly OplogRange[] =>

@@ -4,7 +4,7 @@
  */
 import { CLOCK_TOLERANCE, joinPeriods, type Period } from '../../base/uncertainTimes.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { timeOf } from '../pbm/layout.ts';
+import { timeOf } from '../oplog/space.ts';
 import type { RawDocument } from '../rawDocument.ts';
 import type { Segment, SegmentBreak, SegmentContents } from './layout.ts';
 

@@ -9,7 +9,7 @@ import {
   startsRestore,
 } from '../oplog/operation.ts';
 import { TRANSACTION_HINTS, trackPrepared } from '../oplog/prepared.ts';
-import { timeOf } from '../pbm/layout.ts';
+import { timeOf } from '../oplog/space.ts';
 import { skewedWallOf, withWall } from './clockSkew.ts';
 import { type Batch, entriesOf, frameOf, positionOf } from './frames.ts';
 import type { Position, SegmentBreak, SegmentContents } from './layout.ts';

@@ -4,7 +4,7 @@
  */
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 import type { Cursor } from '../oplog/cursor.ts';
-import { timeOf } from '../pbm/layout.ts';
+import { timeOf } from '../oplog/space.ts';
 import type { StoredFile } from '../storage/files.ts';
 
 export const ARCHIVE = 'oplog/';

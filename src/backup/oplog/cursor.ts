@@ -1,6 +1,5 @@
 /** Reads consecutive oplog files of one replica set, each entry once. */
-import { BSON } from 'mongodb';
-import type { OplogFile } from '../pbm/layout.ts';
+import { BSON, type Timestamp } from 'mongodb';
 import { RawDocument } from '../rawDocument.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
@@ -21,7 +20,7 @@ export interface Cursor {
 /** Yields the entries after the cursor, and advances it. Files overlap by at least one entry, which proves continuity. */
 export async function* entriesAfter(
   files: StorageFiles,
-  file: Pick<OplogFile, 'key' | 'suffix' | 'start_ts'>,
+  file: { readonly key: string; readonly suffix: string; readonly start_ts: Timestamp },
   cursor: Cursor,
 ): AsyncGenerator<RawDocument> {
   let connected = cursor.ts < file.start_ts.toBigInt();

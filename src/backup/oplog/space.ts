@@ -1,5 +1,8 @@
-/** The disk space for replaying an oplog. */
+/** Converts oplog timestamps, and estimates the disk space for replaying an oplog. */
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
+
+/** The second of a timestamp. */
+export const timeOf = (timestamp: bigint): Millis => Number(timestamp >> 32n) * SECOND;
 
 /** Without an increment, the first timestamp of the second. */
 export const timestampAt = (time: Millis, increment = 0): bigint =>

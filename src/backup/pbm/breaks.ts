@@ -13,17 +13,15 @@ import { translateReleased } from '../../model/released/texts.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import type { CheckedRanges, OplogRange } from '../../protocol/oplogRanges.ts';
 import { Discontinuity, entriesAfter } from '../oplog/cursor.ts';
-import {
-  clusterChangeOf,
-  physicalReason,
-  reopensData,
-  startsRestore,
-  unsupportedReason,
-} from '../oplog/operation.ts';
+import { clusterChangeOf, reopensData, startsRestore } from '../oplog/operation.ts';
 import { trackPrepared } from '../oplog/prepared.ts';
+import { splitAtBreaks } from '../oplog/ranges.ts';
+import { timeOf } from '../oplog/space.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
-import { type OplogFile, parseOplogFiles, readParsed, timeOf } from './layout.ts';
+import { readParsed } from '../storage/listing.ts';
+import { type OplogFile, parseOplogFiles } from './layout.ts';
+import { physicalReason, unsupportedReason } from './replay/limits.ts';
 
 export const OPLOG_CHECK_FILE = 'belay-oplog.json';
 
@@ -226,23 +224,14 @@ export function splitRanges(
   // A gap that was not there when the chunks were read has come about since.
   const gapAfter = (time: number): EndCause =>
     Object.values(checked).some(({ end }) => timeOf(BigInt(end)) > time) ? CHUNKS_LOST : knownEnd('NotSaved');
-  const sorted = breaks.toSorted((a, b) => a.from - b.from);
   const undecided = (start: number): readonly number[] =>
     Object.values(checked).flatMap(({ end, prepared = [] }) =>
       timeOf(BigInt(end)) < start ? [] : prepared.map((ts) => timeOf(BigInt(ts))),
     );
   return ranges.flatMap(({ start, end: saved }, index) => {
-    const end = Math.max(start, Math.min(saved, ...undecided(start)));
-    const parts: OplogRange[] = [];
-    let next = start;
-    for (const { from, to, ...cause } of sorted) {
-      if (from > end || (to <= next && from < next)) continue;
-      if (from >= next) parts.push({ start: next, end: from, ...endFields(cause) });
-      next = Math.max(next, to);
-    }
-    return next >= end && next > start
-      ? parts
-      : [...parts, { start: next, end, ...(index < ranges.length - 1 && endFields(gapAfter(saved))) }];
+    const end = Math.min(saved, ...undecided(start));
+    const isLast = index === ranges.length - 1;
+    return splitAtBreaks({ start, end, ...(!isLast && endFields(gapAfter(saved))) }, breaks);
   });
 }
 

@@ -1,7 +1,7 @@
 /** Finds a PBM installation that Belay did not make. Its configuration has storage credentials, which are never read. */
 import type { Document, MongoClient } from 'mongodb';
 import { SECOND } from '../../base/units.ts';
-import type { ExistingPbm } from '../../protocol/effectiveSettings.ts';
+import type { ExistingPbm } from '../../protocol/pbm/commands.ts';
 
 const READ = {
   readPreference: 'primaryPreferred',

@@ -1,11 +1,11 @@
 /** PBM's layout on a storage: `NAME.pbm.json`, `NAME/SET/…` and `pbmPitr/SET/DAY/START.END.oplog`. */
 
 import { Timestamp } from 'mongodb';
-import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { bounded, systemClock } from '../../system/clock.ts';
+import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import { RawDocument } from '../rawDocument.ts';
 import { DamagedFile } from '../storage/documents.ts';
-import type { StorageFiles, StoredFile } from '../storage/files.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import { listFiles, readParsed, sizesByKey } from '../storage/listing.ts';
 import { type BackupMetadata, backupMetadata, type Chunk, mergeChunks } from './metadata.ts';
 
 const OPLOG_FILE = /([^/]+)\/(?:\d{8}|oplog)\/(\d{14}-\d+)\.(\d{14}-\d+)(?:\.oplog)?(\.(?!tmp)\w+)?$/;
@@ -27,8 +27,6 @@ export interface OplogFile extends Chunk {
   readonly suffix: string;
 }
 
-export const timeOf = (timestamp: bigint): Millis => Number(timestamp >> 32n) * SECOND;
-
 function timestampOf(text: string): Timestamp {
   const iso = text.replace(/^(....)(..)(..)(..)(..)(..).*/, '$1-$2-$3T$4:$5:$6Z');
   return new Timestamp({ t: Date.parse(iso) / SECOND, i: Number(text.slice(15)) });
@@ -44,16 +42,6 @@ export const parseOplogFiles = (keys: Iterable<string>): OplogFile[] =>
         : [];
     })
     .sort((a, b) => a.start_ts.compare(b.start_ts) || a.end_ts.compare(b.end_ts));
-
-/** The non-empty files. */
-export async function listFiles(files: StorageFiles, directory: string): Promise<readonly StoredFile[]> {
-  const listed: StoredFile[] = [];
-  for await (const file of files.list(directory)) if (file.size > 0) listed.push(file);
-  return listed;
-}
-
-export const sizesByKey = (listed: readonly StoredFile[]): ReadonlyMap<string, number> =>
-  new Map(listed.map(({ key, size }) => [key, size]));
 
 /** The sizes of the non-empty files, by key. */
 export const sizesOf = async (files: StorageFiles, directory: string): Promise<ReadonlyMap<string, number>> =>
@@ -85,20 +73,6 @@ export async function chunkSizes(
 
 export const oplogFiles = async (files: StorageFiles, directory: string): Promise<OplogFile[]> =>
   parseOplogFiles((await sizesOf(files, directory)).keys());
-
-/** Null if the file is missing or cannot be parsed. */
-export async function readParsed<T>(
-  files: StorageFiles,
-  key: string,
-  parse: (data: Buffer) => T,
-): Promise<T | null> {
-  const data = await bounded(systemClock, files.read(key), MINUTE);
-  try {
-    return data && parse(data);
-  } catch {
-    return null;
-  }
-}
 
 export const readMetadata = (files: StorageFiles, key: string): Promise<BackupMetadata | null> =>
   readParsed(files, key, (data) => backupMetadata.parse(JSON.parse(String(data))));

@@ -5,7 +5,7 @@ import { databaseSettingsSchema } from '../../model/kinds/databaseSettings.ts';
 import { backupOrigin } from '../../protocol/backupOrigin.ts';
 import { type Fields, RawDocument } from '../rawDocument.ts';
 import type { StorageFiles } from '../storage/files.ts';
-import { readParsed } from './layout.ts';
+import { readParsed } from '../storage/listing.ts';
 
 const schema = z.object({
   origin: backupOrigin.optional(),

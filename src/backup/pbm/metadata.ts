@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import type { CheckedRanges, OplogRange } from '../../protocol/oplogRanges.ts';
-import type { Redactor } from '../redact.ts';
+import { Redactor } from '../redact.ts';
 
 /** PBM's own limit for a heartbeat, in seconds of cluster time. */
 const STALE_AFTER = 30;
@@ -64,6 +64,10 @@ export function backupOf(meta: BackupMetadata, now: number, redactor: Redactor):
     replicaSets: meta.replsets.map(({ name, iscs }) => ({ name, configServer: iscs === true })),
   };
 }
+
+/** A backup as a storage has it: without a profile, and failed unless it has finished. */
+export const storedBackup = (meta: BackupMetadata): BackupInfo =>
+  backupOf({ ...meta, store: undefined }, Number.POSITIVE_INFINITY, new Redactor());
 
 export interface Chunk {
   readonly rs: string;

@@ -8,20 +8,12 @@ import { isBuckets, publicName } from '../oplog/operation.ts';
 import { archivedText, firstArchived } from '../storage/coldStorage.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
-import { storedBackup } from '../stored/backups.ts';
+import { listFiles, readParsed, sizesByKey } from '../storage/listing.ts';
 import { readDumpIndex } from './dump/dumpIndex.ts';
 import { replacementsOf } from './dump/dumpRewrite.ts';
-import {
-  listFiles,
-  oplogFiles,
-  parseOplogFiles,
-  readMetadata,
-  readParsed,
-  SUFFIXES,
-  sizesByKey,
-} from './layout.ts';
+import { oplogFiles, parseOplogFiles, readMetadata, SUFFIXES } from './layout.ts';
 import { changedFiles, readManifest } from './manifest.ts';
-import { rangesOf } from './metadata.ts';
+import { rangesOf, storedBackup } from './metadata.ts';
 import {
   causeOfRefusal,
   inspectRestore,

@@ -161,7 +161,7 @@ export class OplogSample {
   get documents(): readonly SampledDocument[] {
     const last = new Reservoir(SAMPLE_LIMITS.last);
     for (const write of this.#last) last.add(write, 0);
-    // Another shard may have committed an open transaction, and PBM then applies it.
+    // Another shard may have committed an open transaction, and a logical restore then applies it.
     return [this.#byCount, this.#byTime, last]
       .flatMap(({ documents }) => documents)
       .filter(({ transaction }) => transaction.committed);

@@ -2,7 +2,7 @@
 import { BSON, type Document, type MongoClient } from 'mongodb';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import { isBuckets, publicName } from '../oplog/operation.ts';
-import { timeOf } from '../pbm/layout.ts';
+import { timeOf } from '../oplog/space.ts';
 import { RawDocument, type RawField } from '../rawDocument.ts';
 import { type OplogSample, type SampledDocument, sameValue } from './sample.ts';
 

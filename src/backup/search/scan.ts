@@ -7,9 +7,9 @@ import { formatMoment, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { mostNotable, type SearchQuery, type SearchResult } from '../../protocol/oplogSearch.ts';
 import type { Progress } from '../../system/progress.ts';
 import { skewedWallOf } from '../archive/clockSkew.ts';
-import { type SavedFile, savedFiles } from '../archive/saved.ts';
-import { timestampAt } from '../oplog/space.ts';
-import { timeOf } from '../pbm/layout.ts';
+import { savedFiles } from '../methods.ts';
+import type { SavedFile } from '../oplog/saved.ts';
+import { timeOf, timestampAt } from '../oplog/space.ts';
 import type { RawDocument } from '../rawDocument.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
@@ -144,7 +144,7 @@ export class Scan {
     let rest = await list();
     for (let file = rest.pop(); file !== undefined && timeOf(file.start) <= until; file = rest.pop()) {
       this.#noteGap(replicaSet, last, timeOf(file.start));
-      // PBM's chunks can be entered only at an entry with its term.
+      // Unlike the archive's segments, chunks can be entered only at an entry with its term.
       const cursor = { ts: continuous ? last : 0n, term: 0n };
       try {
         for await (const entry of file.entries(cursor))

@@ -2,12 +2,13 @@
  * Digests of one replica set's catalog, users, roles and sharding metadata. A restore compares them with the restored
  * data, except for the items that the oplog has changed since they were read.
  */
+
 import { createHash } from 'node:crypto';
 import { BSON, type Document, type MongoClient, type Timestamp } from 'mongodb';
 import { MINUTE } from '../../base/units.ts';
 import { oplogEdge } from '../../driver/oplog.ts';
+import { BACKUP_ROLE } from '../../model/kinds/roleRules.ts';
 import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
-import { indexDefinition } from '../oplog/catalog.ts';
 import { readEntries } from '../oplog/live.ts';
 import {
   isApplicationDatabase,
@@ -18,6 +19,7 @@ import {
 } from '../oplog/operation.ts';
 import type { RawDocument } from '../rawDocument.ts';
 import { normalised } from './cluster.ts';
+import { indexDefinition } from './indexes.ts';
 import { liveIndexes } from './liveCatalog.ts';
 
 /** By key: a scope, a tab and a name. The scope is the database of a collection, or the namespace of a document. */
@@ -35,9 +37,9 @@ const DOCUMENTS: Readonly<Record<string, readonly string[]>> = {
   'config.clusterParameters': [],
 };
 
-/** Belay sets its own users and PBM's role, and the config servers create the sessions collection. */
+/** Belay sets its own users and the role of its backup user, and the config servers create the sessions collection. */
 const MANAGED = new RegExp(
-  String.raw`^admin\.system\.\w+\tadmin\.((belay-)?(${[...SYSTEM_USERNAMES, 'pbmAnyAction'].join('|')})|belay-recovery-.*)$|^config\.collections\tconfig\.`,
+  String.raw`^admin\.system\.\w+\tadmin\.((belay-)?(${[...SYSTEM_USERNAMES, BACKUP_ROLE].join('|')})|belay-recovery-.*)$|^config\.collections\tconfig\.`,
 );
 
 const DEFAULT_OPTIONS: Document = { validationLevel: 'strict', validationAction: 'error' };

@@ -2,9 +2,9 @@
 import type { MongoClient } from 'mongodb';
 import { MINUTE } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
-import { indexesByName } from '../oplog/catalog.ts';
 import { isApplicationDatabase, isDumped } from '../oplog/operation.ts';
 import { type Fields, RawDocument } from '../rawDocument.ts';
+import { indexesByName } from './indexes.ts';
 
 const BOUNDED = { timeoutMS: MINUTE };
 const NAMESPACE_NOT_FOUND = 26;

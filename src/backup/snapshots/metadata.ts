@@ -4,8 +4,8 @@ import { SECOND } from '../../base/units.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
 import { snapshotMetadata } from '../../protocol/snapshot.ts';
-import { readParsed } from '../pbm/layout.ts';
 import type { StorageFiles } from '../storage/files.ts';
+import { readParsed } from '../storage/listing.ts';
 
 /** Captures the directory and the name. */
 export const SNAPSHOT_FILE = /^(?:(.*)\/)?(snapshot-[\w-]+)\.snapshot\.json$/;

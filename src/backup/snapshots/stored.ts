@@ -1,4 +1,5 @@
 /** The snapshots of a storage, for the storage commands. */
+
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import type { SnapshotRepository } from '../../protocol/snapshot.ts';
 import { storageLocation } from '../../protocol/storage.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
+import type { Verdict } from '../method.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { REPOSITORY, type Restic, type ResticRun } from './cli.ts';
 import { damagedSnapshotFiles } from './damagedFiles.ts';
@@ -64,9 +66,6 @@ export async function describeSnapshot(
   const config = `${directory}${REPOSITORY}/config`;
   return { ...snapshotBackup(metadata), ...(!sizes.has(config) && { problem: `${config} is missing` }) };
 }
-
-/** Why the snapshot with this id cannot be restored. */
-export type Verdict = (id: string) => string | undefined;
 
 interface Check {
   /** Of the files and the password; null after a check without a result. */

@@ -1,4 +1,4 @@
-/** Streams the BSON documents of a file that PBM wrote, in any of its compression formats. */
+/** Streams the BSON documents of a stored file, which may be compressed with S2, Snappy, LZ4, gzip or zstd. */
 import { pipeline } from 'node:stream';
 import { createGunzip, createZstdDecompress } from 'node:zlib';
 import { MIB, MINUTE, type Millis } from '../../base/units.ts';

@@ -1,6 +1,6 @@
-/** The agent's variables that PBM and restic need to reach a storage. */
+/** The agent's variables that the backup tools need to reach a storage. */
 
-/** The host's cloud identity, CAs and proxy. PBM fails with AWS_CA_BUNDLE set. */
+/** The host's cloud identity, CAs and proxy. AWS_CA_BUNDLE is left out, because logical and physical backups fail with it. */
 const INHERITED = /^(AWS_(?!CA_BUNDLE)\w+|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY)$/i;
 
 /** The host's identity comes from these addresses on EC2, ECS and EKS. A proxy would answer with its own. */

@@ -3,9 +3,9 @@
 import { createHash } from 'node:crypto';
 import { DAY, type Millis } from '../../base/units.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
-import { listFiles, sizesByKey } from '../pbm/layout.ts';
 import { archivedText, firstArchived, isArchiveError } from './coldStorage.ts';
 import type { StorageFiles, StoredFile } from './files.ts';
+import { listFiles, sizesByKey } from './listing.ts';
 
 /** The requests that a listing spends on the known backups of one database. */
 const RECHECK_REQUESTS = 40;
@@ -59,7 +59,7 @@ export class ListingCache {
     return due;
   }
 
-  /** Lists the directory of a new or due backup, and calls `describe` if its files have changed. */
+  /** Lists the directory `NAME/` beside the metadata file of a new or due backup, and calls `describe` if its files have changed. */
   async backup(
     files: StorageFiles,
     metadata: StoredFile,
@@ -75,7 +75,7 @@ export class ListingCache {
     { key, version }: StoredFile,
     describe: Describe,
   ): Promise<KnownBackup | null> {
-    const listed = await listFiles(files, key.replace(/\.pbm\.json$/, '/'));
+    const listed = await listFiles(files, key.replace(/\.\w+\.json$/, '/'));
     const fingerprint = createHash('sha256').update(JSON.stringify(listed)).digest('hex');
     const last = this.#backups.get(key);
     const backup =

@@ -8,12 +8,12 @@ import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { type StorageTarget, storageLocation } from '../../protocol/storage.ts';
 import type { ResticTrial } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
-import { listFiles } from '../pbm/layout.ts';
 import { Redactor } from '../redact.ts';
 import { type Restic, runRestic } from '../snapshots/cli.ts';
 import { type ResticTools, withRestic } from '../snapshots/stored.ts';
 import { type Operation, OperationFailed } from '../storage/failure.ts';
 import type { StorageFiles } from '../storage/files.ts';
+import { listFiles } from '../storage/listing.ts';
 import { withStorage } from '../storage/open.ts';
 
 type S3Storage = Extract<StorageTarget, { type: 's3' }>;

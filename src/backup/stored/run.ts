@@ -8,8 +8,8 @@ import { storageLocation } from '../../protocol/storage.ts';
 import type { StorageCommand, StorageResult } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
-import { pruneOplog, savedSpace } from '../archive/saved.ts';
-import { verifyBackup } from '../pbm/verify.ts';
+import type { Directory } from '../method.ts';
+import { deleteBackup, pruneOplog, savedSpace, verifyBackup } from '../methods.ts';
 import { searchOplog } from '../search/searches.ts';
 import type { ResticRun } from '../snapshots/cli.ts';
 import { checkSnapshots, deleteSnapshot, type ResticTools } from '../snapshots/stored.ts';
@@ -108,32 +108,40 @@ async function dispatch(
 ): Promise<StorageResult> {
   const password = command.snapshots?.password;
   const repository = password && { storage: command.storage, password };
-  if (command.kind === 'marker') return runMarkerCommand(files, command);
-  if (command.kind === 'verify') return verifyBackup(files, command);
-  if (command.kind === 'measureOplog') {
-    const sizes = await inBatches(command.replicaSets, (replicaSet) =>
-      savedSpace(files, { ...command, replicaSet }, command.from, command.to),
-    );
-    return { ok: true, found: [], replayBytes: Math.max(0, ...sizes) };
+  const done = { ok: true, found: [] } as const;
+  switch (command.kind) {
+    case 'marker':
+      return runMarkerCommand(files, command);
+    case 'verify':
+      return verifyBackup(files, command);
+    case 'measureOplog': {
+      const sizes = await inBatches(command.replicaSets, (replicaSet) =>
+        savedSpace(files, { ...command, replicaSet }, command.from, command.to),
+      );
+      return { ...done, replayBytes: Math.max(0, ...sizes) };
+    }
+    case 'list': {
+      const check: Directory['check'] = repository && ((sizes) => checkSnapshots(tools, repository, sizes));
+      const cache = listingCacheOf(storageLocation(command.storage));
+      return { ok: true, found: await listBackups(files, check, cache, command.startingWith) };
+    }
+    case 'check': {
+      const { storage, withRestic } = command;
+      await checkFiles(files, storage);
+      return withRestic && storage.type === 's3'
+        ? { ...done, restic: await tryRestic(tools, storage) }
+        : done;
+    }
+    case 'pruneOplog':
+      await pruneOplog(files, command.before, command.chunksBefore);
+      return done;
+    case 'deleteBackup':
+      if (isSnapshotName(command.backup))
+        await deleteSnapshot(tools, files, repository ?? null, command.backup, resticRun);
+      else await deleteBackup(files, command.backup);
+      return done;
+    case 'purge':
+      await deleteBackups(files);
+      return done;
   }
-  if (command.kind === 'list')
-    return {
-      ok: true,
-      found: await listBackups(
-        files,
-        repository && ((sizes) => checkSnapshots(tools, repository, sizes)),
-        listingCacheOf(storageLocation(command.storage)),
-        command.startingWith,
-      ),
-    };
-  if (command.kind === 'check') {
-    const { storage, withRestic } = command;
-    await checkFiles(files, storage);
-    if (withRestic && storage.type === 's3')
-      return { ok: true, found: [], restic: await tryRestic(tools, storage) };
-  } else if (command.kind === 'pruneOplog') await pruneOplog(files, command.before, command.chunksBefore);
-  else if (command.kind === 'deleteBackup' && isSnapshotName(command.backup))
-    await deleteSnapshot(tools, files, repository ?? null, command.backup, resticRun);
-  else await deleteBackups(files, command.kind === 'purge' ? undefined : command.backup);
-  return { ok: true, found: [] };
 }

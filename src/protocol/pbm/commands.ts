@@ -16,3 +16,12 @@ export const pbmCommands = {
 export const PBM_CONFIG_EXISTS = 'PbmConfigExists';
 /** `claimPbm` found pbm-agents that would take Belay's jobs. */
 export const PBM_AGENTS_FOREIGN = 'PbmAgentsForeign';
+
+/** A configuration of Percona Backup for MongoDB in the replica set. */
+export interface ExistingPbm {
+  /** A path, or a bucket and prefix. */
+  readonly storage: string;
+  readonly pitr: boolean;
+  /** `host:port` of the members that have a pbm-agent. */
+  readonly agents: readonly string[];
+}

@@ -91,6 +91,8 @@ export const pbmJobs = {
 };
 export type PbmJob = UnionOf<typeof pbmJobs>;
 
+export const isPbmJob = (job: { readonly kind: string }): job is PbmJob => Object.hasOwn(pbmJobs, job.kind);
+
 /** The contents of PBM's control collections. */
 const pbmInventory = object({
   /** `storageLocation` of the main storage; null before the first config. */

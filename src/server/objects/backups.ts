@@ -333,7 +333,7 @@ async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Pro
   const archived = others.filter(({ status }) => status?.continuous);
   if (policy.recoveryWindow !== undefined && backup.status?.continuous)
     return refuseArchiveBase(backup, archived);
-  // PBM saves the oplog until the archive has a snapshot.
+  // The previous method saves the oplog until the archive has a snapshot.
   const isBase =
     policy.recoveryWindow === undefined
       ? policy.pitr.enabled

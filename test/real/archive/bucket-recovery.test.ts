@@ -9,7 +9,7 @@ import { chainsOf } from '../../../src/backup/archive/chains.ts';
 import { framesOf } from '../../../src/backup/archive/frames.ts';
 import { ArchiveKeys } from '../../../src/backup/archive/keys.ts';
 import { keyFileOf, type Segment, segmentKey } from '../../../src/backup/archive/layout.ts';
-import { timeOf } from '../../../src/backup/pbm/layout.ts';
+import { timeOf } from '../../../src/backup/oplog/space.ts';
 import { directoryFiles, type StorageFiles } from '../../../src/backup/storage/files.ts';
 import { s3Client } from '../../../src/backup/storage/s3.ts';
 import { secret } from '../../../src/base/secret.ts';

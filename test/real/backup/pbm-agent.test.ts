@@ -1,10 +1,12 @@
 /** The agent's side of backups, on real mongod, PBM and S3 over HTTPS. The tests share one member and run in order. */
+
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { endpointOf, internalLogin, openClient } from '../../../src/agent/core/database/mongo.ts';
+import type { PbmEntry } from '../../../src/agent/features/backup/pbm/context.ts';
 import { backupJournal } from '../../../src/agent/features/backup/queue/journal.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { managedRoles, systemUser } from '../../../src/mongodb/effects/core/systemUsers.ts';
@@ -180,7 +182,7 @@ test('A12.4 a point-in-time restore is followed across an agent restart and star
     opid: _opid,
     request: { name, ...unnamed },
     ...entry
-  } = journal.entries.get('restore')!;
+  } = journal.entries.get('restore') as PbmEntry;
   journal.save({ ...entry, request: unnamed });
   await bench.startAgent();
   expect(await run('restore', job)).toMatchObject({ name });

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { type Collection, type Document, Long, type MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Catalog } from '../../../src/backup/oplog/catalog.ts';
+import { Catalog } from '../../../src/backup/pbm/replay/catalog.ts';
 import { Corrections } from '../../../src/backup/pbm/replay/corrections.ts';
 import { documentKey, idOf } from '../../../src/backup/pbm/replay/documentId.ts';
 import { RawDocument } from '../../../src/backup/rawDocument.ts';

@@ -104,8 +104,10 @@ export async function openBench(
       joinToken: secret('belay_join_x'),
       caFingerprint: caFingerprint(ca.caPem),
       binDir: options.binDir ?? BIN_DIR,
-      pbmInstaller: pbmInstaller({ installSources: 'none' }, process.env),
-      resticInstaller: resticInstaller({ installSources: 'none' }, process.env),
+      backupInstallers: {
+        pbm: pbmInstaller({ installSources: 'none' }, process.env),
+        restic: resticInstaller({ installSources: 'none' }, process.env),
+      },
       log: options.log ?? quiet,
     });
   const bench: Bench = {

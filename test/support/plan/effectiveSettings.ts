@@ -1,5 +1,6 @@
 import { MIB } from '../../../src/base/units.ts';
-import type { EffectiveSettings, ExistingPbm } from '../../../src/protocol/effectiveSettings.ts';
+import type { EffectiveSettings } from '../../../src/protocol/effectiveSettings.ts';
+import type { ExistingPbm } from '../../../src/protocol/pbm/commands.ts';
 
 export const OWN_PBM: ExistingPbm = { storage: 's3 vault/orders', pitr: true, agents: ['old0:27017'] };
 

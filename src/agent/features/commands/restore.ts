@@ -45,14 +45,14 @@ export async function checkSelection(
   return done();
 }
 
-/** With a collection, PBM restores its database's primary shard. That would hide the other unsharded collections. */
+/** With a collection, a logical restore also restores its database's primary shard. That would hide the other unsharded collections. */
 async function mayHaveMoved(config: Db, _id: string, since: number): Promise<boolean> {
   const entry = await config.collection<{ _id: string; version: Document }>('databases').findOne({ _id });
   // movePrimary increments lastMod, and does not record when it ran.
   return entry !== null && (entry.version['lastMod'] > 1 || entry.version['timestamp'].t * SECOND > since);
 }
 
-/** PBM recreates a collection with its old UUID, which a renamed collection still has. */
+/** A logical restore recreates a collection with its old UUID, which a renamed collection still has. */
 async function findRenamed(db: Db, selected: Readonly<Record<string, string>>): Promise<string | null> {
   for await (const { name, info } of db.listCollections({}, { nameOnly: false })) {
     const current = `${db.databaseName}.${name}`;
@@ -146,18 +146,4 @@ export function resetUsers(context: CommandContext, command: Of<'resetUsers'>): 
   // The server logs out the connections of users that were replaced.
   context.clients.clear();
   return reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: internalLogin(context.config) });
-}
-
-/** PBM cannot unset its storage, and stores the keys in clear text in its config and its list of backups. */
-export async function clearPbmConfig(
-  context: CommandContext,
-  { sameData }: Of<'clearPbmConfig'>,
-): Promise<CommandOutcome> {
-  // In the oplog, deleting the config marks the return to other data, and dropping it does not.
-  const drop = { drop: 'pbmConfig', ...MAJORITY };
-  if (sameData)
-    await unless([NAMESPACE_NOT_FOUND], admin(context, internalLogin(context.config)).command(drop));
-  for (const name of ['pbmConfig', 'pbmBackups', 'pbmPITRChunks', 'pbmLock', 'pbmLockOp'])
-    await admin(context, internalLogin(context.config)).collection(name).deleteMany({}, MAJORITY);
-  return done();
 }

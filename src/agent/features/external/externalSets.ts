@@ -25,7 +25,7 @@ import { backgroundReading } from '../../core/database/backgroundReading.ts';
 import { type Connection, unless } from '../../core/database/commandContext.ts';
 import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../../core/database/mongo.ts';
 import { probe } from '../../core/database/peers.ts';
-import { returnPbm } from '../backup/pbm/existing.ts';
+import { runExternalBackupCommand } from '../backup/methods.ts';
 import { reconfig, stepDown } from '../commands/members.ts';
 import { setDefaultConcerns } from '../commands/restore.ts';
 import { reconcileUsers } from '../commands/users.ts';
@@ -199,8 +199,8 @@ function dispatch(connection: Connection, command: ExternalCommand['command']): 
       return reconcileUsers(connection, command);
     case 'setDefaultConcerns':
       return setDefaultConcerns(connection, command);
-    case 'returnPbm':
-      return returnPbm(connection, command);
+    default:
+      return runExternalBackupCommand(connection, command);
   }
 }
 

@@ -13,7 +13,7 @@ import { shapeOf } from './queryShape.ts';
 import { INTERNAL_NAMESPACE, OWN_APP, planOf } from './slowEntries.ts';
 
 const MEMBER_USER = '__system@local';
-const PBM_USER = 'backup@admin';
+const BACKUP_USER = 'backup@admin';
 const READ_OR_WRITE = /^(find|aggregate|count|distinct|findAndModify|insert|(update|delete)( batch)?)$/;
 /** Commands between members run in the name of the user who caused them. */
 const INTERNAL_COMMAND = /^(_|replSet|hello$|ismaster$|(prepare|coordinateCommit)Transaction$)/i;
@@ -71,7 +71,7 @@ export function currentOpOf(op: Document, process: string): CurrentOp {
       isThread ||
       logins.length === 0 ||
       users.includes(MEMBER_USER) ||
-      users.includes(PBM_USER) ||
+      users.includes(BACKUP_USER) ||
       OWN_APP.test(appName) ||
       INTERNAL_COMMAND.test(operation),
     ...(op['transaction']?.parameters?.autocommit === false && {
@@ -104,7 +104,7 @@ function idleTransactionOf(op: Document, process: string, users: ReadonlyMap<str
     internal:
       client === '' ||
       timePreparedMicros !== undefined ||
-      [MEMBER_USER, PBM_USER].includes(user) ||
+      [MEMBER_USER, BACKUP_USER].includes(user) ||
       OWN_APP.test(appName),
     transaction: { openMillis: millisOf(timeOpenMicros), idle: true },
   };

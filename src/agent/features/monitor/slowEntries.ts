@@ -1,7 +1,9 @@
 /** Picks the applications' slow operations from a mongod log. */
+
 import { publicNamespace } from '../../../backup/oplog/operation.ts';
 import type { Millis } from '../../../base/units.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../../model/schema/paths.ts';
+import { BACKUP_APPS } from '../../../protocol/backups.ts';
 import { logTime } from '../../../protocol/logEntry.ts';
 import type { Execution, QueryShape } from '../../../protocol/queryStatistics.ts';
 import { stageName, UNPACK } from './queryParts.ts';
@@ -17,7 +19,7 @@ const MAX_CONNECTIONS = 1_000;
 /** Buckets are the documents of a time series. */
 export const INTERNAL_NAMESPACE: RegExp = /^(admin|config|local)\.|^[^.]*\.system\.(?!buckets\.)|^[^.]*$/;
 
-export const OWN_APP: RegExp = /^(belay-agent|pbm|pbm-agent|pbm-physical-restore)$/;
+export const OWN_APP: RegExp = new RegExp(`^(${['belay-agent', ...BACKUP_APPS].join('|')})$`);
 
 export interface SlowEntry extends Execution {
   readonly query: QueryShape;
@@ -56,7 +58,7 @@ export class SlowEntries {
     const app = textAt(attr, 'appName') ?? '';
     if (numberAt(entry, 'id') !== SLOW_QUERY || millis === undefined || type === 'none') return null;
     if ((numberAt(attr, 'workingMillis') ?? millis) < this.slowMillis) return null;
-    // PBM restores under the name of the library that it uses.
+    // A logical restore runs under the name of the library that it uses.
     if (OWN_APP.test(app) || app === 'mongorestore') return null;
     // The primary repeats a sample of its reads on the secondaries, to warm their caches.
     if (mapAt(attr, 'command')['mirrored'] === true) return null;

@@ -58,7 +58,7 @@ export async function removeSamples(
   await bounded(systemClock, removal, PURGE_LIMIT).finally(() => dropClient(client));
 }
 
-/** For a physical backup, whose member PBM chooses. A member that does not answer cannot be that one. */
+/** For a physical backup, whose member is not known in advance. A member that does not answer cannot be that one. */
 export async function endSamplingEverywhere(config: MemberGoalConfig): Promise<void> {
   const client = connect(config);
   const reply = await client

@@ -2,8 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
-import { replaySpace } from '../../../backup/oplog/space.ts';
-import { timeOf } from '../../../backup/pbm/layout.ts';
+import { replaySpace, timeOf } from '../../../backup/oplog/space.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { CONCERNS_ID } from '../../../backup/settings/cluster.ts';
 import { formatDuration, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';

@@ -152,7 +152,7 @@ async function namespacesIn(primary: MongoClient, databases: readonly string[]):
   return found;
 }
 
-/** After `moveCollection`, PBM takes a time series collection for a sharded one, and refuses logical backups. */
+/** After `moveCollection`, a time series collection is taken for a sharded one, and logical backups are refused. */
 const isMovable = ({ name, options }: Document): boolean =>
   options.timeseries === undefined && options.encryptedFields === undefined && !name.startsWith('enxcol_.');
 

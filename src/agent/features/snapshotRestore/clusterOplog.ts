@@ -6,8 +6,7 @@
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { clusterBreakOf } from '../../../backup/oplog/operation.ts';
 import { outcomeOf, trackPrepared } from '../../../backup/oplog/prepared.ts';
-import { timestampAt } from '../../../backup/oplog/space.ts';
-import { timeOf } from '../../../backup/pbm/layout.ts';
+import { timeOf, timestampAt } from '../../../backup/oplog/space.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
 import type { RestorePoint } from '../../../base/oplogPosition.ts';
 import { formatMoment } from '../../../base/units.ts';

@@ -14,6 +14,7 @@ import { readSpace } from '../../core/host/space.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { RECOUNTED_BYTES } from '../../jobs/limits.ts';
 import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
+import { dropBackupState } from '../backup/methods.ts';
 import { compareSnapshot, removeRecordFile } from '../databaseSettings/snapshot.ts';
 import { joinCluster } from './clusterIdentity.ts';
 import { flushAll } from './flush.ts';
@@ -60,10 +61,7 @@ async function correctCounts(
 }
 
 export async function dropSourceState(client: MongoClient): Promise<void> {
-  const admin = client.db('admin');
-  // They would have PBM save this database's oplog among the source's.
-  for (const { name } of await admin.listCollections({ name: /^pbm/ }, { nameOnly: true }).toArray())
-    await admin.dropCollection(name);
+  await dropBackupState(client);
   for (const name of STALE_CONFIG) await client.db('config').dropCollection(name);
   await client.db('config').collection('system.indexBuilds').deleteMany({});
   await client.db('local').dropDatabase();

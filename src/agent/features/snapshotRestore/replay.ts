@@ -3,7 +3,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Long, type MongoClient, Timestamp, UUID } from 'mongodb';
-import { savedSpace } from '../../../backup/archive/saved.ts';
+import { savedSpace } from '../../../backup/methods.ts';
 import { type Cursor, entriesAfter } from '../../../backup/oplog/cursor.ts';
 import { transactionUntil } from '../../../backup/oplog/live.ts';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { BSON, Long, Timestamp } from 'mongodb';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type Scratch, scratch } from '../../../../test/support/agent/scratch.ts';
-import { savedSpace } from '../../../backup/archive/saved.ts';
+import { savedSpace } from '../../../backup/methods.ts';
 import { checkChunk, OPLOG_CHECK_FILE, UNCHECKED } from '../../../backup/pbm/breaks.ts';
 import { oplogFiles } from '../../../backup/pbm/layout.ts';
 import { directoryFiles, type StorageFiles } from '../../../backup/storage/files.ts';

@@ -1,11 +1,11 @@
 /** Reads the saved oplog between a snapshot and the target time, and refuses any range that is not one complete history. */
 
 import { WrongKey } from '../../../backup/archive/keys.ts';
-import { type SavedFile, type SavedOplog, savedFiles } from '../../../backup/archive/saved.ts';
+import { savedFiles } from '../../../backup/methods.ts';
 import { type Cursor, Discontinuity } from '../../../backup/oplog/cursor.ts';
 import { isAnotherHistory, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
-import { timestampAt } from '../../../backup/oplog/space.ts';
-import { timeOf } from '../../../backup/pbm/layout.ts';
+import type { SavedFile, SavedOplog } from '../../../backup/oplog/saved.ts';
+import { timeOf, timestampAt } from '../../../backup/oplog/space.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';

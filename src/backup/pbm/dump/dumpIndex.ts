@@ -2,7 +2,8 @@
 import { BSON, Long } from 'mongodb';
 import { DamagedFile } from '../../storage/documents.ts';
 import type { StorageFiles } from '../../storage/files.ts';
-import { readParsed, readSpecifications } from '../layout.ts';
+import { readParsed } from '../../storage/listing.ts';
+import { readSpecifications } from '../layout.ts';
 
 interface DumpIndex {
   readonly namespaces: readonly {

@@ -4,12 +4,12 @@
  */
 import { randomUUID } from 'node:crypto';
 import { Long } from 'mongodb';
-import { filtered } from '../../storage/compress.ts';
 import { DamagedFile } from '../../storage/documents.ts';
 import { withRewrittenFile } from '../manifest.ts';
 import { Crc64 } from './crc64.ts';
 import { readDumpIndex, writeDumpIndex } from './dumpIndex.ts';
 import { type Dump, type DumpSource, meter, scanDump } from './dumps.ts';
+import { filtered } from './filter.ts';
 
 /** Allows for the framing of data that does not compress. */
 const MAX_GROWTH = 1.01;

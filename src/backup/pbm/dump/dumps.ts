@@ -2,13 +2,14 @@
 import { posix } from 'node:path';
 import { type Bytes, formatBytes, GIB, MIB } from '../../../base/units.ts';
 import { BACKUP_UNUSABLE } from '../../../protocol/restoreCause.ts';
-import { isApplicationDatabase, isBuckets, MAX_PBM_ENTRY } from '../../oplog/operation.ts';
+import { isApplicationDatabase, isBuckets } from '../../oplog/operation.ts';
 import { RawDocument } from '../../rawDocument.ts';
 import { documentsOf } from '../../storage/documents.ts';
 import type { StorageFiles } from '../../storage/files.ts';
 import { readSpecifications, SUFFIXES } from '../layout.ts';
 import { documentKey } from '../replay/documentId.ts';
 import { isSelected, NotRestorable, type RestoreTarget } from '../replay/inspect.ts';
+import { MAX_PBM_ENTRY } from '../replay/limits.ts';
 
 const PROGRESS_STEP: Bytes = 64 * MIB;
 const LARGE_DOCUMENT: Bytes = 8 * MIB;

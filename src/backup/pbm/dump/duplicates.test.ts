@@ -6,7 +6,6 @@ import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { BSON, Decimal128, type Document, Long, Timestamp, UUID } from 'mongodb';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { snappyChecksum } from '../../storage/blocks.ts';
-import { filtered } from '../../storage/compress.ts';
 import { DamagedFile, documentsOf } from '../../storage/documents.ts';
 import { directoryFiles, type StorageFiles } from '../../storage/files.ts';
 import { sizesOf } from '../layout.ts';
@@ -15,6 +14,7 @@ import type { BackupMetadata } from '../metadata.ts';
 import { Crc64 } from './crc64.ts';
 import { readDumpIndex } from './dumpIndex.ts';
 import { removeDuplicates } from './duplicates.ts';
+import { filtered } from './filter.ts';
 
 const DUMP = 'b/rs/shop.items';
 const uuid = '1'.repeat(32);

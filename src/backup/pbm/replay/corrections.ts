@@ -4,7 +4,6 @@
  */
 
 import { type Document, Timestamp, UUID } from 'mongodb';
-import type { Catalog, Collection } from '../../oplog/catalog.ts';
 import {
   INDEX_COMMANDS,
   isApplicationDatabase,
@@ -16,6 +15,7 @@ import {
   splitNamespace,
 } from '../../oplog/operation.ts';
 import { RawDocument } from '../../rawDocument.ts';
+import type { Catalog, Collection } from './catalog.ts';
 import { idOf, looseKey } from './documentId.ts';
 import { DeferredWrites, splitEntry } from './oversized.ts';
 import { SettingsChanges, writesBalancerSettings } from './settingsChanges.ts';

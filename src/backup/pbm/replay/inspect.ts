@@ -4,32 +4,20 @@ import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
 import { BACKUP_UNUSABLE, oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
-import { Catalog } from '../../oplog/catalog.ts';
 import { Discontinuity, entriesAfter } from '../../oplog/cursor.ts';
-import {
-  physicalReason,
-  publicName,
-  splitNamespace,
-  startsRestore,
-  unsupportedReason,
-  viewlessSeriesReason,
-} from '../../oplog/operation.ts';
+import { publicName, splitNamespace, startsRestore } from '../../oplog/operation.ts';
+import { timeOf } from '../../oplog/space.ts';
 import { RawDocument } from '../../rawDocument.ts';
 import type { OplogSample } from '../../replay/sample.ts';
 import { DamagedFile, MissingFile } from '../../storage/documents.ts';
 import type { StorageFiles } from '../../storage/files.ts';
 import { readOplogCheck } from '../breaks.ts';
-import {
-  chunkSizes,
-  type OplogFile,
-  oplogFiles,
-  parseOplogFiles,
-  readSpecifications,
-  timeOf,
-} from '../layout.ts';
+import { chunkSizes, type OplogFile, oplogFiles, parseOplogFiles, readSpecifications } from '../layout.ts';
 import { omittedOptions, readManifest } from '../manifest.ts';
 import type { BackupMetadata } from '../metadata.ts';
+import { Catalog } from './catalog.ts';
 import { Corrections } from './corrections.ts';
+import { physicalReason, unsupportedReason, viewlessSeriesReason } from './limits.ts';
 import type { DeferredWrite } from './oversized.ts';
 
 export interface RestoreTarget {

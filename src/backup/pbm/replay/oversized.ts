@@ -2,10 +2,12 @@
  * PBM reads no oplog entry over 16 MiB, although MongoDB writes them. A batch is split. A single write is deferred, with the
  * later writes that depend on it: Belay applies them after PBM's replay.
  */
-import type { Collection } from '../../oplog/catalog.ts';
-import { MAX_PBM_ENTRY, MAX_PBM_WRITE, operationOf } from '../../oplog/operation.ts';
+
+import { operationOf } from '../../oplog/operation.ts';
 import { RawDocument } from '../../rawDocument.ts';
+import type { Collection } from './catalog.ts';
 import { idOf, looseKey } from './documentId.ts';
+import { MAX_PBM_ENTRY, MAX_PBM_WRITE } from './limits.ts';
 import { Transactions } from './transactions.ts';
 
 /** The type and index of an array's element. */

@@ -15,7 +15,7 @@ export function unsavedOplogFix(
   if (!(saving && Date.parse(base) < time && time <= now)) return undefined;
   const condition = database?.status?.conditions?.find(({ type }) => type === 'BackupReady');
   const { status, reason = '', message } = condition ?? {};
-  // PBM counts as running while its storage fails.
+  // Saving the oplog counts as running while its storage fails.
   const isInterrupted = pitr === 'Starting' ? reason !== 'Starting' : reason.startsWith('Storage');
   if (status === 'False' && isInterrupted)
     return `repair the backups and run this command again, or choose an earlier time and lose the later writes; the oplog is not being saved: ${message}`;

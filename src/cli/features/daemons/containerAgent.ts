@@ -1,13 +1,12 @@
 /** The main process of a runtime that a platform has created for one member. The deployment sets its variables. */
+
 import { writeFileSync } from 'node:fs';
 import { runAgent } from '../../../agent/agent.ts';
 import { takeOverVolume } from '../../../agent/core/host/container.ts';
 import { asBelayError, usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
+import { backupInstallers } from '../../../install/backupTools.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
-import { pbmInstaller } from '../../../install/pbm/installer.ts';
-import { rcloneInstaller } from '../../../install/rclone.ts';
-import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';
 import { surviveFullDisk } from './fullDisk.ts';
 
@@ -35,9 +34,7 @@ try {
       caFingerprint: variable('BELAY_CA_FINGERPRINT'),
       joinToken: token ? new Secret(token) : null,
       installer: mongodbInstaller({}, process.env, dataDir),
-      pbmInstaller: pbmInstaller({}, process.env, dataDir),
-      resticInstaller: resticInstaller({}, process.env, dataDir),
-      rcloneInstaller: rcloneInstaller({}, process.env, dataDir),
+      backupInstallers: backupInstallers({}, process.env, dataDir),
       log,
     }),
   );

@@ -17,19 +17,10 @@ export async function podAgent(flags: Flags): Promise<void> {
     throw usage(`--probe-port ${flags.probePort} is not a port number`);
   // Repeated signals must not interrupt the shutdown of mongod.
   const stopped = new Promise((resolve) => process.on('SIGTERM', resolve).on('SIGINT', resolve));
-  const [
-    { runPodAgent },
-    { mongodbInstaller },
-    { pbmInstaller },
-    { resticInstaller },
-    { rcloneInstaller },
-    { makeLog },
-  ] = await Promise.all([
+  const [{ runPodAgent }, { mongodbInstaller }, { backupInstallers }, { makeLog }] = await Promise.all([
     import('../../../agent/pod/podAgent.ts'),
     import('../../../install/mongodb.ts'),
-    import('../../../install/pbm/installer.ts'),
-    import('../../../install/restic.ts'),
-    import('../../../install/rclone.ts'),
+    import('../../../install/backupTools.ts'),
     import('../../../security/log.ts'),
   ]);
   const log = makeLog({ level: 'info' });
@@ -44,9 +35,7 @@ export async function podAgent(flags: Flags): Promise<void> {
       dataDir: flags.data,
       probes: { port },
       installer: mongodbInstaller(...settings),
-      pbmInstaller: pbmInstaller(...settings),
-      resticInstaller: resticInstaller(...settings),
-      rcloneInstaller: rcloneInstaller(...settings),
+      backupInstallers: backupInstallers(...settings),
       log,
     }),
   );

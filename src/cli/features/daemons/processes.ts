@@ -10,10 +10,8 @@ import {
 import { runAgent } from '../../../agent/index.ts';
 import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
+import { backupInstallers } from '../../../install/backupTools.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
-import { pbmInstaller } from '../../../install/pbm/installer.ts';
-import { rcloneInstaller } from '../../../install/rclone.ts';
-import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { startServer } from '../../../server/start.ts';
@@ -103,9 +101,7 @@ export async function agent(options: AgentFlags): Promise<void> {
       ...(options.caFingerprint === undefined ? {} : { caFingerprint: options.caFingerprint }),
       ...(options.binDir === undefined ? {} : { binDir: options.binDir }),
       installer: mongodbInstaller(options, process.env, options.data),
-      pbmInstaller: pbmInstaller(options, process.env, options.data),
-      resticInstaller: resticInstaller(options, process.env, options.data),
-      rcloneInstaller: rcloneInstaller(options, process.env, options.data),
+      backupInstallers: backupInstallers(options, process.env, options.data),
       labels: labelsOf(options.label),
       log,
     }),

@@ -12,11 +12,9 @@ import {
 import { type RunningAgent, runAgent } from '../../../agent/index.ts';
 import { isDiskFull, permanent } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
+import { type BackupInstallers, backupInstallers } from '../../../install/backupTools.ts';
 import type { Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
-import { pbmInstaller } from '../../../install/pbm/installer.ts';
-import { rcloneInstaller } from '../../../install/rclone.ts';
-import { resticInstaller } from '../../../install/restic.ts';
 import { CATALOG } from '../../../model/index.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
@@ -65,9 +63,7 @@ export interface LocalOptions {
   readonly binDir: string | null;
   /** Null for the simulator. */
   readonly installer: Installer | null;
-  readonly pbmInstaller?: Installer | null;
-  readonly resticInstaller?: Installer | null;
-  readonly rcloneInstaller?: Installer | null;
+  readonly backupInstallers?: BackupInstallers | undefined;
   readonly mcpInstaller?: Installer | null;
   readonly address: string;
   readonly logFile: string;
@@ -105,9 +101,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
       ...(join === null ? {} : { joinToken: new Secret(join.token), caFingerprint: join.caFingerprint }),
       binDir: options.binDir,
       installer: options.installer,
-      pbmInstaller: options.pbmInstaller ?? null,
-      resticInstaller: options.resticInstaller ?? null,
-      rcloneInstaller: options.rcloneInstaller ?? null,
+      backupInstallers: options.backupInstallers,
       labels: {},
       log,
     });
@@ -149,12 +143,7 @@ async function chooseBinaries(
   dataDir: string,
   env: Io['env'],
   terminal: Terminal,
-): Promise<
-  Pick<
-    LocalOptions,
-    'binDir' | 'installer' | 'pbmInstaller' | 'resticInstaller' | 'rcloneInstaller' | 'mcpInstaller'
-  >
-> {
+): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'backupInstallers' | 'mcpInstaller'>> {
   if (options.simulate) {
     terminal.err('MongoDB executables   the simulator (not real MongoDB)');
     return { binDir: simulatedBuilds(dataDir), installer: null };
@@ -177,9 +166,7 @@ async function chooseBinaries(
   return {
     binDir,
     installer,
-    pbmInstaller: pbmInstaller(options, env, path.join(dataDir, 'agent')),
-    resticInstaller: resticInstaller(options, env, path.join(dataDir, 'agent')),
-    rcloneInstaller: rcloneInstaller(options, env, path.join(dataDir, 'agent')),
+    backupInstallers: backupInstallers(options, env, path.join(dataDir, 'agent')),
     mcpInstaller: mcpInstaller(options, env, path.join(dataDir, 'server')),
   };
 }

@@ -9,11 +9,9 @@ import type { ApiObject } from '../../../api/objects.ts';
 import { permanent, usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { formatDuration } from '../../../base/units.ts';
+import { backupInstallers } from '../../../install/backupTools.ts';
 import { INSTALL_TIMEOUT, type Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
-import { pbmInstaller } from '../../../install/pbm/installer.ts';
-import { rcloneInstaller } from '../../../install/rclone.ts';
-import { resticInstaller } from '../../../install/restic.ts';
 import { preferConda } from '../../../install/settings.ts';
 import { distributionOf } from '../../../model/index.ts';
 import { ApiClient, getObject, listAll } from '../../core/connection/client.ts';
@@ -94,9 +92,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
       agentListen: '127.0.0.1:0',
       binDir: options.simulate ? simulatedBuilds(scratch) : null,
       installer,
-      pbmInstaller: installer && pbmInstaller(options, io.env, scratch),
-      resticInstaller: installer && resticInstaller(options, io.env, scratch),
-      rcloneInstaller: installer && rcloneInstaller(options, io.env, scratch),
+      backupInstallers: installer ? backupInstallers(options, io.env, scratch) : undefined,
       mcpInstaller: installer && mcpInstaller(options, io.env, scratch),
       address: 'localhost',
       logFile: path.join(scratch, 'belay.log'),

@@ -11,7 +11,7 @@ export interface Request {
   readonly memory: string;
   /** The storage has a password. */
   readonly encrypted: boolean;
-  /** The database gets a recovery window, and no PBM. */
+  /** The database gets a recovery window instead of logical backups. */
   readonly archive: boolean;
   /** The hosts that the user has chosen. */
   readonly hosts: readonly string[] | undefined;

@@ -90,7 +90,7 @@ export async function removeAll(
       if (platform.name === 'kubernetes' && !isMarked(backup, run) && deletionTimestamp === undefined)
         await label(scope, name, selftestOf(sourceOf(backup)?.spec));
     }
-    // In pods, the directory that PBM creates at its start is only deleted together with a backup.
+    // In pods, the directory that is created when backups are enabled is only deleted together with a backup.
     if (
       platform.name === 'kubernetes' &&
       performance.now() - began < FIRST_BACKUP &&

@@ -109,7 +109,7 @@ export async function findDestructiveWrites(
   const since = Math.min(period.since, uncertain[0]?.from ?? period.since);
   const until = Math.max(period.until, (uncertain.at(-1)?.to ?? 0) - SECOND);
   const warnings = [...gapWarnings(ranges, since, until), ...uncertain.map(uncertainPeriodWarning)];
-  // Ranges overlap while a database changes from PBM to the archive.
+  // Ranges overlap while a database changes from oplog chunks to the archive.
   const found = new Map<string, DestructiveWrites['items'][number]>();
   let omitted = 0;
   let stoppedAt: Millis | undefined;

@@ -1,22 +1,16 @@
 /** Archives a member's last writes before its process is stopped. The volume may be deleted right afterwards. */
+
 import { asBelayError } from '../../../../base/error.ts';
 import type { Log } from '../../../../base/log.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
-import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../../../core/database/mongo.ts';
 import { DEFAULT_QUIESCE, quiesceMillis } from '../../../core/process/quiesce.ts';
+import type { MemberStop } from '../method.ts';
 import type { Archiver } from './archiver.ts';
 import { type Delays, stopWrites } from './stopWrites.ts';
 
 /** Pods that are deleted together get their signals within about this time. */
 const SIGNAL_SPREAD: Millis = 3 * SECOND;
-
-export interface MemberStop {
-  /** The configuration with which the process runs. */
-  readonly config: MemberGoalConfig;
-  /** The stop was not ordered by the control plane, so all other processes of the database may be stopping too. */
-  readonly uncoordinated: boolean;
-}
 
 /**
  * A sharded cluster can be restored only to a point that all of its archives reach. So its primaries outlast the routers, which

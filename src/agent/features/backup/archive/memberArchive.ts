@@ -1,21 +1,17 @@
 /** Runs an archiver for each storage in a member's goal: one, or two while the database changes its storage. */
+
 import type { MongoClient } from 'mongodb';
 import { equalValues } from '../../../../base/equal.ts';
 import { reveal } from '../../../../channel/wire.ts';
 import type { ArchiveGoal } from '../../../../protocol/archive.ts';
 import type { BackupFacts, BackupGoal } from '../../../../protocol/backups.ts';
-import type { DatabaseFacts } from '../../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { systemClock } from '../../../../system/clock.ts';
 import { ClientPool, internalLogin, memberEndpoint } from '../../../core/database/mongo.ts';
+import type { BackupMember, BackupMethod, MemberStop } from '../method.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
-import { archiveLastWrites, type MemberStop } from './lastWrites.ts';
-
-interface Options extends Pick<ArchiveMember, 'changed' | 'log'> {
-  readonly config: () => MemberGoalConfig | null;
-  readonly database: () => DatabaseFacts | null;
-}
+import { archiveLastWrites } from './lastWrites.ts';
 
 interface RunningArchive {
   /** Absent once the archiver has been told to finish. */
@@ -25,25 +21,25 @@ interface RunningArchive {
 
 const REPORTED_ARCHIVES = 2;
 
-export class MemberArchive {
-  readonly #options: Options;
+export class MemberArchive implements BackupMethod {
+  readonly #member: BackupMember;
   /** A long upload keeps its client, so none is closed for being idle. */
   readonly #clients = new ClientPool({ now: systemClock.now, at: () => () => {} });
   /** The archives of the goal, and then those that have left it and report their last upload. */
   #archives: readonly RunningArchive[] = [];
 
-  constructor(options: Options) {
-    this.#options = options;
+  constructor(member: BackupMember) {
+    this.#member = member;
   }
 
-  get facts(): Pick<BackupFacts, 'archive' | 'previousArchive'> {
+  facts(): Pick<BackupFacts, 'archive' | 'previousArchive'> {
     const [archive, previousArchive] = this.#archives.map(({ archiver }) => archiver.facts);
     return { ...(archive && { archive }), ...(previousArchive && { previousArchive }) };
   }
 
   /** An archiver whose goal is unchanged keeps running, also when its storage becomes the previous one. */
-  follow({ archive, previousArchive }: Pick<BackupGoal, 'archive' | 'previousArchive'>): void {
-    const config = this.#options.config();
+  follow({ archive, previousArchive }: BackupGoal): void {
+    const config = this.#member.config();
     if (config === null) return;
     const goals = [archive, previousArchive].filter((goal) => goal !== undefined);
     const locations = goals.map(({ storage }) => storageLocation(storage));
@@ -55,8 +51,12 @@ export class MemberArchive {
     ];
   }
 
-  /** Stops at once, and forgets the goal. */
   close(): void {
+    this.forget();
+  }
+
+  /** Stops at once. */
+  forget(): void {
     for (const { archiver } of this.#archives) archiver.close();
     this.#clients.clear();
     this.#archives = [];
@@ -68,22 +68,23 @@ export class MemberArchive {
     if (running !== undefined && equalValues(reveal([goal]), reveal([running.goal]))) return running;
     running?.archiver.close();
     const member: ArchiveMember = {
-      ...this.#options,
+      ...this.#member,
       replicaSet: config.replicaSet,
       sharded: config.role !== 'replicaSet',
       role: () => this.#role(),
-      client: (peer) => this.#client(this.#options.config() ?? config, peer),
+      client: (peer) => this.#client(this.#member.config() ?? config, peer),
     };
     return { goal, archiver: new Archiver(member, goal) };
   }
 
-  beforeStop(stop: MemberStop): Promise<void> {
+  /** Ends the writes of a member with an archive, and uploads the last ones. */
+  beforeMongodStops(stop: MemberStop): Promise<void> {
     const archivers = this.#archives.map(({ archiver }) => archiver);
-    return archiveLastWrites(archivers, stop, this.#options.log);
+    return archiveLastWrites(archivers, stop, this.#member.log);
   }
 
   #role(): Role | null {
-    const database = this.#options.database();
+    const database = this.#member.database();
     if (database?.kind === 'reachable' && (database.writablePrimary || database.state === 'SECONDARY')) {
       const { writablePrimary: isPrimary, primary, peers } = database;
       return { isPrimary, primary, members: peers.map(({ host }) => host) };

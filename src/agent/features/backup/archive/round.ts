@@ -3,8 +3,7 @@
  *
  * All durations come from a monotonic clock. Oplog timestamps only order entries: after a clock was ahead, their seconds stand still.
  */
-import { timestampAt } from '../../../../backup/oplog/space.ts';
-import { timeOf } from '../../../../backup/pbm/layout.ts';
+import { timeOf, timestampAt } from '../../../../backup/oplog/space.ts';
 import type { Millis } from '../../../../base/units.ts';
 import { IDLE_INTERVALS } from '../../../../protocol/archive.ts';
 

@@ -20,6 +20,7 @@ import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
 import type { CheckedRanges } from '../../../../protocol/oplogRanges.ts';
 import type { PbmInventory } from '../../../../protocol/pbm/contract.ts';
 import { type StorageTarget, storageLocation } from '../../../../protocol/storage.ts';
+import type { Cluster } from '../cluster.ts';
 import { bucketOf, type StoredConfig, storageFromConfig } from './storageConfig.ts';
 
 const BOUNDED = { timeoutMS: 10 * SECOND };
@@ -77,24 +78,20 @@ export const aliasOf = (backup: string): string => `./${backup}`;
 const ALIAS = /^\.\//;
 
 export class PbmCollections {
-  readonly #primary: () => MongoClient;
+  readonly #cluster: Cluster;
   readonly #redactor: Redactor;
   #backups: { readonly key: string; readonly all: readonly BackupInfo[] } | null = null;
   #chunks: { readonly key: string; readonly merged: readonly Chunk[] } | null = null;
 
-  constructor(primary: () => MongoClient, redactor: Redactor) {
-    this.#primary = primary;
+  constructor(cluster: Cluster, redactor: Redactor) {
+    this.#cluster = cluster;
     this.#redactor = redactor;
   }
 
-  #find<T extends Document>(
-    name: string,
-    filter: Document = {},
-    options: FindOptions = {},
-    db = 'admin',
-  ): Promise<T[]> {
-    return this.#primary()
-      .db(db)
+  #find<T extends Document>(name: string, filter: Document = {}, options: FindOptions = {}): Promise<T[]> {
+    return this.#cluster
+      .primary()
+      .db('admin')
       .collection(name)
       .find<T>(filter, { ...BOUNDED, ...options })
       .toArray();
@@ -102,7 +99,7 @@ export class PbmCollections {
 
   /** The cluster time in seconds. */
   async #now(): Promise<number> {
-    const hello = await this.#primary().db('admin').command({ hello: 1 }, BOUNDED);
+    const hello = await this.#cluster.primary().db('admin').command({ hello: 1 }, BOUNDED);
     if (!hello['isWritablePrimary']) throw new Error('the replica set has no primary');
     return hello['lastWrite'].opTime.ts.t;
   }
@@ -151,7 +148,8 @@ export class PbmCollections {
       oplog_name: directory + set['name'],
     }));
     await this.removeAliases();
-    await this.#primary()
+    await this.#cluster
+      .primary()
       .db('admin')
       .collection('pbmBackups')
       .insertOne({ ...record, name: aliasOf(name), last_write_ts: new Timestamp(end), replsets }, MAJORITY);
@@ -159,14 +157,15 @@ export class PbmCollections {
 
   /** Like `pbm config --set`, with dotted names. */
   async setOptions(options: Document): Promise<void> {
-    await this.#primary()
+    await this.#cluster
+      .primary()
       .db('admin')
       .collection('pbmConfig')
       .updateOne({ profile: null }, { $set: options }, MAJORITY);
   }
 
   async removeAliases(): Promise<void> {
-    await this.#primary().db('admin').collection('pbmBackups').deleteMany({ name: ALIAS }, MAJORITY);
+    await this.#cluster.primary().db('admin').collection('pbmBackups').deleteMany({ name: ALIAS }, MAJORITY);
   }
 
   /** The keys of the oplog chunks that end after the given timestamp of their replica set. */
@@ -190,7 +189,8 @@ export class PbmCollections {
   }
 
   async addChunk({ rs, start_ts, end_ts, ...file }: Chunk & Document): Promise<void> {
-    await this.#primary()
+    await this.#cluster
+      .primary()
       .db('admin')
       .collection('pbmPITRChunks')
       .updateOne({ rs, start_ts, end_ts }, { $set: file }, { ...MAJORITY, upsert: true });
@@ -202,7 +202,7 @@ export class PbmCollections {
   }
 
   withPrimary<T>(work: (client: MongoClient) => Promise<T>): Promise<T> {
-    return work(this.#primary());
+    return work(this.#cluster.primary());
   }
 
   async hasProfile(name: string): Promise<boolean> {
@@ -211,7 +211,7 @@ export class PbmCollections {
 
   /** Removes a profile and the records of its backups, like `pbm profile remove`. */
   async deleteProfile(name: string): Promise<void> {
-    const admin = this.#primary().db('admin');
+    const admin = this.#cluster.primary().db('admin');
     await admin.collection('pbmBackups').deleteMany({ 'store.profile': true, 'store.name': name }, MAJORITY);
     await admin.collection('pbmConfig').deleteOne({ profile: true, name }, MAJORITY);
   }
@@ -232,42 +232,11 @@ export class PbmCollections {
 
   /** As PBM does when a nomination times out. Otherwise a new pbm-agent would join the abandoned one. */
   async closeNomination(): Promise<void> {
-    await this.#primary()
+    await this.#cluster
+      .primary()
       .db('admin')
       .collection('pbmPITR')
       .updateOne({ status: 'ready' }, { $set: { status: '', replsets: [] } }, MAJORITY);
-  }
-
-  /** The replica set names of the shards. */
-  async shards(): Promise<readonly string[]> {
-    return [...(await this.#shardsAdded()).keys()];
-  }
-
-  /** The addresses of a shard's members, or of this replica set's. */
-  async hostsOf(replicaSet: string): Promise<readonly string[]> {
-    const { setName, hosts } = await this.#primary().db('admin').command({ hello: 1 }, BOUNDED);
-    if (setName === replicaSet) return hosts;
-    const shards = await this.#find<{ host: string }>('shards', {}, {}, 'config');
-    return (
-      shards
-        .map(({ host }) => host.split(/[/,]/))
-        .find(([name]) => name === replicaSet)
-        ?.slice(1) ?? []
-    );
-  }
-
-  async #shardsAdded(): Promise<ReadonlyMap<string, Millis>> {
-    const shards = await this.#find<{ host: string; topologyTime?: Timestamp }>('shards', {}, {}, 'config');
-    return new Map(
-      shards.map(({ host, topologyTime }) => [host.replace(/\/.*/, ''), (topologyTime?.t ?? 0) * SECOND]),
-    );
-  }
-
-  /** A collection is being resharded or moved. */
-  async isResharding(): Promise<boolean> {
-    const filter = { state: { $nin: ['done', 'quiesced'] } };
-    const options = { limit: 1, projection: { _id: 1 } };
-    return (await this.#find('reshardingOperations', filter, options, 'config')).length > 0;
   }
 
   async nodes(): Promise<readonly Node[]> {
@@ -308,7 +277,8 @@ export class PbmCollections {
   }
 
   async lastLog(filter: Document): Promise<string | null> {
-    const [entry] = await this.#primary()
+    const [entry] = await this.#cluster
+      .primary()
       .db('admin')
       .collection('pbmLog')
       .aggregate([{ $limit: LOG_WINDOW }, { $match: filter }, { $limit: 1 }], {
@@ -360,7 +330,8 @@ export class PbmCollections {
 
   /** PBM refuses to delete a backup whose agent died, because its record still says that it is running. */
   async markFailed(name: string): Promise<void> {
-    await this.#primary()
+    await this.#cluster
+      .primary()
       .db('admin')
       .collection('pbmBackups')
       .updateOne({ name, status: { $ne: 'done' } }, { $set: { status: 'error' } }, MAJORITY);
@@ -370,7 +341,11 @@ export class PbmCollections {
   async #allBackups(epoch: Timestamp | undefined): Promise<readonly BackupInfo[]> {
     const recent = await this.backups({}, RECENT_BACKUPS);
     if (recent.length < RECENT_BACKUPS) return recent;
-    const count = await this.#primary().db('admin').collection('pbmBackups').estimatedDocumentCount(BOUNDED);
+    const count = await this.#cluster
+      .primary()
+      .db('admin')
+      .collection('pbmBackups')
+      .estimatedDocumentCount(BOUNDED);
     const key = JSON.stringify([count, epoch, recent]);
     if (this.#backups?.key !== key) this.#backups = { key, all: await this.backups() };
     return this.#backups.all;
@@ -378,7 +353,8 @@ export class PbmCollections {
 
   /** There may be many thousands of chunks, so they are read only after a change. */
   async #mergedChunks(): Promise<readonly Chunk[]> {
-    const count = await this.#primary()
+    const count = await this.#cluster
+      .primary()
       .db('admin')
       .collection('pbmPITRChunks')
       .estimatedDocumentCount(BOUNDED);
@@ -402,9 +378,9 @@ export class PbmCollections {
 
   async #savedOplog(backups: PbmInventory['backups'], oplogOnly: boolean): Promise<CheckedRanges> {
     const base = backups.find(({ state, profile }) => state === 'succeeded' && profile === undefined);
-    const [chunks, shards] = [await this.#mergedChunks(), await this.#shardsAdded()];
+    const [chunks, shards] = [await this.#mergedChunks(), await this.#cluster.shardsAddedAt()];
     if (shards.size === 0) return { ranges: rangesOf(chunks, base) };
-    const { setName } = await this.#primary().db('admin').command({ hello: 1 }, BOUNDED);
+    const { setName } = await this.#cluster.primary().db('admin').command({ hello: 1 }, BOUNDED);
     const removed = chunks.map(({ rs }) => rs).filter((rs) => rs !== setName && !shards.has(rs));
     const current = chunks.filter(({ rs }) => !removed.includes(rs));
     // PBM does not know the snapshots, which may have other shards than its last backup.
@@ -423,7 +399,7 @@ export class PbmCollections {
     const running = hosts.length > 0;
     const error = enabled && !running ? await this.lastLog({ e: 'pitr', ep: main.epoch, ...ERRORS }) : null;
     return {
-      ...((await this.isResharding()) && { resharding: true }),
+      ...((await this.#cluster.isResharding()) && { resharding: true }),
       storage: locationOf(main),
       profiles: configs.flatMap(({ profile, name }) => (profile && name ? name : [])),
       nodes: (await this.nodes()).map(({ alive: _alive, primary: _primary, ...node }) => node),

@@ -60,14 +60,10 @@ test('a host that cannot confine a process gives the reason', async () => {
 test("the agent itself follows PBM's configuration only into the database's storages", async () => {
   const { own, other } = site();
   const read = (path: string, key: string) =>
-    pbmAccess({
-      collections: { storage: async () => ({ type: 'filesystem', path }) } as never,
-      signal: new AbortController().signal,
-      storageCaPem: () => undefined,
-      storagePaths: () => [own],
-      storageMarkers: () => undefined,
-      connect: vi.fn(),
-    }).withStorage((files) => files.read(key));
+    pbmAccess(
+      { storage: async () => ({ type: 'filesystem', path }) } as never,
+      { signal: new AbortController().signal, goal: { storagePaths: [own] } } as never,
+    ).withStorage((files) => files.read(key));
   expect(await read(own, 'file')).toEqual(Buffer.alloc(0));
   await expect(read(own, '../other/file')).rejects.toThrow('outside the storage');
   await expect(read(other, 'file')).rejects.toThrow('not a storage of this database');

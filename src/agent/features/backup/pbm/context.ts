@@ -3,8 +3,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError, type BelayError } from '../../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import type { BackupJob } from '../../../../protocol/backups.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
+import type { PbmJob } from '../../../../protocol/pbm/contract.ts';
+import type { Cluster } from '../cluster.ts';
+import type { JournalEntry } from '../queue/journal.ts';
 import type { QueuedJob } from '../queue/queue.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
@@ -22,7 +24,24 @@ export const UNREADABLE_TIMEOUT: Millis = 5 * MINUTE;
 const BUSY = 'another operation in progress';
 const BUSY_ATTEMPTS = 40;
 
+/** The steps of a job that are in the journal. `sentAfter` is the id of the last command in PBM's queue before the job's own. */
+export interface PbmEntry extends JournalEntry {
+  /** PBM's id of the backup or restore operation. */
+  readonly opid?: string;
+  /** The restore uses a corrected copy of the oplog, up to its point in time. */
+  readonly corrected?: boolean;
+  /** The restore uses a copy of the backup's own oplog files, joined into one. */
+  readonly joined?: boolean;
+  /** The writes that are too large for PBM have been applied. */
+  readonly deferredApplied?: boolean;
+  /** The restored documents have passed their check, and the repairs that follow may delete some. */
+  readonly documentsChecked?: boolean;
+}
+
 export interface JobContext extends QueuedJob {
+  entry(): PbmEntry;
+  save(change: Partial<PbmEntry>): void;
+  readonly cluster: Cluster;
   readonly collections: PbmCollections;
   readonly access: PbmAccess;
   readonly process: PbmProcess;
@@ -57,7 +76,7 @@ export async function poll<T>(
 }
 
 /** PBM accepts a command that no agent can run, and then never reports on it. */
-export function waitUntilReady(context: JobContext, kind: BackupJob['kind']): Promise<null> {
+export function waitUntilReady(context: JobContext, kind: PbmJob['kind']): Promise<null> {
   return poll(
     context,
     async () => {
@@ -69,15 +88,15 @@ export function waitUntilReady(context: JobContext, kind: BackupJob['kind']): Pr
 }
 
 async function obstacle(
-  { collections, process, replicaSet }: JobContext,
-  kind: BackupJob['kind'],
+  { cluster, collections, process, replicaSet }: JobContext,
+  kind: PbmJob['kind'],
 ): Promise<string | null> {
   if (!process.ready) return `pbm-agent is not running: ${process.status.message || 'starting'}`;
   const busy = (await collections.locks()).find(({ type, stale }) => type !== 'pitr' && !stale);
   if (busy) return `another PBM operation is running: ${busy.type} on ${busy.replset}`;
   if (kind !== 'backup' && kind !== 'restore') return null;
   const nodes = await collections.nodes();
-  for (const name of [replicaSet, ...(await collections.shards())]) {
+  for (const name of [replicaSet, ...(await cluster.shards())]) {
     const alive = nodes.filter((node) => node.replicaSet === name && node.alive);
     if (kind === 'restore' && !alive.some(({ primary }) => primary))
       return `no pbm-agent runs on the primary of ${name}`;

@@ -1,13 +1,14 @@
 /** The settings record of a backup that PBM took, and the settings in its dump. */
 import { BSON, type Document } from 'mongodb';
 import { readDumpIndex } from '../../../../backup/pbm/dump/dumpIndex.ts';
-import { readParsed, SUFFIXES } from '../../../../backup/pbm/layout.ts';
+import { SUFFIXES } from '../../../../backup/pbm/layout.ts';
 import { readManifest, writeManifest } from '../../../../backup/pbm/manifest.ts';
 import type { BackupMetadata } from '../../../../backup/pbm/metadata.ts';
 import type { SettingsChanges } from '../../../../backup/pbm/replay/settingsChanges.ts';
 import { CONCERNS_ID, clusterSettingsOf } from '../../../../backup/settings/cluster.ts';
 import { documentsOf, MissingFile } from '../../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
+import { readParsed } from '../../../../backup/storage/listing.ts';
 import type { ClusterSettings } from '../../../../protocol/databaseSettings.ts';
 import { recordSchema, type SettingsRecord } from '../../databaseSettings/record.ts';
 

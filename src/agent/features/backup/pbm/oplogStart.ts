@@ -14,9 +14,9 @@ const BOUNDED = { timeoutMS: 10 * SECOND, readConcern: { level: 'local' } } as c
 const TWO_ENTRIES = { ...BOUNDED, limit: 2 };
 
 /** The replica set, or the config servers and the shards. */
-export const replicaSetsOf = async ({ collections, replicaSet }: JobContext): Promise<readonly string[]> => [
+export const replicaSetsOf = async ({ cluster, replicaSet }: JobContext): Promise<readonly string[]> => [
   replicaSet,
-  ...(await collections.shards()),
+  ...(await cluster.shards()),
 ];
 
 /** A shard's primary is known once its pbm-agent has sent a heartbeat. */

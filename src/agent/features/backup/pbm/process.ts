@@ -1,4 +1,5 @@
 /** One member's pbm-agent process, and the CLI with the same connection settings. The process outlives the agent. */
+
 import type { ChildProcess } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { appendFileSync, realpathSync, renameSync, statSync, truncateSync } from 'node:fs';
@@ -15,6 +16,7 @@ import { pbmRefusal } from '../../../../model/mongodb/pbm/support.ts';
 import type { BackupKind } from '../../../../model/mongodb/series.ts';
 import type { BackupFacts } from '../../../../protocol/backups.ts';
 import type { Login } from '../../../../protocol/goalConfig.ts';
+import type { PbmFacts } from '../../../../protocol/pbm/contract.ts';
 import {
   derivedWrite,
   makeFolder,
@@ -88,7 +90,7 @@ interface Run {
   readonly unconfined?: string;
 }
 
-export interface PbmProcessOptions {
+interface PbmProcessOptions {
   readonly directory: string;
   readonly install: (mongodVersion: string, progress: (message: string) => void) => Promise<PbmBuild>;
   /** The path of mongod, which a physical restore runs. */
@@ -96,7 +98,7 @@ export interface PbmProcessOptions {
 }
 
 export class PbmProcess {
-  status: Pick<BackupFacts, 'agent' | 'message'> = { agent: 'starting', message: '' };
+  status: Pick<PbmFacts, 'agent' | 'message'> = { agent: 'starting', message: '' };
   /** The last time that the process was killed for lack of memory. */
   shortage: { readonly at: Millis; readonly message: string } | null = null;
   /** How the mongod that this process ran for a physical restore has failed. */

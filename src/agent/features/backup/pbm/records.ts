@@ -4,12 +4,13 @@
  */
 
 import { type Db, type Document, Timestamp } from 'mongodb';
-import { chunkSizes, parseOplogFiles, readParsed, SUFFIXES, sizesOf } from '../../../../backup/pbm/layout.ts';
+import { chunkSizes, parseOplogFiles, SUFFIXES, sizesOf } from '../../../../backup/pbm/layout.ts';
 import { backupMetadata } from '../../../../backup/pbm/metadata.ts';
 import { isArchiveError } from '../../../../backup/storage/coldStorage.ts';
 import { DamagedFile } from '../../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { inBatches } from '../../../../backup/storage/files.ts';
+import { readParsed } from '../../../../backup/storage/listing.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { compareSeries, PBM_VERSION } from '../../../../model/index.ts';
 

@@ -1,10 +1,11 @@
 /** After PBM has restored a replica set: gives each collection the source's options and indexes, and compares the result. */
 import type { Document, MongoClient } from 'mongodb';
-import { COLLMOD_OPTIONS, type Collection, indexDefinition } from '../../../../backup/oplog/catalog.ts';
 import { publicName } from '../../../../backup/oplog/operation.ts';
+import { COLLMOD_OPTIONS, type Collection } from '../../../../backup/pbm/replay/catalog.ts';
 import type { Corrections } from '../../../../backup/pbm/replay/corrections.ts';
 import { isSelected, NotRestorable, type RestoreTarget } from '../../../../backup/pbm/replay/inspect.ts';
 import type { Fields } from '../../../../backup/rawDocument.ts';
+import { indexDefinition } from '../../../../backup/settings/indexes.ts';
 import { liveCollections, liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
 
 const MAJORITY = { writeConcern: { w: 'majority' } };

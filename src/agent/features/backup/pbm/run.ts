@@ -2,18 +2,14 @@
 
 import { causeOfRefusal } from '../../../../backup/pbm/replay/inspect.ts';
 import { asBelayError } from '../../../../base/error.ts';
-import type { BackupJob } from '../../../../protocol/backups.ts';
-import type { ClusterSnapshotJob, SnapshotJob } from '../../../../protocol/snapshot.ts';
+import type { PbmJob } from '../../../../protocol/pbm/contract.ts';
 import { endSamplingEverywhere } from '../../profiler/members.ts';
 import { runCheckedBackup } from './checkedBackup.ts';
 import { runCheckedRestore } from './checkedRestore.ts';
 import { type JobContext, type JobResult, waitUntilReady } from './context.ts';
 import { runRepeatable } from './jobs.ts';
 
-export async function runPbmJob(
-  context: JobContext,
-  job: Exclude<BackupJob, SnapshotJob | ClusterSnapshotJob>,
-): Promise<JobResult> {
+export async function runPbmJob(context: JobContext, job: PbmJob): Promise<JobResult> {
   const sent = (): boolean => context.entry().sentAfter !== undefined;
   const transfer = job.kind === 'backup' || job.kind === 'restore';
   try {

@@ -1,4 +1,4 @@
-/** The records of a member's snapshots and PBM jobs. */
+/** The records of a member's backup jobs. A method may add fields for the steps of its own jobs. */
 import { decode, reveal } from '../../../../channel/wire.ts';
 import type { BackupJob, BackupJobReport } from '../../../../protocol/backups.ts';
 import { backupJob } from '../../../../protocol/backups.ts';
@@ -10,18 +10,8 @@ export interface JournalEntry {
   readonly request: BackupJobReport;
   /** Null once the request is final, because it can hold storage keys. */
   readonly job: BackupJob | null;
-  /** Written before pbm is called: the id of the last command in PBM's queue at that time, or empty. */
+  /** Written before the job first acts, so it marks an interrupted one. The method decides on its value. */
   readonly sentAfter?: string;
-  /** PBM's id of the backup or restore operation. */
-  readonly opid?: string;
-  /** The restore uses a corrected copy of the oplog, up to its point in time. */
-  readonly corrected?: boolean;
-  /** The restore uses a copy of the backup's own oplog files, joined into one. */
-  readonly joined?: boolean;
-  /** The writes that are too large for PBM have been applied. */
-  readonly deferredApplied?: boolean;
-  /** The restored documents have passed their check, and the repairs that follow may delete some. */
-  readonly documentsChecked?: boolean;
   readonly cancel?: boolean;
   /** The member of a snapshot has its maintenance lock. */
   readonly mayLock?: boolean;

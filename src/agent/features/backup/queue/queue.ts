@@ -1,4 +1,4 @@
-/** Runs a member's snapshots and PBM jobs one after the other. Each saves its steps, so that the next agent can resume it. */
+/** Runs a member's backup jobs one after the other. Each saves its steps, so that the next agent can resume it. */
 import { Redactor } from '../../../../backup/redact.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import type { BackupJob, BackupJobReport } from '../../../../protocol/backups.ts';
@@ -93,11 +93,9 @@ export class BackupQueue {
     if (known?.request.progress?.stage === 'awaitingLock') this.#journal.save({ ...known, mayLock: true });
   }
 
-  /** Returns whether a snapshot has yet to stop. */
-  cancelSnapshots(): boolean {
-    const running = this.#runner.unfinished.filter(
-      ({ kind }) => kind === 'snapshot' || kind === 'completeSnapshot',
-    );
+  /** Cancels the jobs of these kinds. Returns whether one of them has yet to stop. */
+  cancelAll(kinds: readonly JournalEntry['kind'][]): boolean {
+    const running = this.#runner.unfinished.filter(({ kind }) => kinds.includes(kind));
     for (const { cancel, request } of running) if (!cancel) this.cancel(request.id);
     return running.length > 0;
   }

@@ -26,12 +26,13 @@ import {
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { type Progress, whileProgressing } from '../../../../system/progress.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
+import type { Cluster } from '../cluster.ts';
 import type { JobResult } from '../queue/queue.ts';
 import { type SnapshotContext, unlessCancelled } from './context.ts';
 import { FIRST_PASS, withStorageError } from './take.ts';
 
 const POLL: Millis = 250;
-/** Outlasts an election, and the heartbeat with which PBM reports it. */
+/** Outlasts an election. */
 const RETRY_LIMIT: Millis = 2 * MINUTE;
 const RETRY: Millis = 3 * SECOND;
 /** For a clock that is behind, and for the outcome of a transaction. */
@@ -43,9 +44,7 @@ const LOCAL = { readConcern: { level: 'local' } } as const;
 class Inconsistent extends Error {}
 
 interface ClusterContext extends SnapshotContext {
-  readonly shards: () => Promise<readonly string[]>;
-  readonly isResharding: () => Promise<boolean>;
-  readonly withPrimary: <T>(replicaSet: string, work: (client: MongoClient) => Promise<T>) => Promise<T>;
+  readonly cluster: Cluster;
 }
 
 interface Completion extends ClusterContext, Progress {
@@ -106,8 +105,9 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
   context.progress('reading the settings');
   const replicaSets = parts.map(({ replicaSet }) => replicaSet);
   const systemUserPrefix = systemUserPrefixOf(context.member.config());
+  const withMember = context.cluster.withPrimary.bind(context.cluster);
   const record = await retried(context, () =>
-    readRecord({ replicaSets, withMember: context.withPrimary, systemUserPrefix }).catch(unlessRefused),
+    readRecord({ replicaSets, withMember, systemUserPrefix }).catch(unlessRefused),
   );
   const { id, path, lastWrite, fcv, replicaSet, member } = parts[0]!;
   const metadata: SnapshotMetadata = {
@@ -136,7 +136,7 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
   return metadata;
 }
 
-async function checkCluster({ job: { parts }, ...cluster }: Completion): Promise<void> {
+async function checkCluster({ job: { parts }, cluster }: Completion): Promise<void> {
   const copied = parts.flatMap(({ replicaSet, shardIndex }) => (shardIndex === undefined ? [] : replicaSet));
   const shards = await cluster.shards();
   const removed = copied.find((name) => !shards.includes(name));
@@ -210,11 +210,11 @@ function saveOplog(
   part: SnapshotPart,
   seconds: number,
 ): Promise<{ readonly id: string; readonly addedBytes: number }> {
-  const { withPrimary, restic, signal, job } = context;
+  const { cluster, restic, signal, job } = context;
   const rs = part.replicaSet;
   const activity = `saving the oplog of ${rs}`;
   context.progress(activity);
-  return withPrimary(rs, async (client) => {
+  return cluster.withPrimary(rs, async (client) => {
     const end = await settle(context, client, rs, new Timestamp({ t: seconds, i: 0 }));
     const args = ['backup', '--stdin', `--stdin-filename=${PART_OPLOG}`, `--tag=${job.name}`, `--host=${rs}`];
     const messages = await runRestic(restic, args, {

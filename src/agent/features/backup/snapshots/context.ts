@@ -1,9 +1,9 @@
 /** What the jobs that take and complete a snapshot share. */
+
 import { snapshotBackup } from '../../../../backup/snapshots/metadata.ts';
 import type { Millis } from '../../../../base/units.ts';
-import type { ResticBuild } from '../../../../install/restic.ts';
-import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
+import type { BackupMember } from '../method.ts';
 import type { JobResult, QueuedJob } from '../queue/queue.ts';
 import type { DataClone } from './clone.ts';
 import type { FsyncLock } from './fsyncLock.ts';
@@ -11,18 +11,10 @@ import type { FsyncLock } from './fsyncLock.ts';
 const CANCEL_POLL: Millis = 100;
 
 /** The member, as a snapshot needs it. */
-export interface SnapshotMember {
-  readonly config: () => MemberGoalConfig | null;
-  readonly pid: () => number | null;
-  readonly dataPath: () => string;
-  readonly restic: () => Promise<ResticBuild>;
+export interface SnapshotMember extends BackupMember {
   readonly workDirectory: string;
   readonly lock: FsyncLock;
   readonly clone: DataClone;
-  /** Points the secondaries that replicate from this member at the primary. */
-  readonly redirectSecondaries: () => Promise<void>;
-  /** Restores the profiler after a rehearsal, and erases its samples. It only logs a failure, which must not prevent a snapshot. */
-  readonly endSampling: () => Promise<void>;
 }
 
 export interface SnapshotContext extends QueuedJob {

@@ -5,7 +5,6 @@
 
 import { realpath } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listFiles } from '../../../../backup/pbm/layout.ts';
 import {
   REPOSITORY,
   type Restic,
@@ -18,6 +17,7 @@ import { forget, hasFailed, repairRepository, runUnlocked } from '../../../../ba
 import { WRONG_PASSWORD } from '../../../../backup/snapshots/stored.ts';
 import { archivedText, sampleArchived } from '../../../../backup/storage/coldStorage.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
+import { listFiles } from '../../../../backup/storage/listing.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import {

@@ -6,7 +6,8 @@ import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts'
 import { managedKey } from '../../../../model/mongodb/managedKeys.ts';
 import { CACHE_SIZE } from '../../../../model/mongodb/runtimeSettings.ts';
 import { ENGINE_CONFIG, OPLOG_SIZE, UNUSABLE_OPTIONS } from '../../../../model/mongodb/serverOptions.ts';
-import type { EffectiveSettings, ExistingPbm } from '../../../../protocol/effectiveSettings.ts';
+import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
+import type { ExistingPbm } from '../../../../protocol/pbm/commands.ts';
 import { REPLACE_FIELD } from '../../protection/backup/pbm/existingPbm.ts';
 import { warning, warnings } from './types.ts';
 

@@ -1,7 +1,8 @@
 /** The application collections of one replica set, followed from a backup through its oplog. They are identified by UUID. */
 
-import { canonical, type Fields, type RawDocument } from '../rawDocument.ts';
-import { isApplicationDatabase, isDumped, type Operation, splitNamespace } from './operation.ts';
+import { isApplicationDatabase, isDumped, type Operation, splitNamespace } from '../../oplog/operation.ts';
+import { canonical, type Fields, type RawDocument } from '../../rawDocument.ts';
+import { indexesByName } from '../../settings/indexes.ts';
 
 export interface Collection {
   db: string;
@@ -14,26 +15,6 @@ export interface Collection {
   /** Created by a transaction that may not have committed. */
   readonly tentative?: boolean;
 }
-
-const ID_KEY = canonical(new Map([['_id', 1]]));
-
-export const indexesByName = (specs: readonly RawDocument[]): Map<string, Fields> =>
-  new Map(
-    specs
-      .map((spec) => [spec.text('name'), spec.fields()] as const)
-      .filter(([, spec]) => canonical(spec.get('key')) !== ID_KEY),
-  );
-
-/** These do not affect what an index contains or enforces. */
-const IGNORED = ['v', 'ns', 'background', 'originalSpec'];
-
-/** Equal for indexes that differ only in the `ignored` options. */
-export const indexDefinition = (spec: Fields | undefined, ignored: readonly string[] = []): string =>
-  [...(spec ?? [])]
-    .filter(([field, value]) => value !== false && !IGNORED.includes(field) && !ignored.includes(field))
-    .map(canonical)
-    .sort()
-    .join();
 
 /** Fields of collMod, and the options that they set. */
 export const COLLMOD_OPTIONS: Readonly<Record<string, string>> = {

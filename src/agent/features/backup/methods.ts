@@ -1,0 +1,21 @@
+/** The list of backup methods. No other file of the agent imports PBM's folder. */
+import { MemberArchive } from './archive/memberArchive.ts';
+import type { BackupMember, BackupMethod } from './method.ts';
+import { MemberPbm } from './pbm/memberPbm.ts';
+import { MemberSnapshots } from './snapshots/memberSnapshots.ts';
+
+// The state that a method keeps in the database itself. Only PBM has any.
+export {
+  dropPbmCollections as dropBackupState,
+  runPbmCommand as runBackupDatabaseCommand,
+} from './pbm/commands.ts';
+export { returnPbm as runExternalBackupCommand } from './pbm/existing.ts';
+
+/** The name of `BackupMember.directory`. It dates from the releases in which PBM was the only method. */
+export const BACKUP_DIRECTORY = 'pbm';
+
+export const backupMethods = (member: BackupMember): readonly BackupMethod[] => [
+  new MemberSnapshots(member),
+  new MemberArchive(member),
+  new MemberPbm(member),
+];

@@ -1,0 +1,67 @@
+/** Snapshots as a backup method: their jobs, and the lock and the clone that a job may leave behind. */
+import { join } from 'node:path';
+import { asBelayError } from '../../../../base/error.ts';
+import type { BackupFacts, BackupJob } from '../../../../protocol/backups.ts';
+import type { BackupMember, BackupMethod, Convergence, Session } from '../method.ts';
+import type { JobResult, QueuedJob } from '../queue/queue.ts';
+import { DataClone } from './clone.ts';
+import { completeSnapshot } from './complete.ts';
+import type { SnapshotMember } from './context.ts';
+import { FsyncLock } from './fsyncLock.ts';
+import { takeSnapshot } from './take.ts';
+
+export class MemberSnapshots implements BackupMethod {
+  readonly #member: SnapshotMember;
+  /** No snapshot of a sharded cluster can be completed while this is true. */
+  #isResharding = false;
+
+  constructor(member: BackupMember) {
+    this.#member = {
+      ...member,
+      workDirectory: join(member.directory, 'restic'),
+      lock: new FsyncLock({ ...member, path: join(member.directory, 'fsync-lock') }),
+      clone: new DataClone(member.dataPath),
+    };
+  }
+
+  open(): void {
+    void this.#member.lock.release();
+    void this.stop();
+  }
+
+  /** A goal without `run` has taken effect when the snapshots have been cancelled. */
+  async converge({ goal, queue }: Session): Promise<Convergence> {
+    if (goal.run) return 'reached';
+    return queue.cancelAll(['snapshot', 'completeSnapshot']) ? 'pending' : 'reached';
+  }
+
+  run({ cluster }: Session, queued: QueuedJob, job: BackupJob): Promise<JobResult> | undefined {
+    const context = { ...queued, member: this.#member, cluster };
+    if (job.kind === 'snapshot') return takeSnapshot(context, job);
+    return job.kind === 'completeSnapshot' ? completeSnapshot(context, job) : undefined;
+  }
+
+  async refresh({ goal, cluster }: Session): Promise<void> {
+    const reportsCluster = goal.run && cluster.isLeader && this.#member.config()?.role === 'configServer';
+    this.#isResharding = reportsCluster && (await cluster.isResharding());
+  }
+
+  facts(): Pick<BackupFacts, 'resharding'> {
+    return this.#isResharding ? { resharding: true } : {};
+  }
+
+  /** Deletes the clone of an interrupted snapshot. */
+  stop(): Promise<void> {
+    return this.#member.clone.discard().catch((error: unknown) => {
+      this.#member.log.warn("cannot delete a snapshot's clone", { error: asBelayError(error).message });
+    });
+  }
+
+  forget(): void {
+    this.#isResharding = false;
+  }
+
+  close(): Promise<void> {
+    return this.#member.lock.close();
+  }
+}

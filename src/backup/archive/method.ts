@@ -1,0 +1,60 @@
+/** The oplog archive on a storage. The names of its segments are enough to compute the ranges. */
+import type { OplogRange } from '../../protocol/oplogRanges.ts';
+import type { OplogMethod } from '../method.ts';
+import { sampleArchived } from '../storage/coldStorage.ts';
+import type { StorageFiles, StoredFile } from '../storage/files.ts';
+import { listFiles } from '../storage/listing.ts';
+import { archiveRanges, segmentsAfter } from './chains.ts';
+import { segmentEntries } from './frames.ts';
+import { ArchiveKeys } from './keys.ts';
+import { ARCHIVE, ARCHIVE_FILE, directoryOf, endOf, segmentsAmong } from './layout.ts';
+
+const OWN_FILES = /^oplog\/[^/]+\/(?:key-|\d{10}\/)[^/]+\.age\b/;
+
+/** By replica set. Segments that a lifecycle rule has made unreadable are left out. */
+async function rangesOfArchive(
+  files: StorageFiles,
+  listed: readonly StoredFile[],
+): Promise<Readonly<Record<string, readonly OplogRange[]>>> {
+  const unreadable = await sampleArchived(
+    files,
+    listed.filter(({ cold }) => cold),
+  );
+  const readable = listed.filter(({ cold }) => !(cold && unreadable));
+  const bySet = Map.groupBy(readable, ({ key }) => ARCHIVE_FILE.exec(key)?.[2]);
+  return Object.fromEntries([...bySet].map(([set, own]) => [set, archiveRanges(segmentsAmong(own))]));
+}
+
+export const storedArchive: OplogMethod = {
+  listed: [ARCHIVE_FILE],
+  listedWhole: /(?:^|\/)oplog\/$/,
+  owns: (key) => OWN_FILES.test(key),
+
+  async ranges({ files, matching }, backups) {
+    const listed = matching(ARCHIVE_FILE);
+    const highestTerm = segmentsAmong(listed).reduce((term, { end }) => Math.max(term, Number(end.term)), 0);
+    const hasBase = backups.some(({ snapshot }) => snapshot?.source.continuous);
+    return { highestTerm, ...(hasBase && { archiveRanges: await rangesOfArchive(files, listed) }) };
+  },
+
+  async filesAfter(files, { replicaSet, password, damaged = [] }, from) {
+    const keys = password && new ArchiveKeys(replicaSet, password);
+    const segments = segmentsAmong(await listFiles(files, directoryOf(replicaSet)));
+    const intact = segments.filter(({ key }) => !damaged.includes(key));
+    return segmentsAfter(intact, from).map((segment) => ({
+      ...segment,
+      start: segment.start.ts,
+      end: segment.end.ts,
+      suffix: '.zst',
+      entries(cursor) {
+        if (keys === undefined) throw new Error('the oplog archive cannot be read without the password');
+        return segmentEntries(files, keys, segment, cursor);
+      },
+    }));
+  },
+
+  async keysBefore(files, time) {
+    const listed = await listFiles(files, ARCHIVE);
+    return listed.filter((file) => (endOf(file) ?? time) < time).map(({ key }) => key);
+  },
+};
