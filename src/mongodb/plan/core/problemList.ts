@@ -78,8 +78,8 @@ function startOf({ code, subject = '', details }: ProblemDraft, { before, now }:
         (old.subject ?? '') === subject ||
         old.details?.members?.some((member) => details?.members?.includes(member)),
     )
-    .map(({ since }) => since);
-  return starts.sort()[0] ?? new Date(now).toISOString();
+    .map(({ since }) => Date.parse(since));
+  return new Date(Math.min(now, ...starts)).toISOString();
 }
 
 const byDataRisk = (a: Pick<Remedy, 'action'>, b: Pick<Remedy, 'action'>): number =>

@@ -117,8 +117,8 @@ export interface Desired extends DesiredExposure {
   readonly suspend: boolean;
   /** No steps run. */
   readonly paused: boolean;
-  /** The spec has a `dataSource`. */
-  readonly clone?: true;
+  /** Present if the spec has a `dataSource`. */
+  readonly clone?: { readonly backup: string };
   readonly deleting: null | {
     readonly keepVolumes: boolean;
     readonly keepBackups?: true;

@@ -61,7 +61,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     ...setNameOf(source),
     ...(spec.type === 'ReplicaSet' && spec.adoption && { adoption: spec.adoption }),
     generation: metadata.generation,
-    ...(spec.dataSource === undefined ? {} : { clone: true }),
+    ...(spec.dataSource === undefined ? {} : { clone: { backup: spec.dataSource.backup } }),
     type: spec.type,
     platform: spec.platform,
     ...desiredPods(source),

@@ -67,6 +67,8 @@ test('a suspension does not report the stopped oplog as a fault, but still repor
   expect(codesOf(statusOf(database))).toEqual(['PitrStopped']);
   database.desired = { ...database.desired, suspend: true };
   expect(codesOf(statusOf(database))).toEqual(['BackupsSuspended']);
+  database.storage = { problem: { reason: 'AgentNotConnected', message: 'no host can check it' } };
+  expect(codesOf(statusOf(database))).toEqual(['BackupsSuspended']);
   database.storage = { problem: { reason: 'Timeout', message: 'no answer' } };
   expect(statusOf(database).problems).toContainEqual(
     expect.objectContaining({ code: 'StorageCheckFailed', subject: 'main', details: { reason: 'Timeout' } }),

@@ -24,7 +24,8 @@ export function backupReports(input: PlannerInput): readonly Report[] {
   const isRunning = interruption === null;
   const problems = [
     ...[...new Set([obstacle, interruption])].filter((each) => each !== null),
-    ...storageProblems(input),
+    // A storage is checked by the database's agents, so it waits for them while the database is created or suspended.
+    ...storageProblems(input).filter((each) => isRunning || reasonOf(each) !== 'AgentNotConnected'),
     ...catalogProblems(input, isRunning),
     ...snapshotProblems(input),
     ...archiveProblems(input, isRunning),

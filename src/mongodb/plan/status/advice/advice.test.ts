@@ -1,12 +1,14 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { desired, host, seen } from '../../../../../test/support/plan/fixtures.ts';
+import { statusOf } from '../../../../../test/support/plan/problems.ts';
 import { HOUR, MINUTE } from '../../../../base/units.ts';
 import { mongodbStatusSchema } from '../../../../model/kinds/mongodbStatus.ts';
 import { remedyCommand } from '../../../../model/remedies/remedy.ts';
 import type { ProcessFacts } from '../../../../protocol/facts.ts';
 import { scopeOf } from '../../core/remedyScope.ts';
 import { timeText } from '../../protection/backup/catalog/backups.ts';
+import { withRestore } from '../../protection/restore/state.ts';
 import { status } from '../status.ts';
 
 const exited = {
@@ -124,6 +126,14 @@ test('without a backup, the last resort keeps the files on the storage', () => {
   expect(remediesWith('wiped wiped wiped', new BackupFixture())).toMatchObject([
     { command: 'belay delete mongodb orders --keep-backups -n default' },
   ]);
+});
+
+test('a clone that failed is advised to restore its source again', () => {
+  const fixture = new BackupFixture();
+  fixture.desired = { ...fixture.desired, clone: { backup: 'nightly' } };
+  fixture.state = withRestore(fixture.state, { initialRestore: 'queued' });
+  expect(fixture.plan().blocks[0]?.fix).toContain('restore backup nightly of spec.dataSource again');
+  expect(statusOf(fixture).problems?.map(({ code }) => code)).not.toContain('NoBackup');
 });
 
 test('a database on Kubernetes gets kubectl commands for the namespace of its pods', () => {

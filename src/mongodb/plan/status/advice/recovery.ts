@@ -4,7 +4,7 @@ import { formatMoment, type Millis, SECOND } from '../../../../base/units.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
-import { exclusiveRestore } from '../../core/activity/restore.ts';
+import { awaitsClone, exclusiveRestore } from '../../core/activity/restore.ts';
 import { hasExpired } from '../../core/certificates/need.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
 import { isDamaged, isOnLostHost, lacksVolume, peerInContact } from '../../core/damage.ts';
@@ -195,10 +195,12 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
   if (open !== undefined) return [manual(`wait for restore ${open.name}`)];
   const point = restorePoint(input);
   const mounts = storageRecovery(input, point === undefined);
+  const { clone } = input.desired;
+  const retry = clone && awaitsClone(input.state) ? `backup ${clone.backup} of spec.dataSource again, ` : '';
   if (point === undefined)
     return [
       ...mounts,
-      manual('restore a backup of another database, or one imported from its storage'),
+      manual(`restore ${retry}a backup of another database, or one imported from its storage`),
       {
         action: 'DeleteDatabase',
         keepBackups: true,
