@@ -7,6 +7,7 @@ import { commandOutcome } from '../protocol/goalConfig.ts';
 import { list, object, opaque, text } from '../protocol/schema.ts';
 import { type StorageResult, storageResult } from '../protocol/storageCommands.ts';
 import { factsFromWire } from '../protocol/wireNames.ts';
+import { classifyExit } from './mongodErrors.ts';
 import { decode } from './wire.ts';
 
 /** Returns the value itself, so transforms have no effect: the copy that zod makes has another field order. */
@@ -36,6 +37,7 @@ export function readMemberFacts(value: unknown): MemberFacts {
   const { backup, recoveries } = facts;
   return {
     ...facts,
+    process: classifyExit(facts.process),
     ...(backup && {
       backup: { ...translateReleased('ranges', backup), requests: withCauses(backup.requests) },
     }),

@@ -52,6 +52,7 @@ import {
   PING_INTERVAL,
   RESPONSE_GRACE,
 } from './limits.ts';
+import { classifyHeartbeats } from './mongodErrors.ts';
 import { type AgentAsk, encodeAsk } from './protocol.ts';
 import { disconnected } from './requests.ts';
 import { AgentLink, type RenewedIdentity } from './serverLink.ts';
@@ -215,11 +216,8 @@ class ChannelServer implements AgentServer {
 
   async inspectExternal(host: string, request: InspectRequest): Promise<readonly ExternalMemberFacts[]> {
     const limits = { timeoutMillis: INSPECTION_TIMEOUT, unanswered: 'later' } as const;
-    return decode(
-      list(externalMemberFacts),
-      await this.#ask(host, { method: 'inspectExternal', request }, limits),
-      'result',
-    );
+    const reply = await this.#ask(host, { method: 'inspectExternal', request }, limits);
+    return decode(list(externalMemberFacts), reply, 'result').map(classifyHeartbeats);
   }
 
   async runExternal(

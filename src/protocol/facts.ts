@@ -58,6 +58,8 @@ const processFacts = union('kind', {
     outOfMemory: z.literal(true).exactOptional(),
     /** It found its data files damaged. Absent for older agents. */
     dataDamaged: z.literal(true).exactOptional(),
+    /** Its data has a collation of another ICU version. Set on receipt. */
+    otherCollation: unchecked<true>(),
   },
 });
 export type ProcessFacts = z.output<typeof processFacts>;
@@ -86,6 +88,8 @@ const peerFacts = object({
   /** Replication lag; null if unknown. In whole seconds, so that an idle replica set sends no updates. */
   lagMillis: number.nullable(),
   message: text.nullable(),
+  /** Why heartbeats fail, if waiting does not help. Set on receipt, and only in an external replica set. */
+  misconfigured: unchecked<'name' | 'security'>(),
 });
 export type PeerFacts = z.output<typeof peerFacts>;
 

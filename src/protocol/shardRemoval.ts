@@ -1,7 +1,7 @@
 /** What a router's agent reports about the shards that are to be removed, and the commands that remove them. */
 import { z } from 'zod';
 import { login } from './login.ts';
-import { flag, list, number, object, text, time, type UnionOf } from './schema.ts';
+import { flag, list, number, object, text, time, type UnionOf, unchecked } from './schema.ts';
 
 /** The longest list of collections, databases or zones in a report. */
 export const MAX_LISTED = 100;
@@ -49,8 +49,14 @@ export const drainFacts = object({
   databases: list(object({ name: text, bytes: number })),
   /** Any resharding counts, because a cluster runs one at a time. */
   moving: move.exactOptional(),
-  /** The consecutive failures of the last move. */
-  failure: object({ move, message: text, count: number, ageMillis: number }).exactOptional(),
+  /** The consecutive failures of the last move. `duplicateKey` is set on receipt. */
+  failure: object({
+    move,
+    message: text,
+    count: number,
+    ageMillis: number,
+    duplicateKey: unchecked<boolean>(),
+  }).exactOptional(),
   /** A shard that still coordinates a transaction, a migration or a DDL command. */
   coordinator: text.exactOptional(),
 });

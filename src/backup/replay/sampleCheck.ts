@@ -25,12 +25,18 @@ function filterOf(id: RawField): Document | null {
   }
 }
 
+const DIFFERENCES = {
+  missing: 'is missing',
+  notDeleted: 'was deleted in the source, but exists',
+  changed: 'has other values than in the source',
+} as const;
+
 async function differenceOf(
   client: MongoClient,
   { db, name }: CollectionName,
   { id, fields }: SampledDocument,
   deletesItself: boolean,
-): Promise<string | null> {
+): Promise<keyof typeof DIFFERENCES | null> {
   const filter = filterOf(id);
   if (filter === null) return null;
   const reply = await client
@@ -40,12 +46,12 @@ async function differenceOf(
       { fieldsAsRaw: { firstBatch: true }, ...BOUNDED },
     );
   const [bytes] = reply['cursor'].firstBatch as Uint8Array[];
-  if (bytes === undefined) return fields === null || deletesItself ? null : 'is missing';
+  if (bytes === undefined) return fields === null || deletesItself ? null : 'missing';
   const found = new RawDocument(Buffer.from(bytes));
   // A collation or another numeric type made the filter match a successor of the document.
   if (!sameValue(found.rawField('_id')!, id)) return null;
-  if (fields === null) return 'was deleted in the source, but exists';
-  return fields.matches(found) ? null : 'has other values than in the source';
+  if (fields === null) return 'notDeleted';
+  return fields.matches(found) ? null : 'changed';
 }
 
 /** Whether MongoDB removes documents from the collection by itself. Null if the collection cannot be checked. */
@@ -87,9 +93,8 @@ export async function checkSample(
     const compare = async (document: SampledDocument): Promise<void> => {
       const difference = await differenceOf(client, collection, document, removes);
       if (difference === null) return;
-      if (difference === 'is missing' && sample.migrated.has(uuid) && (await hasDeletedRanges(client)))
-        return;
-      found.push({ ts: document.ts, namespace, difference });
+      if (difference === 'missing' && sample.migrated.has(uuid) && (await hasDeletedRanges(client))) return;
+      found.push({ ts: document.ts, namespace, difference: DIFFERENCES[difference] });
     };
     for (let next = 0; next < documents.length; next += PARALLEL_READS)
       await Promise.all(documents.slice(next, next + PARALLEL_READS).map(compare));

@@ -1,3 +1,10 @@
-/** Replaces the promise of an undo in the message of a Restore. */
-export const withoutUndo = (message: string, why: string): string =>
-  message.replace(/it can be undone until [^;]*/, `it can no longer be undone, because ${why}`);
+/** The message of a Restore, with its promise of an undo withdrawn. */
+export function withoutUndo(
+  {
+    message = '',
+    undoNote,
+  }: { readonly message?: string | undefined; readonly undoNote?: string | undefined },
+  why: string,
+): string {
+  return undoNote ? message.replace(undoNote, `it can no longer be undone, because ${why}`) : message;
+}

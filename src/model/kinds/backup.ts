@@ -533,6 +533,7 @@ const restoreStatus = z.strictObject({
   undoUntil: timestampText()
     .optional()
     .describe('Time until which the previous data is kept. Absent if none is.'),
+  undoNote: z.string().optional().describe('The part of the message that is withdrawn with undoUntil.'),
   safetyBackup: z
     .string()
     .optional()

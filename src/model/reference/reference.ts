@@ -4,7 +4,7 @@ import { HARMLESS_OPTIONS } from '../mongodb/harmlessOptions.ts';
 import { MANAGED_KEYS } from '../mongodb/managedKeys.ts';
 import { SERIES } from '../mongodb/series.ts';
 import { API_VERSION } from '../schema/meta.ts';
-import { type FieldShape, shapeOf } from '../schema/shapes.ts';
+import { type FieldShape, shapeOf, unwrap } from '../schema/shapes.ts';
 import { elementFields, isEmpty } from './explain.ts';
 
 /** The reference of the language as Markdown: all kinds with their fields, the catalog, and the keys Belay owns. */
@@ -48,7 +48,7 @@ function fieldRows(path: string, shape: FieldShape): string[] {
   return [...elementFields(shape)].flatMap(([name, schema]) => {
     const field = shapeOf(name, schema);
     const here = `${path}.${name}`;
-    const below = field.type.startsWith('list of fields') ? `${here}[]` : here;
+    const below = unwrap(schema)._zod.def.type === 'array' ? `${here}[]` : here;
     return [fieldRow(here, field), ...fieldRows(below, field)];
   });
 }

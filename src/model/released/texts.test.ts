@@ -86,3 +86,16 @@ test.each([
 ])('the %s status %j needs no translation', (kind, status) => {
   expect(translateReleased(kind, status)).toEqual(status);
 });
+
+test('a released version promised an undo only in its message', () => {
+  const undoNote = 'it can be undone until 2026-01-02T00:00:00Z, from a safety backup';
+  const status = { undoUntil: '2026-01-02T00:00:00Z', message: `restored; ${undoNote}; 1 user returns` };
+  expect(translateReleased('Restore', status)).toEqual({ ...status, undoNote });
+});
+
+test('Belay 0.3.0 told a harmless step only by its text', () => {
+  const [harmless, other] = [{ impact: 'nothing goes down' }, { impact: 'writes pause for an election' }];
+  expect(translateReleased('plan', { steps: [harmless, other] })).toEqual({
+    steps: [{ ...harmless, effect: 'None' }, other],
+  });
+});

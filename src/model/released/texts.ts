@@ -5,7 +5,7 @@
 import { SECOND } from '../../base/units.ts';
 import type { RangeEndCode } from '../kinds/rangeEnd.ts';
 import { causeOfOutput, type RestoreCause, showsHostError } from '../kinds/restoreCause.ts';
-import { isMap, type Loose, listAt, textAt } from '../schema/paths.ts';
+import { isMap, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
 
 const RANGE_END_CODES: ReadonlyMap<unknown, RangeEndCode> = new Map([
   ['the database was restored', 'Restored'],
@@ -56,6 +56,15 @@ function restoreCauseOf(message: string): RestoreCause {
 const withCause = (failure: Loose): Loose =>
   failure['cause'] ? failure : { ...failure, cause: restoreCauseOf(textAt(failure, 'message') ?? '') };
 
+const withEffect = (step: unknown): unknown =>
+  textAt(step, 'impact') === 'nothing goes down' ? { effect: 'None', ...mapAt(step) } : step;
+
+function withUndoNote(status: Loose): Loose {
+  if (status['undoUntil'] === undefined || status['undoNote'] !== undefined) return status;
+  const [undoNote] = /it can be undone until [^;]*/.exec(textAt(status, 'message') ?? '') ?? [];
+  return { ...status, ...(undoNote && { undoNote }) };
+}
+
 const lacksCode = (record: unknown, reasonField: string, codeField: string): boolean =>
   textAt(record, reasonField) !== undefined && textAt(record, codeField) === undefined;
 
@@ -71,13 +80,15 @@ const TRANSLATIONS = {
     status['findings']
       ? { ...status, findings: withEndCodes(status['findings'], 'rangeEndReason', 'rangeEndCode') }
       : status,
-  Restore: (status) => (status['state'] === 'Failed' ? withCause(status) : status),
+  Restore: (status) => withUndoNote(status['state'] === 'Failed' ? withCause(status) : status),
   /** An agent's report or listing, with ranges at any depth. */
   ranges: (report) => withEndCodes(report, 'endReason', 'endCode'),
   /** A break in the record of the saved oplog, which agents keep on the storage. */
   oplogBreak: (record) => withEndCodes(record, 'reason', 'code'),
   /** A failed job or check of a restore. */
   failure: withCause,
+  /** A control plane's answer to `belay plan`. */
+  plan: (plan) => ({ ...plan, steps: listAt(plan, 'steps').map(withEffect) }),
 } satisfies Record<string, (data: Loose) => unknown>;
 
 /** Returns `data` with the codes that it lacks. The data of any other source needs no translation. */

@@ -26,6 +26,8 @@ const TRANSIENT = [
   'stage',
   'progress',
   'restorableUntil',
+  'rangeEndReason',
+  'rangeEndCode',
   'latest',
   'uncertainTimes',
   'currentMember',
@@ -33,6 +35,7 @@ const TRANSIENT = [
   'attempts',
   'nextTryAt',
   'undoUntil',
+  'undoNote',
   'safetyBackup',
 ];
 

@@ -1,6 +1,7 @@
 /** References to backup storages, and the outcome that the control plane reports for a backup object. */
 
 import { withoutUndo } from '../../model/display/undo.ts';
+import { translateReleased } from '../../model/released/texts.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import type { KubeObject } from './objects.ts';
 import type { ResourceStatus } from './shapes.ts';
@@ -21,14 +22,18 @@ export function jobOutcome(status: ResourceStatus): Outcome {
 }
 
 /** A finished Restore keeps its result, which a recovered control plane may not know. `remote` is absent if it is gone. */
-export function finishedStatus({ state, message = '' }: Loose, remote: Loose | undefined): Loose {
-  if (remote === undefined)
-    return { state, message: withoutUndo(String(message), 'the control plane no longer has this Restore') };
-  const { undoUntil, safetyBackup, warnings, finishedAt } = remote;
+export function finishedStatus(status: Loose, remote: Loose | undefined): Loose {
+  const { state, message = '' } = status;
+  if (remote === undefined) {
+    const why = 'the control plane no longer has this Restore';
+    return { state, message: withoutUndo(translateReleased('Restore', status), why) };
+  }
+  const { undoUntil, undoNote, safetyBackup, warnings, finishedAt } = remote;
   return {
     state,
     message: finishedAt === undefined ? message : remote['message'],
     undoUntil,
+    undoNote,
     safetyBackup,
     warnings,
   };

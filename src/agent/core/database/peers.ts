@@ -3,20 +3,26 @@ import { connect } from 'node:net';
 import type { MemberFacts, PeerFacts } from '../../../protocol/facts.ts';
 import { PEER_TIMEOUT } from '../limits.ts';
 
-/** Null when `host:port` accepts a TCP connection; otherwise the reason. */
-export function probe(address: string): Promise<string | null> {
+/** Null when `host:port` accepts a TCP connection; otherwise the error. */
+export function connectionError(address: string): Promise<NodeJS.ErrnoException | null> {
   const at = address.lastIndexOf(':');
   const host = address.slice(0, at).replace(/^\[|\]$/g, '');
   return new Promise((resolve) => {
     const socket = connect({ host, port: Number(address.slice(at + 1)), timeout: PEER_TIMEOUT });
-    const end = (reason: string | null): void => {
+    const end = (error: Error | null): void => {
       socket.destroy();
-      resolve(reason === null ? null : `${address} cannot be reached from this host: ${reason}`);
+      resolve(error);
     };
     socket.once('connect', () => end(null));
-    socket.once('timeout', () => end('no response'));
-    socket.once('error', (error) => end(error.message));
+    socket.once('timeout', () => end(new Error('no response')));
+    socket.once('error', end);
   });
+}
+
+/** The same as a sentence. */
+export async function probe(address: string): Promise<string | null> {
+  const error = await connectionError(address);
+  return error && `${address} cannot be reached from this host: ${error.message}`;
 }
 
 /**

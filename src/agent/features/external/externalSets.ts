@@ -24,7 +24,7 @@ import { bounded } from '../../../system/clock.ts';
 import { backgroundReading } from '../../core/database/backgroundReading.ts';
 import { type Connection, unless } from '../../core/database/commandContext.ts';
 import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../../core/database/mongo.ts';
-import { probe } from '../../core/database/peers.ts';
+import { connectionError } from '../../core/database/peers.ts';
 import { runExternalBackupCommand } from '../backup/methods.ts';
 import { reconfig, stepDown } from '../commands/members.ts';
 import { setDefaultConcerns } from '../commands/restore.ts';
@@ -143,12 +143,12 @@ export class ExternalSets {
     hosts: readonly string[],
   ): Promise<readonly ExternalMemberFacts[]> {
     const inspectOne = async (host: string): Promise<readonly ExternalMemberFacts[]> => {
-      const failure = await probe(host);
+      const failure = await connectionError(host);
       if (failure === null && request.depth === 'connection' && !request.settings) return [];
       if (failure === null)
         return [await this.#withSettings(request, { host, ...(await this.#inspectMember(request, host)) })];
-      const reason = failure.slice(failure.indexOf(': ') + 2);
-      return [{ host, ...unreachable(reason, reason.includes('getaddrinfo') ? 'unresolved' : undefined) }];
+      const cause = failure.syscall === 'getaddrinfo' ? 'unresolved' : undefined;
+      return [{ host, ...unreachable(failure.message, cause) }];
     };
     return (await Promise.all(hosts.map(inspectOne))).flat();
   }

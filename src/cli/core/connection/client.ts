@@ -8,6 +8,7 @@ import { BelayError, hasCode, usage } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { BelayObject } from '../../../model/index.ts';
+import { translateReleased } from '../../../model/released/texts.ts';
 import { sleep } from '../io.ts';
 
 export const hasKind = <Kind extends BelayObject['kind']>(
@@ -66,9 +67,10 @@ export class ApiClient {
   }
 
   /** Calls a route of `src/api`, such as `GET tokens`. A signal replaces the default timeout. */
-  readonly call: Client<Rest, { readonly signal?: AbortSignal }> = client((method, url, input) =>
-    this.json(method, url, input),
-  );
+  readonly call: Client<Rest, { readonly signal?: AbortSignal }> = client(async (method, url, input) => {
+    const answer = await this.json(method, url, input);
+    return input.query?.['dryRun'] === 'plan' ? translateReleased('plan', answer) : answer;
+  });
 
   /** Returns the JSON response, or undefined if it has no body. */
   protected async json(method: string, path: string, options: RequestOptions): Promise<unknown> {

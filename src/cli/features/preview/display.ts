@@ -2,7 +2,6 @@
 
 import type { PlanAnswer, StepEffect } from '../../../api/preview.ts';
 import { formatBytes, formatCount, formatDuration } from '../../../base/units.ts';
-import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
 import { stepName } from '../../../mongodb/plan/core/stepNames.ts';
 import { inLine } from '../../core/output.ts';
 
@@ -22,15 +21,15 @@ export function planText(answer: PlanAnswer, quiet = false): string {
     lines.push(`  ${path.padEnd(widest)}   ${valueText(from)} → ${valueText(to)}`);
   // The ending names the deleted backups.
   const warnings = answer.warnings.filter(
-    ({ message }) => !(answer.deletes && message.endsWith(answer.deletes)),
+    ({ message }) => !(answer.deletes && message.includes(answer.deletes)),
   );
   if (!quiet) for (const { path, message } of warnings) lines.push(`  warning  ${path}  ${message}`);
   const steps = answer.steps.map((s) => ({ ...s, verb: stepName(s.verb), at: s.targets.join(', ') }));
   const verb = Math.max(0, ...steps.map((s) => s.verb.length));
   const targets = Math.min(TARGETS_WIDTH, Math.max(0, ...steps.map((s) => s.at.length)));
   // A new database has nothing that could go down.
-  const impactText = ({ impact }: (typeof steps)[number]): readonly string[] =>
-    from === null && answer.kind === 'MongoDB' && impact === NO_IMPACT ? [] : [impact];
+  const impactText = ({ impact, effect }: (typeof steps)[number]): readonly string[] =>
+    from === null && answer.kind === 'MongoDB' && effect === 'None' ? [] : [impact];
   if (steps.length > 0) lines.push('');
   for (const s of steps)
     lines.push(
@@ -96,8 +95,7 @@ function durationLines(steps: readonly StepRow[]): readonly string[] {
 /** The impact of the whole plan on applications. */
 function effectOf(steps: PlanAnswer['steps']): string {
   // An older control plane does not classify the steps.
-  if (steps.some(({ effect, impact }) => effect === undefined && impact !== NO_IMPACT))
-    return 'see their effects above';
+  if (steps.some(({ effect }) => effect === undefined)) return 'see their effects above';
   const count = (wanted: StepEffect): number => steps.filter(({ effect }) => effect === wanted).length;
   const members = (wanted: StepEffect): number =>
     steps.flatMap(({ effect, targets }) => (effect === wanted ? targets : [])).length;

@@ -11,7 +11,6 @@ import { BelayError, hasCode, permanent, usage } from '../../../base/error.ts';
 import { parseDocuments } from '../../../model/input/yaml.ts';
 import { editable, sameDocument } from '../../../model/schema/editable.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
-import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
 import { locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printResult, targetOf } from '../../core/context.ts';
 import { isDocumentRefusal, noteText, report, syntaxReports, titleOf } from '../../core/display/reports.ts';
@@ -129,7 +128,7 @@ async function accepts({ io, terminal }: Context, plan: PlanAnswer, yes: boolean
   const harmless =
     (plan.deletes === undefined || !io.isInteractive()) &&
     plan.refusals.length === 0 &&
-    plan.steps.every(({ impact }) => impact === NO_IMPACT);
+    plan.steps.every(({ effect }) => effect === 'None');
   if (harmless || yes || io.ask === null) return true;
   terminal.err(planText(plan, true));
   return io.ask('Apply this change?');

@@ -102,7 +102,7 @@ export interface Disruption {
 /** A step as `belay plan` shows it. */
 export interface Description {
   readonly impact: string;
-  /** Default: that of `effectOf`. */
+  /** Default: `Other`. */
   readonly effect?: StepEffect;
   /** Default: the step's target. */
   readonly label?: string;
@@ -125,13 +125,11 @@ export const replicaSetTarget = (step: { readonly replicaSet: string }): string 
 export const alwaysAllowed = (): null => null;
 export const notDisruptive = (): readonly Disruption[] => [];
 export const strongLock = (member: string, why: string): Disruption => ({ member, why, mode: 'strong' });
-export const NO_IMPACT = 'nothing goes down';
+export const NO_IMPACT = { impact: 'nothing goes down', effect: 'None' } as const;
 export const ELECTION = { impact: 'writes pause for an election', effect: 'Election' } as const;
 export const IRREVERSIBLE = { impact: 'cannot be undone', effect: 'Deletion' } as const;
 
-export const effectOf = ({ impact, effect }: Pick<Description, 'impact' | 'effect'>): StepEffect =>
-  effect ?? (impact === NO_IMPACT ? 'None' : 'Other');
-export const noImpact = (): Description => ({ impact: NO_IMPACT });
+export const noImpact = (): Description => NO_IMPACT;
 
 /** Spread into a definition, which then overrides the state updates it needs. */
 export const NO_STATE_UPDATES = {

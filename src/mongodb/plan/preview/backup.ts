@@ -27,8 +27,7 @@ export function withBackupPreview(preview: DetailedPreview, desired: Desired, no
     (draft, i): PreviewStep => ({
       ...draft,
       number: steps.length + i + 1,
-      impact: NO_IMPACT,
-      effect: 'None',
+      ...NO_IMPACT,
       reason: 'Backup',
       copies: null,
       votes: null,

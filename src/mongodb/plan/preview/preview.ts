@@ -9,7 +9,7 @@ import { views } from '../core/interpret.ts';
 import { RETRY_CAP } from '../core/limits.ts';
 import type { Model } from '../core/prediction/model.ts';
 import { type PreviewVotes, votesOf } from '../core/prediction/votes.ts';
-import { type Disruption, effectOf } from '../core/stepDefinition.ts';
+import type { Disruption } from '../core/stepDefinition.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { withoutOplogWait } from '../external/adoption/oplogWindow.ts';
 import { planSequential } from '../plan.ts';
@@ -165,7 +165,14 @@ function describe(
     const batch = action.steps.filter(({ kind }) => kind === step.kind);
     return { verb: step.kind, label: targetOf(step), ...definitionOf(step).describe(step, before, batch) };
   });
-  const { verb, detail = action.change ?? action.detail, impact, syncs, copies = null } = all[0]!;
+  const {
+    verb,
+    detail = action.change ?? action.detail,
+    impact,
+    effect = 'Other',
+    syncs,
+    copies = null,
+  } = all[0]!;
   const targets = all.map(({ label }) => label);
   return {
     number,
@@ -173,7 +180,7 @@ function describe(
     targets,
     detail,
     impact,
-    effect: effectOf(all[0]!),
+    effect,
     reason: action.because,
     ...(syncs && { syncs }),
     copies,

@@ -4,7 +4,7 @@ import { periodAround } from '../../../base/uncertainTimes.ts';
 import { type Bytes, formatDuration, SECOND } from '../../../base/units.ts';
 import type { StepOf } from '../core/decisions.ts';
 import type { PlannerInput } from '../core/planner.ts';
-import { effectOf, NO_IMPACT } from '../core/stepDefinition.ts';
+import { NO_IMPACT } from '../core/stepDefinition.ts';
 import { describeSource, formatTime } from '../protection/restore/checks.ts';
 import { undoObstacles } from '../protection/restore/kept.ts';
 import { awaitsResume, hasPrimaries } from '../protection/restore/members.ts';
@@ -52,18 +52,17 @@ export function previewRestore(
   const preparation = {
     verb: PREPARING,
     detail: [`${describePreparation(before === 'check')}: ${data}`, ...notes].join('; '),
-    impact: NO_IMPACT,
+    ...NO_IMPACT,
   } as const;
   return [
     ...(before === 'nothing' ? [] : [preparation]),
     ...[...load, ...later].map(({ stage }) => ({
       verb: stage,
       detail: ((stage === 'restoreData' || stage === 'loadSnapshot') && data) || STAGES[stage].description,
-      impact: STAGES[stage].impact?.(restore) ?? NO_IMPACT,
+      ...impactOf(STAGES[stage].impact?.(restore)),
     })),
   ].map((step, index) => ({
     ...step,
-    effect: effectOf(step),
     number: index + 1,
     targets: [input.desired.name],
     reason: 'Restoring',
@@ -114,3 +113,6 @@ export function describeLoss(input: PlannerInput, request: AcceptedRestore): str
   const warnings = [unsaved, unprotectedWarning(input)].map((warning) => (warning ? `; ${warning}` : ''));
   return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}${reset}${warnings.join('')}`;
 }
+
+const impactOf = (impact: string | null | undefined): Pick<PreviewStep, 'impact' | 'effect'> =>
+  impact ? { impact, effect: 'Other' } : NO_IMPACT;

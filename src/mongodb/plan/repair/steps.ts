@@ -78,7 +78,7 @@ export const REPAIR_STEPS: StepTable<RepairStep> = {
     },
     predict: (model, step) =>
       updateFacts(predictRunning(model, step), step.member, () => ({ certificate: null })),
-    describe: ({ restart }) => ({ impact: restart ? ALREADY_DOWN : NO_IMPACT }),
+    describe: ({ restart }) => (restart ? { impact: ALREADY_DOWN } : NO_IMPACT),
   },
   resetData: {
     ...COMMON,

@@ -59,7 +59,7 @@ export const SEEDING_STEPS: StepTable<SeedingStep> = {
       memberOf(state, member)?.seed?.phase === 'downloading' ? null : stale(member),
     onIntent: (state, step, { now }) => withSeed(state, step, (seed) => withAttempt(seed, now)),
     predict: (model, { member }) => withDownloaded(model, member),
-    describe: () => ({ impact: NO_IMPACT, syncs: true }),
+    describe: () => ({ ...NO_IMPACT, syncs: true }),
   },
   cancelDownload: {
     ...COMMON,

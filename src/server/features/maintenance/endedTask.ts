@@ -16,7 +16,7 @@ const ENDS: ReadonlySet<string> = new Set([
 ]);
 
 /** Adds the task's outcome to the route's `NotFound` error. */
-export const withTaskOutcome = ({ store }: ApiDeps, route: Endpoint): Endpoint => ({
+export const withTaskOutcome = ({ store, maintenance }: ApiDeps, route: Endpoint): Endpoint => ({
   ...route,
   kind: 'MaintenanceTask',
   handle: async (call) => {
@@ -24,7 +24,9 @@ export const withTaskOutcome = ({ store }: ApiDeps, route: Endpoint): Endpoint =
       return await route.handle(call);
     } catch (failure) {
       const name = call.param('name');
-      if (!(failure instanceof BelayError) || failure.message !== `Task not found: ${name}`) throw failure;
+      const isNotFound = failure instanceof BelayError && failure.code === 'NotFound';
+      // A task that exists may lack the requested host or action.
+      if (!isNotFound || (await maintenance.get(name)).cause !== 'NotFound') throw failure;
       const end = await endOf(store, name);
       throw end === undefined ? failure : ended(name, end);
     }

@@ -49,14 +49,8 @@ const unread = (entry: Entry): Parameters<typeof settingsOf>[0] => ({
 });
 
 const ENTRY = FIELDS.superRefine((entry, context) => {
-  for (const { field, message } of fieldProblems(unread(entry))) {
-    const inFile = field === 'url' || field === 'routingKey';
-    context.addIssue({
-      code: 'custom',
-      path: [inFile ? `${field}File` : field],
-      message: inFile ? message.replace('required: ', 'required: the file with ') : message,
-    });
-  }
+  for (const { field, message } of fieldProblems(unread(entry), true))
+    context.addIssue({ code: 'custom', path: [field], message });
 });
 
 const FILE = z

@@ -54,17 +54,26 @@ export interface FieldProblem {
   readonly message: string;
 }
 
-/** The fields that the format lacks or does not use. */
-export function fieldProblems(given: Given): readonly FieldProblem[] {
+const SECRET_FIELDS: readonly string[] = ['url', 'routingKey'];
+
+/** The fields that the format lacks or does not use. With `inFiles`, the secret ones are given as `urlFile` and the like. */
+export function fieldProblems(given: Given, inFiles = false): readonly FieldProblem[] {
   const format = formatOf(given);
+  const isInFile = (field: string): boolean => inFiles && SECRET_FIELDS.includes(field);
+  const problem = (field: string, message: string): FieldProblem => ({
+    field: isInFile(field) ? `${field}File` : field,
+    message,
+  });
+  const missing = (field: string, meaning: string): FieldProblem =>
+    problem(field, `is required: ${isInFile(field) ? 'the file with ' : ''}${meaning}`);
   const problems = FIELDS.flatMap(([field, formats, meaning]) => {
     if (!formats.includes(format))
-      return given[field] === undefined ? [] : { field, message: `does not apply to the format ${format}` };
-    return given[field] === undefined && meaning ? { field, message: `is required: ${meaning}` } : [];
+      return given[field] === undefined ? [] : problem(field, `does not apply to the format ${format}`);
+    return given[field] === undefined && meaning ? missing(field, meaning) : [];
   });
   if (given.url !== undefined || format === 'pagerduty') return problems;
   const receiver = format === 'email' ? 'mail server' : format === 'heartbeat' ? 'monitor' : 'webhook';
-  return [{ field: 'url', message: `is required: the URL of the ${receiver}` }, ...problems];
+  return [missing('url', `the URL of the ${receiver}`), ...problems];
 }
 
 /** What the URL must be, if it is not. The result never quotes it. */

@@ -69,8 +69,7 @@ export async function planDocument(
       verb: 'store',
       targets: [name.name],
       detail: `${applied.outcome === 'unchanged' ? 'keep' : 'store'} this ${name.kind}`,
-      impact: NO_IMPACT,
-      effect: 'None' as const,
+      ...NO_IMPACT,
       reason: 'Requested',
     };
     return {

@@ -31,7 +31,11 @@ export async function observeDrain(
   for (let attempt = 1; ; attempt++)
     try {
       const reply = within(clock, REPLY_LIMIT, 'their inspection', agents.monitor(host, query));
-      return { facts: drainFacts.parse(await reply) };
+      const { failure, ...facts } = drainFacts.parse(await reply);
+      if (failure === undefined) return { facts };
+      return {
+        facts: { ...facts, failure: { ...failure, duplicateKey: failure.message.includes('E11000') } },
+      };
     } catch (error) {
       if (!preview || attempt === PREVIEW_ATTEMPTS) return { problem: asBelayError(error).message };
     }

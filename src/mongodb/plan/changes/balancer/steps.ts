@@ -21,7 +21,7 @@ const BALANCER = {
   target: (): string => 'balancer',
   guard: guardRouter,
   ...NO_STATE_UPDATES,
-  describe: (): Description => ({ impact: NO_IMPACT, label: 'cluster' }),
+  describe: (): Description => ({ ...NO_IMPACT, label: 'cluster' }),
   // An unanswered start must not be resumed after a stop, or the reverse.
   attemptGroup: 'balancer',
 };

@@ -32,11 +32,10 @@ const ROUTE_STEP = {
 export const EXPOSURE_STEPS: StepTable<ExposureStep> = {
   openRoute: {
     ...ROUTE_STEP,
-    describe: ({ member, cidrs }, { state }) => ({
-      impact: memberOf(state, member)?.route?.cidrs.some((cidr) => !cidrs.includes(cidr))
-        ? 'clients outside these ranges are disconnected'
+    describe: ({ member, cidrs }, { state }) =>
+      memberOf(state, member)?.route?.cidrs.some((cidr) => !cidrs.includes(cidr))
+        ? { impact: 'clients outside these ranges are disconnected' }
         : NO_IMPACT,
-    }),
   },
   closeRoute: { ...ROUTE_STEP, describe: () => ({ impact: 'external clients are disconnected' }) },
 };

@@ -137,9 +137,8 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
       withWork(state, 'RaiseFCV', ({ told }) => ({ told: [...told, step.replicaSet], toldAt: now })),
     predict: (model, step) =>
       updateDatabases(model, model.state.members, () => ({ featureCompatibilityVersion: step.version })),
-    describe: (_, { observed, desired }) => ({
-      impact: [
-        NO_IMPACT,
+    describe: (_, { observed, desired }) => {
+      const losses = [
         ...(desired.backup?.pitr
           ? ['no time can be restored from then until the next backup, which starts by itself']
           : []),
@@ -147,8 +146,9 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
         ...(observed.backup?.backups.some(({ spec }) => spec.type !== 'snapshot')
           ? ['earlier logical and physical backups can then only be restored into a clone']
           : []),
-      ].join('; '),
-    }),
+      ];
+      return losses.length === 0 ? NO_IMPACT : { impact: [NO_IMPACT.impact, ...losses].join('; ') };
+    },
   },
   resizeOplog: {
     target: memberTarget,

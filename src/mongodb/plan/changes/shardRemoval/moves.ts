@@ -48,8 +48,8 @@ type Failure = NonNullable<DrainFacts['failure']>;
 const QUICK_RETRIES = 2;
 
 /** `moveCollection` applies the writes to different documents in parallel, and so out of order. */
-const isKeyConflict = ({ move, message }: Failure): boolean =>
-  move.command === 'moveCollection' && message.includes('E11000');
+const isKeyConflict = ({ move, duplicateKey }: Failure): boolean =>
+  move.command === 'moveCollection' && duplicateKey === true;
 const APPLIER_TASKS = 'spec.shard.additionalMongodConfig.setParameter.reshardingOplogBatchTaskCount';
 
 export const isPersistent = (failure: Failure): boolean =>

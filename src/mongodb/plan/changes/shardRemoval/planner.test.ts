@@ -193,7 +193,7 @@ test('a unique key blocks a move at once, and a new spec repeats it', () => {
   const facts = {
     collections: [small],
     collectionCount: 1,
-    failure: { ...failure, move, message: 'E11000' },
+    failure: { ...failure, move, duplicateKey: true },
   };
   expect(planOf(clusterOf({ facts })).blocks[0]?.fix).toContain('reshardingOplogBatchTaskCount');
   const spec = { generation: three.generation + 1 };

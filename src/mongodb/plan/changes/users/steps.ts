@@ -35,7 +35,7 @@ export const USER_STEPS: StepTable<UserStep> = {
     predictResult: (cluster) => ({ usersHash: systemUsersHash(cluster) }),
     predict: withUsersCreated,
     describe: () => ({
-      impact: NO_IMPACT,
+      ...NO_IMPACT,
       detail: 'create clusterAdmin, clusterMonitor, backup, databaseAdmin and roles',
     }),
   },
@@ -72,7 +72,7 @@ export const USER_STEPS: StepTable<UserStep> = {
       return { ...state, users: [...state.users.filter((u) => !isSameUser(u, user)), applied] };
     },
     predict: unchanged,
-    describe: ({ user }) => ({ impact: NO_IMPACT, label: `${user.db}.${user.username}` }),
+    describe: ({ user }) => ({ ...NO_IMPACT, label: `${user.db}.${user.username}` }),
   },
   dropUser: {
     target: (step) => `${step.db}.${step.username}`,

@@ -111,6 +111,7 @@ export interface BrokenLink {
   readonly from: string;
   readonly to: string;
   readonly message: string | null;
+  readonly misconfigured: PeerFacts['misconfigured'] | undefined;
 }
 
 /** A direction in which heartbeats fail between `host` and a working member. Names may resolve in only one. */
@@ -123,7 +124,8 @@ export function brokenLink(set: SharedSet, host: string): BrokenLink | null {
   // An arbiter does not report its heartbeats.
   for (const { from, to } of directions.filter(({ from }) => !rowOf(set, from)?.arbiterOnly)) {
     const peer = set.reports.get(from)?.peers.find((one) => one.host === to);
-    if (peer?.healthy !== true) return { from, to, message: peer?.message ?? null };
+    if (peer?.healthy !== true)
+      return { from, to, message: peer?.message ?? null, misconfigured: peer?.misconfigured };
   }
   return null;
 }

@@ -86,7 +86,7 @@ export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
       predictSet(model, {
         replication: { ...sharedSetOf(model)?.database.replication, defaultWriteConcern: w },
       }),
-    describe: () => ({ impact: `${NO_IMPACT}; an explicit default can be changed, but not unset` }),
+    describe: () => ({ impact: `${NO_IMPACT.impact}; an explicit default can be changed, but not unset` }),
   },
   changeMembers: {
     ...COMMON,
@@ -105,7 +105,7 @@ export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
       return leaving.flatMap(({ host }) => lockOn(cluster, host, 'removal of its vote'));
     },
     predict: (model, { config }) => predictSet(model, { config }),
-    describe: ({ copies }) => ({ impact: NO_IMPACT, copies }),
+    describe: ({ copies }) => ({ ...NO_IMPACT, copies }),
   },
   movePrimary: {
     ...COMMON,

@@ -144,9 +144,6 @@ const addUsers = (input: PlannerInput, set: SharedSet): Decision | null =>
     ? null
     : run(input, set, { kind: 'addSystemUsers' }, 'create the system users; existing users are not changed');
 
-/** Heartbeat errors that waiting does not solve. */
-const MISCONFIGURED = /find address|HostNotFound|not found|SSL|certificate|Authentication failed/i;
-
 function awaitMember(input: PlannerInput, set: SharedSet, host: string): Decision {
   const [name, database] = [nameOf(set, host), set.reports.get(host)];
   const member = set.managed.get(host)?.name;
@@ -158,10 +155,8 @@ function awaitMember(input: PlannerInput, set: SharedSet, host: string): Decisio
   // The name of a pod does not resolve while the pod is recreated.
   const isAbsentPod =
     set.managed.get(link?.to ?? '')?.process !== undefined && !set.reports.has(link?.to ?? '');
-  if (link?.message && MISCONFIGURED.test(link.message) && !isAbsentPod) {
-    const fix = /address|found/i.test(link.message)
-      ? RESOLVE_NAMES
-      : 'check the certificates and the keyfile';
+  if (link?.misconfigured && !isAbsentPod) {
+    const fix = link.misconfigured === 'name' ? RESOLVE_NAMES : 'check the certificates and the keyfile';
     return about({ members: [name] }, blocked('MembersUnreachable', 'person', detail, manual(fix), ABORT));
   }
   if (database?.state === 'STARTUP2') {

@@ -222,7 +222,7 @@ function setWarnings({ reference: { users, enterprise, parameters, version } }: 
       restricted.length > 0,
       'UserRestricted',
       `${restricted.join(', ')} may log in only to certain server addresses`,
-      "add the addresses of Belay's hosts to serverAddress in the authenticationRestrictions of these users or their roles",
+      'add the addresses of the new members to serverAddress in the authenticationRestrictions of these users or their roles',
     ],
     [
       enterprise,

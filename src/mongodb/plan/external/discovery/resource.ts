@@ -54,6 +54,6 @@ export const forKubernetes = (report: DiscoveryReport): DiscoveryReport => ({
   document: report.document && resourceOf(report.document),
   findings: report.findings.map((finding) => ({
     ...finding,
-    fix: FIXES[finding.code] ?? finding.fix.replace("Belay's hosts", 'the new pods'),
+    fix: FIXES[finding.code] ?? finding.fix,
   })),
 });

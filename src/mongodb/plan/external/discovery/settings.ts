@@ -53,7 +53,7 @@ export function lostOption(key: string, value?: unknown): Finding {
   if (ALLOWLIST.test(key))
     return lost(
       "the new members accept members from any address; the old ones' list may keep them from joining",
-      `add the addresses of Belay's hosts to it on every member, and copy it to ${OPTIONS_FIELD}`,
+      `add the addresses of the new members to it on every member, and copy it to ${OPTIONS_FIELD}`,
     );
   if (ENCRYPTION.test(key))
     return lost(

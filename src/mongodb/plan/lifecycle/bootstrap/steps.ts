@@ -41,7 +41,7 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
         withSetConfig(model, config),
       ),
     describe: ({ config, via }) => ({
-      impact: NO_IMPACT,
+      ...NO_IMPACT,
       detail: `initiate the replica set with ${formatCount(config.members.length, 'member')} on ${via}`,
     }),
   },
@@ -54,7 +54,7 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
     onSuccess: (state, step) => withReplicaSet(state, step.replicaSet, { stage: 'users' }),
     predict: withUsersCreated,
     describe: () => ({
-      impact: NO_IMPACT,
+      ...NO_IMPACT,
       detail: 'create userAdmin on the primary using the localhost exception',
     }),
   },

@@ -62,7 +62,7 @@ export const MEMBERSHIP_STEPS: StepTable<MembershipStep> = {
       return updateDatabases(next, [{ name: via }], () => ({ state: 'PRIMARY', writablePrimary: true }));
     },
     describe: (step) => ({
-      impact: NO_IMPACT,
+      ...NO_IMPACT,
       syncs: step.syncs,
       copies: step.copies,
       reconfigures: step.replicaSet,

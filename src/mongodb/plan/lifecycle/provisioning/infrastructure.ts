@@ -339,22 +339,23 @@ function awaitProcess(
     if (facts.work) return wait('ProcessStarting', soon(input), `${name} ${workText(facts.work)}`, name);
     const why = database?.kind === 'unreachable' ? `: ${database.message}` : '';
     const what =
-      member.unresponsiveSince === undefined ? unresponsiveText(process, input.now) : NOT_RESPONDING;
-    return wait('ProcessStarting', soon(input), `${name} ${what}${what === STOPPING ? '' : why}`, name);
+      member.unresponsiveSince === undefined
+        ? unresponsiveText(process, input.now, why)
+        : NOT_RESPONDING + why;
+    return wait('ProcessStarting', soon(input), `${name} ${what}`, name);
   }
   if (facts.configVersion >= configVersion) return null;
   const detail = `${name} is applying configuration ${configVersion}`;
   return wait('SnapshotNotAcknowledged', soon(input), detail, name);
 }
 
-/** Describes an unresponsive process. */
-function unresponsiveText(process: ProcessFacts, now: Millis): string {
-  if (process.kind !== 'running') return 'is starting';
-  if (process.stopping === true) return STOPPING;
-  return now - process.since > STARTS_WITHIN ? NOT_RESPONDING : 'is starting';
+/** Describes an unresponsive process. The error of the connection, `why`, is expected of one that stops. */
+function unresponsiveText(process: ProcessFacts, now: Millis, why: string): string {
+  if (process.kind === 'running' && process.stopping === true) return 'is being stopped';
+  const isOverdue = process.kind === 'running' && now - process.since > STARTS_WITHIN;
+  return (isOverdue ? NOT_RESPONDING : 'is starting') + why;
 }
 const NOT_RESPONDING = 'is running but not responding';
-const STOPPING = 'is being stopped';
 /** After this time, an unresponsive process is no longer reported as starting. */
 const STARTS_WITHIN: Millis = MINUTE;
 
@@ -415,7 +416,8 @@ function failureBlock(
     case 'DataDamaged':
       return stopped('ProcessFailing', readLog(`find the damaged file in the log of ${name}`), recover(name));
     case 'ProcessExited':
-      if (OTHER_ICU.test(message)) return stopped('ProcessFailing', ...OTHER_ICU_ADVICE);
+      if (facts?.process.kind === 'exited' && facts.process.otherCollation)
+        return stopped('ProcessFailing', ...OTHER_ICU_ADVICE);
       return stopped(
         'ProcessFailing',
         readLog(`find the cause in the log of ${name}, and correct it or revert the change that led to it`),
@@ -425,7 +427,6 @@ function failureBlock(
 }
 
 /** The data could not be checked first, or has changed since. A resync alone would copy the same collation. */
-const OTHER_ICU = /IncompatibleCollationVersion|collation version|collation (which is )?incompatible/i;
 const OTHER_ICU_ADVICE: Block['advice'] = [
   editSpec(
     'return to the build that created the collation; an upgrade of running members then names the objects',

@@ -66,7 +66,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     onCompletion: withProvisioned,
     predict: predictProvisioned,
     describe: (_, __, batch) => ({
-      impact: NO_IMPACT,
+      ...NO_IMPACT,
       detail: `create service and volume: ${placementsText(batch)}`,
     }),
   },
@@ -89,7 +89,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     onCompletion: (state, { member, version }) =>
       withMember(state, member, { stage: nextStage(state, member, 'deployed'), deployedVersion: version }),
     predict: (model, _, stepId) => withOperationDone(model, stepId),
-    describe: (step) => ({ impact: NO_IMPACT, detail: `deploy ${step.version}` }),
+    describe: (step) => ({ ...NO_IMPACT, detail: `deploy ${step.version}` }),
   },
   publish: {
     target: memberTarget,
@@ -103,7 +103,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     predictResult: predictConfigResult,
     predict: (model, step) => withStarted(model, step.member),
     describe: () => ({
-      impact: NO_IMPACT,
+      ...NO_IMPACT,
       detail: 'write the configuration and start the processes',
     }),
   },

@@ -51,5 +51,5 @@ export function previewCollection(input: PlannerInput, request: CollectionReques
       targets: [input.desired.name],
       detail: `copy ${request.namespaces[0]} with its indexes to the new collection ${request.restoreAs}`,
     },
-  ].map((step, index) => ({ ...step, number: index + 1, impact: NO_IMPACT, reason: 'Restoring' }));
+  ].map((step, index) => ({ ...step, number: index + 1, ...NO_IMPACT, reason: 'Restoring' }));
 }

@@ -110,8 +110,7 @@ export function previewRehearsal(input: PlannerInput, request: RehearsalRequest)
     steps: steps.map((step, index) => ({
       ...step,
       number: index + 1,
-      impact: NO_IMPACT,
-      effect: 'None',
+      ...NO_IMPACT,
       reason: 'Rehearsing',
     })),
     refusals: [],

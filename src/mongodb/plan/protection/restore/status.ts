@@ -77,11 +77,17 @@ function progressStatus(input: PlannerInput, uid: string): Partial<Status> {
   return totalBytes === 0 ? {} : { progress: { doneBytes, totalBytes } };
 }
 
+function undoStatus(kept: KeptData): Partial<Status> {
+  if (kept.noCopyOf !== undefined) return {};
+  const undoUntil = formatTime(kept.until);
+  return { undoUntil, undoNote: describeUndo(kept, `until ${undoUntil}`) };
+}
+
 function keptStatus({ state }: PlannerInput, uid: string): Partial<Status> {
   const kept = keptBy(state, uid);
   if (kept === undefined || kept.expired) return {};
   return {
-    ...(kept.noCopyOf === undefined && { undoUntil: formatTime(kept.until) }),
+    ...undoStatus(kept),
     ...(kept.backup === undefined ? {} : { safetyBackup: kept.backup }),
   };
 }
@@ -92,20 +98,17 @@ export function statusWithoutUndo(
   uid: string,
   status: Partial<Status>,
 ): Partial<Status> | undefined {
-  const { undoUntil, safetyBackup: _, ...rest } = status;
+  const { undoUntil, undoNote: _note, safetyBackup: _backup, ...rest } = status;
   const kept = keptBy(state, uid);
   if (undoUntil === undefined || (kept !== undefined && !kept.expired)) return undefined;
   const why = 'the previous data has expired, was deleted or is in use again';
-  return { ...rest, message: withoutUndo(status.message ?? '', why) };
+  return { ...rest, message: withoutUndo(status, why) };
 }
 
 /** For a Restore that the control plane lost with its store. */
 export function recreatedStatus(kept: KeptData): Status {
   const message = `the control plane lost its record of this restore; ${describeUndo(kept, `until ${formatTime(kept.until)}`)}`;
-  return {
-    ...statusOf('Unknown', message, { at: kept.at }),
-    ...(kept.noCopyOf === undefined && { undoUntil: formatTime(kept.until) }),
-  };
+  return { ...statusOf('Unknown', message, { at: kept.at }), ...undoStatus(kept) };
 }
 
 function activeStatus(input: PlannerInput, restore: ActiveRestore): Status {

@@ -1,0 +1,22 @@
+/** Classifies the errors that mongod reports only as text. That happens on receipt, so it also covers released agents. */
+import type { ExternalMemberFacts } from '../protocol/external.ts';
+import type { PeerFacts, ProcessFacts } from '../protocol/facts.ts';
+
+const OTHER_ICU = /IncompatibleCollationVersion|collation version|collation (which is )?incompatible/i;
+
+export const classifyExit = (process: ProcessFacts): ProcessFacts =>
+  process.kind === 'exited' && OTHER_ICU.test(process.message)
+    ? { ...process, otherCollation: true }
+    : process;
+
+function classifyHeartbeat(peer: PeerFacts): PeerFacts {
+  const error = peer.message ?? '';
+  if (/find address|HostNotFound|not found/i.test(error)) return { ...peer, misconfigured: 'name' };
+  return /SSL|certificate|Authentication failed/i.test(error) ? { ...peer, misconfigured: 'security' } : peer;
+}
+
+export function classifyHeartbeats(member: ExternalMemberFacts): ExternalMemberFacts {
+  const { database } = member;
+  if (database.kind !== 'reachable') return member;
+  return { ...member, database: { ...database, peers: database.peers.map(classifyHeartbeat) } };
+}
