@@ -2,6 +2,7 @@
  * Archives the oplog for one goal. The primary uploads. A secondary takes over while the archive does not advance, and stops
  * when it sees another member's segment. Readers skip duplicates, so the members need no lock and no control plane.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { ArchiveKeys } from '../../../../backup/archive/keys.ts';
@@ -22,17 +23,28 @@ import { abortable, bounded, systemClock } from '../../../../system/clock.ts';
 import { Backlog } from './backlog.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { appendNote, ProgressNotes } from './notes.ts';
-import { firstUnrestorable, nextAction, type RoundState, type UploaderRole } from './round.ts';
+import { firstUnrestorable, nextAction, type RoundState } from './round.ts';
 import { commitPoint, hasWritesFrom } from './source.ts';
 import type { StoppedWrites } from './stopWrites.ts';
 import { continueTimeline, uploadOplog } from './upload.ts';
+import {
+  afterSeeing,
+  afterStandBy,
+  afterTakeOver,
+  afterUpload,
+  newUploader,
+  patienceOf,
+  rememberedState,
+  roundPeriod,
+  type Uploader,
+} from './uploader.ts';
 
 const TICK: Millis = 250;
-const RETRY: Millis = 5 * SECOND;
-const LEAST_PATIENCE: Millis = 8 * SECOND;
 const LAST_UPLOAD_LIMIT: Millis = 30 * SECOND;
 const LAST_UPLOAD_ATTEMPTS = 3;
-/** How long an upload or a final report waits for a listing that it can do without. */
+/** How long the final report waits for a listing of the whole archive. */
+const LAST_LISTING_LIMIT: Millis = 5 * SECOND;
+/** How long an upload waits for a listing that it can do without. */
 const OPTIONAL_LISTING_LIMIT: Millis = SECOND;
 /** The backlog is measured when the archive has not reached the commit point for this long. */
 const BEHIND_AFTER: Millis = MINUTE;
@@ -67,18 +79,10 @@ export class Archiver {
   readonly #notes: ProgressNotes;
   readonly #backlog = new Backlog();
   readonly #closed = new AbortController();
-  /** Its random part keeps two secondaries from taking over together. */
   readonly #patience: Millis;
   readonly #loop: Promise<void>;
   #storage: { readonly files: StorageFiles; readonly close: () => void } | null = null;
-  #uploaderRole: UploaderRole | null = null;
-  #isFirstUpload = true;
-  /** The tip that this member last uploaded or saw, and when. */
-  #seen: { readonly key: string | undefined; readonly at: Millis } = {
-    key: undefined,
-    at: performance.now(),
-  };
-  #dueSince: Millis | null = null;
+  #uploader: Uploader = newUploader(performance.now());
   #caughtUpAt: Millis = performance.now();
   /** The backlog begins here while no tip is known. */
   #firstCommitted: bigint | undefined;
@@ -100,7 +104,7 @@ export class Archiver {
     });
     this.#writer = this.#housekeeping.writer;
     this.#notes = new ProgressNotes(this.#writer, this.facts.location);
-    this.#patience = Math.max(LEAST_PATIENCE, goal.intervalMillis) * (1.2 + Math.random());
+    this.#patience = patienceOf(goal.intervalMillis, Math.random());
     this.#loop = this.#run();
   }
 
@@ -112,11 +116,14 @@ export class Archiver {
       // A restore to a time needs an entry of a later second.
       await Promise.all([this.#loop, sleep(SECOND - (Date.now() % SECOND))]);
       const role = this.#member.role();
-      if (role === null || !(role.isPrimary || this.#uploaderRole !== null)) return;
+      if (role === null || !(role.isPrimary || this.#uploader.role !== null)) return;
       if (this.#member.sharded && role.isPrimary) await endLastSecond(this.#member.client());
       await this.#round(role, performance.now());
-      if (this.#uploaderRole === null || this.#writer.isComplete) return;
-      await Promise.race([this.#writer.listAll(await this.#open()).catch(() => {}), sleep(RETRY)]);
+      if (this.#uploader.role === null || this.#writer.isComplete) return;
+      await Promise.race([
+        this.#writer.listAll(await this.#open()).catch(() => {}),
+        sleep(LAST_LISTING_LIMIT),
+      ]);
     };
     const error = await bounded(systemClock, last(), LAST_UPLOAD_LIMIT).then(() => '', this.#describe);
     this.close();
@@ -146,7 +153,7 @@ export class Archiver {
    * continues the archive, so it adds nothing to one that has been deleted. Never rejects.
    */
   async uploadBeforeStop(member: MongoClient, { until, primary }: StoppedWrites): Promise<void> {
-    if (primary === 'another member' && this.#uploaderRole !== 'secondary') return;
+    if (primary === 'another member' && this.#uploader.role !== 'secondary') return;
     const signal = AbortSignal.timeout(LAST_UPLOAD_LIMIT);
     const upload = (files: StorageFiles): Promise<void> => this.#uploadRest(files, member, until);
     for (let attempt = 1; ; attempt++) {
@@ -190,12 +197,13 @@ export class Archiver {
 
   async #run(): Promise<void> {
     while (!this.#stopping) {
-      const [began, role] = [performance.now(), this.#member.role()];
-      if (role === null) this.#standBy(null, began);
-      else await this.#round(role, began).catch((error: unknown) => this.#fail(error));
+      const startedAt = performance.now();
+      const role = this.#member.role();
+      if (role === null) this.#standBy(null, startedAt);
+      else await this.#round(role, startedAt).catch((error: unknown) => this.#fail(error));
       this.#startHousekeeping();
-      const retries = this.#failures > 0 || (this.#uploaderRole !== null && this.#isFirstUpload);
-      const due = began + Math.min(this.#goal.intervalMillis, retries ? RETRY : Number.POSITIVE_INFINITY);
+      const due = startedAt + roundPeriod(this.#uploader, this.#goal.intervalMillis, this.#failures > 0);
+      // A change of the member's role begins the next round at once.
       while (!this.#stopping && performance.now() < due && this.#member.role()?.isPrimary === role?.isPrimary)
         await sleep(Math.min(TICK, due - performance.now() + 1), undefined, { ref: false });
     }
@@ -204,7 +212,7 @@ export class Archiver {
   /** Carries out the decisions of `nextAction`. */
   async #round(role: Role, now: Millis): Promise<void> {
     const member = this.#member.client();
-    const isSteadyPrimary = role.isPrimary && this.#uploaderRole === 'primary' && this.#failures === 0;
+    const isSteadyPrimary = role.isPrimary && this.#uploader.role === 'primary' && this.#failures === 0;
     if (!isSteadyPrimary) await this.#notes.read(member, await commitPoint(member));
     const progress: { checkedStorage: boolean; note: RoundState['note'] } = {
       checkedStorage: false,
@@ -224,9 +232,7 @@ export class Archiver {
           progress.checkedStorage = true;
           break;
         case 'takeOver':
-          this.#uploaderRole = state.role;
-          this.#isFirstUpload = true;
-          this.#dueSince = null;
+          this.#uploader = afterTakeOver(this.#uploader, state.role);
           this.#startHousekeeping();
           break;
         case 'appendNote':
@@ -254,28 +260,25 @@ export class Archiver {
       patience: this.#patience,
       sharded: this.#member.sharded,
       role: role.isPrimary ? 'primary' : 'secondary',
-      uploaderRole: this.#uploaderRole,
-      isFirstOrLastUpload: this.#isFirstUpload || this.#stopping,
+      ...rememberedState(this.#uploader, tip?.key, performance.now()),
+      isFirstOrLastUpload: this.#uploader.isFirstUpload || this.#stopping,
       committed,
       archived,
-      advancedAt: tip?.key === this.#seen.key ? this.#seen.at : performance.now(),
-      advancedByOther: tip?.key !== this.#seen.key,
       hasWrites:
         archived === undefined ||
         (await hasWritesFrom(this.#member.client(), firstUnrestorable(archived, committed))),
-      dueSince: this.#dueSince,
     };
   }
 
   #standBy(dueSince: Millis | null, now: Millis): void {
-    const advanced = this.#recordTip(now);
-    this.#uploaderRole = null;
-    this.#dueSince = dueSince;
+    const tip = this.#writer.tip?.key;
+    const hasAdvanced = tip !== this.#uploader.seenTip;
+    this.#uploader = afterStandBy(afterSeeing(this.#uploader, tip, now), dueSince);
     this.#housekeeping.stop();
     this.#closeStorage();
     this.#writer.forgetHistory();
     this.#housekeeping.copyKey(this.#closed.signal);
-    if (advanced || dueSince === null) this.#caughtUp(now);
+    if (hasAdvanced || dueSince === null) this.#caughtUp(now);
     else this.#report();
   }
 
@@ -296,8 +299,7 @@ export class Archiver {
   async #upload(role: Role, until: Position, now: Millis): Promise<void> {
     const { client, sharded } = this.#member;
     const uploaded = async (segment: Segment): Promise<boolean> => {
-      this.#isFirstUpload = false;
-      this.#seen = { key: segment.key, at: now };
+      this.#uploader = afterUpload(this.#uploader, segment.key, now);
       void this.#notes.announce(this.#primary(role), segment);
       if (segment.end.ts >= until.ts) {
         this.#caughtUp(now);
@@ -327,16 +329,8 @@ export class Archiver {
     return this.#member.client(isPrimary ? undefined : (primary ?? undefined));
   }
 
-  /** Returns whether the tip has changed. */
-  #recordTip(now: Millis): boolean {
-    const key = this.#writer.tip?.key;
-    if (key === this.#seen.key) return false;
-    this.#seen = { key, at: now };
-    return true;
-  }
-
   #caughtUp(now: Millis): void {
-    this.#recordTip(now);
+    this.#uploader = afterSeeing(this.#uploader, this.#writer.tip?.key, now);
     this.#caughtUpAt = now;
     this.#failures = 0;
     this.#problem = {};
@@ -344,7 +338,7 @@ export class Archiver {
   }
 
   #startHousekeeping(): void {
-    if (this.#uploaderRole !== null && !this.#stopping) this.#housekeeping.startIfDue();
+    if (this.#uploader.role !== null && !this.#stopping) this.#housekeeping.startIfDue();
   }
 
   async #open(): Promise<StorageFiles> {
@@ -380,7 +374,7 @@ export class Archiver {
   async #fail(failure: unknown): Promise<void> {
     this.#closeStorage();
     // A secondary waits again, so that the primary is the first to try after an outage.
-    if (this.#uploaderRole !== 'primary') this.#standBy(performance.now(), performance.now());
+    if (this.#uploader.role !== 'primary') this.#standBy(performance.now(), performance.now());
     if (this.#stopping || ++this.#failures === 1) return;
     const error = this.#describe(failure);
     if (error !== this.#problem.error) this.#member.log.warn('cannot archive the oplog', { error });
@@ -398,8 +392,8 @@ export class Archiver {
 
   /** The control plane takes the ranges of an active member for the whole archive. */
   get #state(): ArchiveFacts['state'] {
-    if (this.#uploaderRole === null || this.#problem.error !== undefined) return 'standby';
-    return this.#writer.isComplete && !this.#isFirstUpload ? 'active' : 'starting';
+    if (this.#uploader.role === null || this.#problem.error !== undefined) return 'standby';
+    return this.#writer.isComplete && !this.#uploader.isFirstUpload ? 'active' : 'starting';
   }
 
   #report(): void {
