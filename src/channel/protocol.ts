@@ -65,7 +65,8 @@ export type Hello = Extract<AgentMessage, { readonly t: 'hello' }>;
 const serverMessages = { welcome: { v: number, controlPlane: text } };
 export type ServerMessage = UnionOf<typeof serverMessages, 't'> | RequestMessage;
 
-const message = union('t', { ...agentMessages, ...serverMessages, ...requestMessages });
+/** Compiled, because every message of every agent passes through it. */
+const message = z.compile(union('t', { ...agentMessages, ...serverMessages, ...requestMessages }));
 
 const fence: z.ZodType<Fence> = object({ lease: text, epoch: number, mark: text.exactOptional() });
 

@@ -1,5 +1,5 @@
 /** The cached reports of one host. */
-import { isDeepStrictEqual } from 'node:util';
+import { equalValues } from '../base/equal.ts';
 import type { Millis } from '../base/units.ts';
 import type { HostFacts } from '../protocol/facts.ts';
 import type { AgentChange, HostReport, MemberReport } from './agents.ts';
@@ -95,7 +95,7 @@ export class HostEntry<Link> {
   }
 
   #put(items: readonly MemberItem[]): AgentChange[] {
-    const changed = items.filter((item) => !isDeepStrictEqual(item, this.#members.get(item.facts.serviceId)));
+    const changed = items.filter((item) => !equalValues(item, this.#members.get(item.facts.serviceId)));
     for (const item of changed) this.#members.set(item.facts.serviceId, item);
     return changed.map((item) => this.#changeOf(item));
   }
