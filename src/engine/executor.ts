@@ -29,6 +29,7 @@ import {
   REQUEUE_CONVERGED,
   REQUEUE_JITTER,
   REQUEUE_PENDING,
+  REQUEUE_TICK,
   RESYNC_PERIOD,
   SETTLE,
 } from './limits.ts';
@@ -175,9 +176,8 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
   async #round(run: Reconcile<State, Step>): Promise<RoundResult> {
     const { provider, clock } = this.#options;
     const before = this.#subject(run);
-    const inputs = provider.cachedInputs?.(before) ?? null;
     run.cache.idle = null;
-    const observed = await provider.observe(before, false);
+    const { observed, inputs } = await this.#observe(before);
     const now = clock.now();
     run.cache.state = provider.advance(before, observed, now);
     this.#closeFinishedIntents(run, now);
@@ -194,7 +194,6 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     if (ready.length === 0) {
       const result = await this.#requeue(run, subject, observed, plan);
       const { object, state } = subject;
-      // The inputs predate the observation, so a concurrent change triggers another reconcile.
       if (plan.converged && plan.retryAt === undefined && inputs !== null)
         run.cache.idle = { object, state, inputs, until: this.#monotonic() + RESYNC_PERIOD };
       return result;
@@ -207,6 +206,19 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     const report = provider.report(subject, observed, reported, run.cache.status, now);
     const items = await this.#commitIntents(run, plan, admitted.steps, report);
     return this.#act(run, items, admitted.grants);
+  }
+
+  /** Returns an observation with its cached inputs. They predate it, so the next reconcile sees a concurrent change. */
+  async #observe(
+    subject: Subject<Desired, State>,
+  ): Promise<{ readonly observed: Observed; readonly inputs: readonly unknown[] | null }> {
+    const { provider } = this.#options;
+    const inputs = provider.cachedInputs?.(subject) ?? null;
+    const observed = await provider.observe(subject, false);
+    if (inputs !== null) return { observed, inputs };
+    // The first observation fills the caches. Repeating it from them costs far less than a second reconcile.
+    const loaded = provider.cachedInputs?.(subject) ?? null;
+    return { observed: loaded === null ? observed : await provider.observe(subject, false), inputs: loaded };
   }
 
   /** The requeue time if this reconcile is deferred or its inputs are unchanged; otherwise null. */
@@ -222,7 +234,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     if (idle.object !== object && needsReconcile({ before: idle.object, after: object })) return null;
     cache.idle = { ...idle, object };
     const inputs = provider.cachedInputs?.(this.#subject(run)) ?? null;
-    return inputs !== null && sameReferences(inputs, idle.inputs) ? now + this.#interval(run, true) : null;
+    return inputs !== null && sameReferences(inputs, idle.inputs) ? this.#routineTime(run, true, now) : null;
   }
 
   #countConverged({ uid, cache }: Reconcile<State, Step>, converged: boolean): void {
@@ -305,17 +317,18 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     return { at: this.#requeueTime(run, plan, now) };
   }
 
-  /** After convergence, less a stable jitter per object. */
-  #interval({ uid, object }: Reconcile<State, Step>, converged: boolean): Millis {
+  /** The time of the next reconcile without an event. After convergence, it is earlier by a stable jitter per object. */
+  #routineTime({ uid, object }: Reconcile<State, Step>, converged: boolean, now: Millis): Millis {
     const { provider } = this.#options;
     const intervals = provider.intervals?.(provider.desired(object));
-    if (!converged) return intervals?.pendingInterval ?? REQUEUE_PENDING;
+    if (!converged) return now + (intervals?.pendingInterval ?? REQUEUE_PENDING);
     const jitter = (REQUEUE_JITTER * (hash(uid) % 1_000)) / 1_000;
-    return Math.round((intervals?.convergedInterval ?? REQUEUE_CONVERGED) * (1 - jitter));
+    const time = now + (intervals?.convergedInterval ?? REQUEUE_CONVERGED) * (1 - jitter);
+    return Math.floor(time / REQUEUE_TICK) * REQUEUE_TICK;
   }
 
   #requeueTime(run: Reconcile<State, Step>, plan: AnyPlan<Step>, now: Millis): Millis {
-    const times = [now + this.#interval(run, plan.converged)];
+    const times = [this.#routineTime(run, plan.converged, now)];
     if (plan.retryAt !== undefined) times.push(plan.retryAt);
     for (const wait of plan.waits) if (wait.until > now) times.push(wait.until);
     for (const step of plan.act?.steps ?? []) times.push(this.#notBefore(run, step));

@@ -25,6 +25,8 @@ export const REQUEUE_CONVERGED: Millis = 30 * SECOND;
 export const RESYNC_PERIOD: Millis = 5 * MINUTE;
 /** The largest fraction subtracted from REQUEUE_CONVERGED, to spread load. */
 export const REQUEUE_JITTER = 0.2;
+/** Converged objects are requeued at multiples of this time, because waking the process costs more than checking one. */
+export const REQUEUE_TICK: Millis = 250;
 /** Exponential backoff after a failed reconcile. */
 export const RECONCILE_RETRY_FIRST: Millis = 1 * SECOND;
 export const RECONCILE_RETRY_CAP: Millis = 1 * MINUTE;

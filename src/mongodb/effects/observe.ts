@@ -10,6 +10,7 @@ import type { Subject } from '../../engine/provider.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
+import type { CaInfo } from '../../protocol/trust.ts';
 import type { Secrets } from '../../security/types.ts';
 import { preflightsNeeded } from '../plan/changes/rollout/preflight.ts';
 import { isAdopting } from '../plan/core/activity/adoption.ts';
@@ -141,7 +142,8 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
   if (preflightsNeeded(state, cluster.desired).length > 0 || isAdopting(state)) return null;
   if (state.rehearsal !== undefined || openRehearsals(deps.backupIndex, object).length > 0) return null;
   const certificates = deps.certificates.cached(cluster);
-  if (certificates === undefined) return null;
+  const authority = deps.credentials.cachedAuthority(state.uid);
+  if (certificates === undefined || authority === null) return null;
   const parts: unknown[] = [certificates];
   for (const { host, serviceId } of state.members) {
     if (host === null || serviceId === null) return null;
@@ -153,7 +155,7 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
   if (asked.some(needsPlacement) || mayReplace(deps, cluster)) return null;
   parts.push(
     ...asked,
-    ...certificateInputs(deps, state),
+    ...certificateInputs(authority, state, deps.clock.now()),
     JSON.stringify([stepDownsOf(deps, cluster), maintenanceOf(deps, cluster)]),
     // An override expires without an event, and the status must show that.
     activeOverride(cluster.desired, state, deps.clock.now()) !== null,
@@ -193,12 +195,13 @@ function maintenanceOf(
 }
 
 /** No event signals an approaching expiry, so the inputs include the days left once renewal is due. */
-function certificateInputs({ credentials, clock }: ObserveDeps, state: State): readonly unknown[] {
-  const authority = credentials.cachedAuthority(state.uid);
-  if (authority === null) return [null];
-  const { trust, issuer, notAfter } = authority;
+function certificateInputs(
+  { trust, issuer, notAfter }: CaInfo,
+  state: State,
+  now: Millis,
+): readonly unknown[] {
   const ends = state.members.map((m) => m.activated?.certificate?.notAfter ?? notAfter);
-  const left = Math.floor((Math.min(notAfter, ...ends) - clock.now()) / DAY);
+  const left = Math.floor((Math.min(notAfter, ...ends) - now) / DAY);
   return [trust, issuer, left * DAY <= timingOf(state).certificateRenewBefore ? left : null];
 }
 

@@ -1,5 +1,5 @@
 /** Which events wake which cluster: without them a change would wait for the next look, half a minute away. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   appUser,
   clusterKey,
@@ -73,6 +73,20 @@ test('L4 a host wakes the clusters it carries, and those that look for a place; 
   await create(rig.store, 'MongoDB', 'invoices', replicaSet({ placement: { hosts: ['db9'] } }));
   await rig.clock.advance(2 * SECOND);
   expect(await passes(() => rig.fleet.connect('spare', true))).toBeGreaterThan(0);
+});
+
+test('after a restart, an idle database is planned once, and then every five minutes', async () => {
+  await create(rig.store, 'MongoDBUser', 'app', appUser());
+  await rig.clock.advance(MINUTE);
+  await control.close();
+  control = await rig.start('two');
+  await rig.clock.advance(SECOND);
+  expect(control.engine.metrics.converged).toBe(1);
+  const plan = vi.spyOn(control.provider.provider, 'plan');
+  await rig.clock.advance(4 * MINUTE);
+  expect(plan).not.toHaveBeenCalled();
+  await rig.clock.advance(90 * SECOND);
+  expect(plan).toHaveBeenCalledOnce();
 });
 
 /** The store with a member that was replaced in its clusters' records, and whose volume is left on this host. */
