@@ -5,6 +5,7 @@
 import path from 'node:path';
 import { statusOf } from '../src/cli/core/display/status.ts';
 import { LEASE_PARTITIONS } from '../src/engine/limits.ts';
+import { RELEASES } from '../test/support/release.ts';
 import { ROOT, type Server, Stack } from '../test/support/stack.ts';
 import { clusterName, type FleetSize, fillStore, MEMBERS, userDocument, writeFleet } from './fleet.part.ts';
 import {
@@ -16,23 +17,22 @@ import {
   numbers,
   PATIENCE,
   peers,
-  pidOf,
+  releasedVersion,
   restart,
   startServer,
   untilIdle,
+  withFleet,
 } from './fleetProcesses.part.ts';
+import { reportsPerSecond, watch, watchScraped, watchSteady } from './fleetSteady.part.ts';
 import {
   type BenchResult,
   compared,
-  cpuMillis,
   load,
   measured,
   metricsOf,
   none,
-  otherWrites,
   quantile,
   round,
-  rssBytes,
   say,
   sleep,
   until,
@@ -40,11 +40,6 @@ import {
 
 export const name = 'fleet';
 export const withoutMongodb = true;
-
-/** Every member repeats its unchanged report this often. */
-const REPORT_EVERY_SECONDS = 30;
-const SCRAPE_EVERY_SECONDS = 30;
-const MIB = 2 ** 20;
 
 export interface FleetOptions {
   readonly scale: number;
@@ -61,14 +56,32 @@ export const FLEET_OPTIONS: FleetOptions = {
   changes: Number(process.env['BELAY_BENCH_CHANGES'] ?? 300),
 };
 
-export const run = (): Promise<readonly BenchResult[]> => runFleet(FLEET_OPTIONS);
+/** A release reconciles each database a second time within 30 s of its start, which is not a steady cost. */
+const WARM_UP_SECONDS = 30;
 
-export async function runFleet({
-  scale,
-  seconds,
-  changes,
-  storeUrl,
-}: FleetOptions): Promise<readonly BenchResult[]> {
+export async function run(): Promise<readonly BenchResult[]> {
+  const { scale, seconds } = FLEET_OPTIONS;
+  const wanted = process.env['BELAY_BENCH_RELEASE'] ?? '0.4.0';
+  const release = RELEASES.find((known) => known === wanted);
+  if (release === undefined) throw new Error(`BELAY_BENCH_RELEASE must be one of ${RELEASES.join(', ')}`);
+  const baseline = await withFleet(await releasedVersion(release), fleetSize(scale), (fleet) =>
+    watchSteady(fleet, WARM_UP_SECONDS, seconds),
+  );
+  const { results, steadyCpu } = await runFleet(FLEET_OPTIONS);
+  const target = { ratioAtMost: 0.6, detail: { baseline, scale, load: load() } };
+  return [
+    ...results,
+    compared(`fleet: steady CPU, against Belay ${release}`, steadyCpu, '% of a core', baseline.cpu, target),
+  ];
+}
+
+interface FleetResults {
+  readonly results: readonly BenchResult[];
+  /** With reports and scrapes, in percent of a core. */
+  readonly steadyCpu: number;
+}
+
+export async function runFleet({ scale, seconds, changes, storeUrl }: FleetOptions): Promise<FleetResults> {
   const size = fleetSize(scale);
   const stack = await Stack.start({ agents: [], ...(storeUrl === undefined ? {} : { storeUrl }) });
   let agents: FakeAgents | null = null;
@@ -85,16 +98,15 @@ export async function runFleet({
     if (second !== null) await balanced(stack, size);
     await untilIdle(stack);
     const still = await watch(stack, seconds);
-    agents.report((size.clusters * MEMBERS) / REPORT_EVERY_SECONDS);
+    agents.report(reportsPerSecond(size));
     const reporting = await watch(stack, seconds);
-    const scraped = await watch(stack, seconds, () => scrapeFor(stack.server, seconds));
+    const scraped = await watchScraped(stack, seconds);
     const changed = await change(stack, agents, size, changes);
     await settled(stack, size, changed.clusters);
     agents.report(0);
     const again = second === null ? await restart(stack, size) : await takeOver(stack, size, second);
-    const history = second === null ? await historyCost(stack, agents, size, seconds) : [];
     const context = { ...size, members: size.clusters * MEMBERS, users: size.clusters, scale, load: load() };
-    return [
+    const results = [
       measured('fleet: CPU of the control plane, all quiet', still.cpu, '% of a core', {
         below: 100,
         detail: { ...context, ...still },
@@ -154,41 +166,12 @@ export async function runFleet({
           detail: { ...again, firstStartSeconds: round(begun.millis / 1_000), ...context },
         },
       ),
-      ...history,
     ];
+    return { results, steadyCpu: scraped.cpu };
   } finally {
     agents?.stop();
     await stack.stop();
   }
-}
-
-/** Each side is measured in a new process, with reports and scrapes, after a minute in which every host is read once. */
-async function historyCost(
-  stack: Stack,
-  agents: FakeAgents,
-  size: FleetSize,
-  seconds: number,
-): Promise<readonly BenchResult[]> {
-  const steady = async (...args: readonly string[]): Promise<Watched> => {
-    await restart(stack, size, args);
-    agents.report((size.clusters * MEMBERS) / REPORT_EVERY_SECONDS);
-    await Promise.all([sleep(60_000), scrapeFor(stack.server, 60)]);
-    const watched = await watch(stack, seconds, () => scrapeFor(stack.server, seconds));
-    agents.report(0);
-    return watched;
-  };
-  const [on, off] = [await steady(), await steady('--no-metric-history')];
-  if (on.historyWrites === 0) throw new Error('no metric history was stored; observe for longer');
-  const target = { ratioAtMost: 1.25, detail: { ...size, on, off, load: load() } };
-  return [
-    compared('fleet: CPU with metric history, against without', on.cpu, '% of a core', off.cpu, target),
-    compared('fleet: memory with metric history, against without', on.rssMib, 'MiB', off.rssMib, target),
-    none(
-      'fleet: writes to the store besides leases, without metric history',
-      off.writes + off.historyWrites,
-      { seconds },
-    ),
-  ];
 }
 
 async function balanced(stack: Stack, size: FleetSize): Promise<void> {
@@ -196,47 +179,6 @@ async function balanced(stack: Stack, size: FleetSize): Promise<void> {
     ((await (await fetch(`${stack.server.url}/readyz`)).json()) as { leases: number }).leases;
   await until('the leases are shared', async () => (await held()) === LEASE_PARTITIONS / 2, PATIENCE, 500);
   await converged(stack, size, performance.now());
-}
-
-interface Watched {
-  readonly cpu: number;
-  readonly rssMib: number;
-  readonly storeWrites: number;
-  readonly historyWrites: number;
-  /** Besides leases and metric history. */
-  readonly writes: number;
-  readonly passesPerSecond: number;
-}
-
-async function watch(stack: Stack, seconds: number, during?: () => Promise<void>): Promise<Watched> {
-  const pid = pidOf(stack);
-  const [before, cpu, started] = [await numbers(stack), cpuMillis(pid), performance.now()];
-  await Promise.all([sleep(seconds * 1_000), during?.()]);
-  const millis = performance.now() - started;
-  const used = cpuMillis(pid) - cpu;
-  const after = await numbers(stack);
-  const result = {
-    cpu: round((used / millis) * 100),
-    rssMib: Math.round(rssBytes(pid) / MIB),
-    storeWrites: after.storeWrites - before.storeWrites,
-    writes: otherWrites(after) - otherWrites(before),
-    historyWrites: after.historyWrites - before.historyWrites,
-    passesPerSecond: round(((after.passes - before.passes) / millis) * 1_000),
-  };
-  say(JSON.stringify(result));
-  return result;
-}
-
-/** Reads the per-database series, as Prometheus does. */
-async function scrapeFor({ url, token }: Server, seconds: number): Promise<void> {
-  const scrape = async (delay: number): Promise<void> => {
-    await sleep(delay);
-    const response = await fetch(`${url}/api/v1/metrics`, { headers: { authorization: `Bearer ${token}` } });
-    if (!(await response.text()).includes(clusterName(0)))
-      throw new Error(`the scrape has no database series (HTTP ${response.status})`);
-  };
-  const length = Math.ceil(seconds / SCRAPE_EVERY_SECONDS);
-  await Promise.all(Array.from({ length }, (_, i) => scrape(i * SCRAPE_EVERY_SECONDS * 1_000)));
 }
 
 /** Kills the first control plane. `firstReconcileMillis` ends when the second uses one of its leases. */

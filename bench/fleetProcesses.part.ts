@@ -1,8 +1,9 @@
 /** The processes of the fleet benchmarks: the real control plane, and one process with all fake agents. */
 import { type ChildProcess, fork } from 'node:child_process';
 import path from 'node:path';
-import type { Server, Stack } from '../test/support/stack.ts';
-import { type FleetSize, MEMBERS } from './fleet.part.ts';
+import { installRelease, type Release } from '../test/support/release.ts';
+import { ROOT, type Server, Stack } from '../test/support/stack.ts';
+import { type FleetFile, type FleetSize, fillStore, MEMBERS, writeFleet } from './fleet.part.ts';
 import { type ControlPlaneMetrics, cpuMillis, metricsOf, say, until } from './lib.ts';
 import type { FromPlayer, ToPlayer } from './player.part.ts';
 
@@ -13,6 +14,54 @@ export const fleetSize = (scale: number): FleetSize => ({
   hosts: Math.max(MEMBERS, Math.round(2_000 * scale)),
   clusters: Math.max(1, Math.round(10_000 * scale)),
 });
+
+/** A source tree of Belay. Each fills its own store and runs its own fake agents. */
+export interface Version {
+  readonly root: string;
+  readonly fillStore: (dataDir: string, size: FleetSize, agentUrl: string) => Promise<FleetFile>;
+}
+
+export const WORKING_TREE: Version = {
+  root: ROOT,
+  fillStore: (dataDir, size, agentUrl) => fillStore(dataDir, size, [agentUrl]),
+};
+
+export async function releasedVersion(release: Release): Promise<Version> {
+  const root = path.resolve(await installRelease(release), '../..');
+  const released = await import(path.join(root, 'bench/fleet.part.ts'));
+  return {
+    root,
+    fillStore: (dataDir, size, agentUrl) =>
+      released.fillStore(dataDir, size, release === '0.1.0' ? agentUrl : [agentUrl]),
+  };
+}
+
+export interface RunningFleet {
+  readonly stack: Stack;
+  readonly agents: FakeAgents;
+  readonly size: FleetSize;
+}
+
+/** Starts a fleet with one control plane, and calls `measure` once it has converged and is idle. */
+export async function withFleet<T>(
+  { root, fillStore }: Version,
+  size: FleetSize,
+  measure: (fleet: RunningFleet) => Promise<T>,
+): Promise<T> {
+  const stack = await Stack.start({ agents: [], executable: path.join(root, 'bin/belay') });
+  let agents: FakeAgents | null = null;
+  try {
+    const fleet = await fill(stack, (dataDir, agentUrl) => fillStore(dataDir, size, agentUrl));
+    const started = await startServer(stack);
+    agents = new FakeAgents(root, writeFleet(stack.dir, fleet));
+    await converged(stack, size, started);
+    await untilIdle(stack);
+    return await measure({ stack, agents, size });
+  } finally {
+    agents?.stop();
+    await stack.stop();
+  }
+}
 
 /** Stops the control plane, whose first start created its key and CA, and writes the fleet to its store. */
 export async function fill<T>(

@@ -9,7 +9,8 @@ export const withoutMongodb = true;
 export async function run(): Promise<readonly BenchResult[]> {
   const postgres = await startPostgres();
   try {
-    return await runFleet({ ...FLEET_OPTIONS, storeUrl: postgres.url });
+    const { results } = await runFleet({ ...FLEET_OPTIONS, storeUrl: postgres.url });
+    return results;
   } finally {
     await postgres.stop();
   }
