@@ -562,4 +562,6 @@ export interface StoredName {
 
 export const storedNameOf = (status: StoredName | undefined): string | undefined => status?.pbmName;
 
-export const withStoredName = (name: string): { readonly pbmName: string } => ({ pbmName: name });
+/** Empty without a name. */
+export const withStoredName = (name: string | undefined): { readonly pbmName?: string } =>
+  name === undefined ? {} : { pbmName: name };

@@ -25,7 +25,8 @@ import {
 } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { flawOf } from '../../mongodb/effects/protection/backup/snapshots/storageSnapshots.ts';
 import { passwordSecretOf } from '../../mongodb/effects/protection/backup/storage/storages.ts';
-import { isUnfinished, timeOf } from '../../mongodb/plan/protection/backup/catalog/backups.ts';
+import { isUnfinished } from '../../mongodb/plan/protection/backup/catalog/backups.ts';
+import { timeOf } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import {
   AWAIT_ARCHIVE_ANNOTATION,
   KEEP_BACKUPS_ANNOTATION,

@@ -3,7 +3,7 @@ import { pause } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import { SECOND } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog/backups.ts';
+import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import type { ApiDeps } from '../deps.ts';
 
 /** Any change of a BackupStorage's annotations starts a check. */

@@ -7,7 +7,7 @@ import { initialState } from '../../../src/mongodb/plan/core/state.ts';
 import type { Desired, Observed, State } from '../../../src/mongodb/plan/core/types.ts';
 import { plan } from '../../../src/mongodb/plan/plan.ts';
 import { type DetailedPreview, detailedPreview } from '../../../src/mongodb/plan/preview/preview.ts';
-import { timeText } from '../../../src/mongodb/plan/protection/backup/catalog/backups.ts';
+import { timeText } from '../../../src/mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import { expiredBackups } from '../../../src/mongodb/plan/protection/backup/catalog/retention.ts';
 import { goalSteps } from '../../../src/mongodb/plan/protection/backup/goals.ts';
 import { configTask } from '../../../src/mongodb/plan/protection/backup/pbm/config.ts';

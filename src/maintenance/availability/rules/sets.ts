@@ -86,7 +86,7 @@ const blockedBy = ({ spec }: ReplicaSet, out: readonly string[] = []): Refusal['
 const isUnavoidable = ({ model, keys }: Stop, problem: Availability['problem']): boolean =>
   keys.every((key) => checkAvailability(fullyHealthy(model), [key]).problem === problem);
 
-/** PBM chooses the members that it reads from, so any member that is up may be one of them. */
+/** A logical or physical backup chooses the members that it reads from, so any member that is up may be one of them. */
 function checkBackup({ context: { fleet, internal }, set, nodes }: Stop): Refusal | null {
   const backup = nodes
     .map((n) => fleet.nodes[n])

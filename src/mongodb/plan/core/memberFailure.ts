@@ -24,7 +24,7 @@ export function reportedFailure({ member, facts }: MemberView): MemberFailure | 
   const diagnosis = diagnose(facts, facts.process);
   const rejectsConfig = facts.configError !== null;
   const persistent =
-    // The agent itself refuses those starts, while PBM replaces the files.
+    // The agent itself refuses those starts, while a physical restore replaces the files.
     (failures >= STARTS_BEFORE_BLOCKED && code !== 'PhysicalRestore') ||
     nextStartAt === null ||
     rejectsConfig ||

@@ -16,6 +16,7 @@ import type {
   WaitReason,
 } from './decisions.ts';
 import type { MemberView } from './interpret.ts';
+import { views } from './interpret.ts';
 import { RETRY_CAP } from './limits.ts';
 import { memberOf, retryOf } from './state.ts';
 import { stepName, stepText } from './stepNames.ts';
@@ -271,3 +272,9 @@ export function verdict(decisions: readonly (Decision | null)[], barrier: boolea
 /** Waits for an observation of the latest reconfiguration. */
 export const behind = (input: PlannerInput, set: string): Decision =>
   wait('ObservationStale', soon(input), `waiting for ${set} to report its new configuration`);
+
+/** Adds the views of the members to the input of a guard or a state update. */
+export const withViews = (input: Omit<PlannerInput, 'all'>): PlannerInput => ({
+  ...input,
+  all: views(input.state, input.observed),
+});

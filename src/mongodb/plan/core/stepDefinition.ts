@@ -47,8 +47,8 @@ export interface StepDefinition<S> {
 }
 
 interface Conflicts<S> {
-  /** The PBM work that the step would break. A step that disrupts a running member always conflicts with backups. */
-  readonly pbm: 'none' | 'backups' | 'allJobs';
+  /** The backup work that the step would break. A step that disrupts a running member always conflicts with backups. */
+  readonly backupJobs: 'none' | 'backups' | 'all';
   /** True for a repair that must not wait for a backup. */
   readonly interruptsBackup: (step: S) => boolean;
   /** The members that are still disrupted after the effect has returned. Their locks stay held. */
@@ -56,11 +56,11 @@ interface Conflicts<S> {
 }
 
 export const NO_CONFLICTS: Conflicts<unknown> = {
-  pbm: 'none',
+  backupJobs: 'none',
   interruptsBackup: () => false,
   locksHeld: () => [],
 };
-export const CONFLICTS_WITH_BACKUPS: Conflicts<unknown> = { ...NO_CONFLICTS, pbm: 'backups' };
+export const CONFLICTS_WITH_BACKUPS: Conflicts<unknown> = { ...NO_CONFLICTS, backupJobs: 'backups' };
 
 /** A step whose effect only starts an operation on the platform. */
 interface InfrastructureDefinition<S> extends StepDefinition<S> {
@@ -191,3 +191,13 @@ type WorkOf<K> = Extract<OperationWork, { readonly kind: K }>;
 /** `stage`, unless the member is marked for removal. */
 export const nextStage = (state: State, member: string, stage: MemberStage): MemberStage =>
   memberOf(state, member)?.stage === 'removing' ? 'removing' : stage;
+
+/** The defaults of a step that runs beside other work, and takes nothing down. */
+export const BACKGROUND_STEP = {
+  ...NO_STATE_UPDATES,
+  guard: alwaysAllowed,
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  predict: unchanged<Model>,
+  describe: noImpact,
+};

@@ -1,6 +1,12 @@
 /** The names of steps in plans, progress and messages. The API and the journal keep the step's kind. */
 import { textAt } from '../../../model/schema/paths.ts';
 
+/** The released kinds of the steps that send a member's backup goal and start a backup job, whatever the method. */
+export const GOAL_STEP = 'pbmGoal';
+export const JOB_STEP = 'pbmJob';
+/** The released retry action of a job that the agent accepted and that then failed. */
+export const FAILED_JOB = 'pbmTask';
+
 /** Kinds whose own words would mislead, or mean nothing to a user. */
 const NAMES: ReadonlyMap<string, string> = new Map(
   Object.entries({
@@ -13,9 +19,9 @@ const NAMES: ReadonlyMap<string, string> = new Map(
     import: 'provision',
     keepLogins: 'store passwords',
     lockSnapshot: 'lock member for snapshot',
-    pbmGoal: 'configure backup agent',
-    pbmJob: 'configure backups',
-    pbmTask: 'backup task',
+    [GOAL_STEP]: 'configure backup agent',
+    [JOB_STEP]: 'configure backups',
+    [FAILED_JOB]: 'backup task',
     publish: 'configure',
     reconcileSystemUsers: 'update system users',
     reconfig: 'reconfigure',

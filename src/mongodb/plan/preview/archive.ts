@@ -28,7 +28,7 @@ function storageWarnings(input: PlannerInput): readonly string[] {
   const { config } = backupState(input.state).applied ?? {};
   if (continuous === undefined)
     return config?.pitr.enabled && config.storage !== storage
-      ? [`PBM stops saving the oplog to ${config.storage} at once, and ${UNTIL_BASE}`]
+      ? [`the saving of the oplog to ${config.storage} stops at once, and ${UNTIL_BASE}`]
       : [];
   const snapshots = continuedSnapshots(input);
   const old = snapshots[0]?.status.storage;

@@ -2,15 +2,11 @@
 import { formatCount } from '../../../base/units.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import type { Desired } from '../core/types.ts';
-import {
-  goodBackups,
-  hasArchive,
-  mainBackups,
-  storedBackups,
-  timeOf,
-} from '../protection/backup/catalog/backups.ts';
+import { archiveStart } from '../protection/backup/archive/retention.ts';
+import { goodBackups, hasArchive, mainBackups, storedBackups } from '../protection/backup/catalog/backups.ts';
 import { rangeEndOf } from '../protection/backup/catalog/ranges.ts';
-import { archiveStart, expiredBackups, oldestBase } from '../protection/backup/catalog/retention.ts';
+import { timeOf } from '../protection/backup/catalog/restorePoints.ts';
+import { expiredBackups, oldestBase } from '../protection/backup/catalog/retention.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';
 import { listed, lostTimeText, type Span, without } from './lostTime.ts';
 

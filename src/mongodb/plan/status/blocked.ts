@@ -14,7 +14,7 @@ import { freeDisk, recover, subjectOf } from '../core/planner.ts';
 import type { ConditionState, ProblemDraft } from '../core/problems.ts';
 import { everyMember, isUserAction } from '../core/state.ts';
 import { stepName, stepText } from '../core/stepNames.ts';
-import { isBackupAction } from '../protection/backup/state.ts';
+import { isBackupAction } from '../protection/backup/steps.ts';
 import { remediesFor } from './advice/explain.ts';
 import { type Blockage, grouped } from './advice/grouping.ts';
 import { hostRecovery } from './advice/recovery.ts';

@@ -4,7 +4,7 @@ import type { Millis } from '../../../base/units.ts';
 import { isWritable, type MemberCause } from '../../../model/kinds/health.ts';
 import { isAdoptionAt } from '../core/activity/adoption.ts';
 import { snapshotMembers } from '../core/activity/backup.ts';
-import { awaitsClone, leavesMongodToPbm } from '../core/activity/restore.ts';
+import { awaitsClone, inPhysicalRestore } from '../core/activity/restore.ts';
 import type { Cluster } from '../core/cluster.ts';
 import { lacksVolume } from '../core/damage.ts';
 import { causeOf } from '../core/health/faults.ts';
@@ -181,9 +181,9 @@ const isConfigured = (context: Context, view: MemberView): boolean =>
 
 const votes = (context: Context, view: MemberView): boolean => entryOf(context, view)?.votes === 1;
 
-/** No planned work explains it. During a physical restore, PBM ends the processes. */
+/** No planned work explains it. A physical restore ends the processes. */
 const failsPersistently = (state: State, view: MemberView): boolean =>
-  lacksVolume(state, view.member) || (!leavesMongodToPbm(state) && failureOf(view)?.persistent === true);
+  lacksVolume(state, view.member) || (!inPhysicalRestore(state) && failureOf(view)?.persistent === true);
 
 type Planned = Pick<Fault, 'cause' | 'planned'>;
 

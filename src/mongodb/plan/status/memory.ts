@@ -6,7 +6,7 @@ import { type ComponentKey, componentOf, isRouter } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 
 export const MEMORY_PATH = 'spec.resources.memory';
-/** The rest is for the operating system, the agent and pbm-agent. */
+/** The rest is for the operating system, the agent and its backup processes. */
 export const USABLE_SHARE = 0.8;
 /** Twice the smallest WiredTiger cache. */
 export const SMALL: Bytes = 512 * MIB;

@@ -2,13 +2,13 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../test/support/plan/backups.ts';
 import { backupCondition, backupWarnings } from '../../../../test/support/plan/problems.ts';
 import { DAY, MINUTE } from '../../../base/units.ts';
-import { timeText } from '../protection/backup/catalog/backups.ts';
 import {
   historyWarnings,
   isDeletedWithDatabase,
   withNewHistory,
 } from '../protection/backup/catalog/histories.ts';
 import { missingDataProblems, searchWarnings } from '../protection/backup/catalog/missingData.ts';
+import { timeText } from '../protection/backup/catalog/restorePoints.ts';
 import { backupSummary } from '../protection/backup/status.ts';
 import { finish } from '../protection/restore/outcome.ts';
 import type { ActiveRestore } from '../protection/restore/types.ts';

@@ -7,11 +7,10 @@ import type { Informer } from '../../../../engine/informer.ts';
 import type { Subject } from '../../../../engine/provider.ts';
 import type { Fence, Store, StoredObject } from '../../../../engine/store.ts';
 import type { TaskView } from '../../../../maintenance/service/ports.ts';
-import { worksWithPbm } from '../../../../model/kinds/storageTypes.ts';
 import { lacks } from '../../../../protocol/features.ts';
-import { storageLocation } from '../../../../protocol/storage.ts';
+import { storageLocation, usesRclone } from '../../../../protocol/storage.ts';
 import type { Desired, State } from '../../../plan/core/types.ts';
-import { timeOf } from '../../../plan/protection/backup/catalog/backups.ts';
+import { timeOf } from '../../../plan/protection/backup/catalog/restorePoints.ts';
 import type {
   BackupRequest,
   MemberArchives,
@@ -182,7 +181,7 @@ async function observeStorage(
     location: storageLocation(folderOf(storage.spec, prefix)),
     revision: await storages.revision(storage),
     encrypted: storage.spec.encryption !== undefined,
-    ...(!worksWithPbm(storage.spec) && { withoutPbm: true }),
+    ...(usesRclone(folderOf(storage.spec, prefix)) && { snapshotsOnly: true }),
     passwordRevision: await storages.passwordRevision(storage),
     checkedAt:
       observedGeneration === storage.metadata.generation && lastChecked !== undefined

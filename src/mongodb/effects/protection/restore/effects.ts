@@ -35,9 +35,9 @@ import { invalidateRouterCaches } from '../../changes/users/userCaches.ts';
 import { command, commandAs, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { publish } from '../../core/memberConfigs.ts';
-import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../core/names.ts';
 import { systemUser } from '../../core/systemUsers.ts';
 import { done, type EffectTable, member, ref, type StepEffect, type Work } from '../../core/work.ts';
+import { createBackup } from '../backup/catalog/laterBackups.ts';
 import { storageHosts } from '../backup/storage/storageHosts.ts';
 import { succeeded } from '../backup/storage/storages.ts';
 import { DATA_EFFECTS, reopen, resetSystemUsers, setUsers } from './dataEffects.ts';
@@ -134,7 +134,9 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   beginRestore,
   verifyBackup: stage((work, via, restore) => verifyBackup(work, via, restore).catch(reportDamage)),
   freezeWrites: setWriteBlock(true),
-  takeSafetyBackup: stage(createSafetyBackup),
+  takeSafetyBackup: stage((work, _, restore) =>
+    createBackup(work, safetyBackupOf(restore), { type: safetyType(work, restore) }),
+  ),
   verifySafetyBackup: stage(verifySafetyBackup),
   saveOplog: job(() => ({ kind: 'setPitr', enabled: false, saveRest: true })),
   initiateSets: stage((work, via, restore) =>
@@ -266,20 +268,6 @@ async function beginRestore(
   const latest = cached === undefined ? null : await store.get(keyOf(cached));
   if (latest?.metadata.uid === request.uid && isRestoreOpen(latest)) return done({});
   throw new BelayError('NotFound', `restore ${request.name} is no longer waiting`, { retry: 'later' });
-}
-
-async function createSafetyBackup(
-  { store, informer, desired }: Work,
-  _: string,
-  restore: ActiveRestore,
-): Promise<Effect> {
-  const key = { kind: 'Backup', namespace: desired.namespace, name: safetyBackupOf(restore) };
-  const spec = { mongodbResourceRef: { name: desired.name }, type: safetyType({ desired }, restore) };
-  const labels = { [OPERATION_TARGET_LABEL]: desired.name };
-  informer.upsert(
-    (await store.get(key)) ?? (await store.create({ ...key, spec, labels, finalizers: [BACKUP_FINALIZER] })),
-  );
-  return done({});
 }
 
 async function verifySafetyBackup(work: Work, _: string, restore: ActiveRestore): Promise<Effect> {

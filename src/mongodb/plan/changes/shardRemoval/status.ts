@@ -55,7 +55,7 @@ function backupWarnings(cluster: Cluster): readonly string[] {
       : 'the removal';
   const lastOplog = desired.backup.continuous
     ? 'the removal waits while the oplog archive is behind, and the members stay until their oplog is archived'
-    : 'the range can end up to spec.backup.pitr.oplogSpan before the removal, with the last oplog that PBM has saved';
+    : 'the range can end up to spec.backup.pitr.oplogSpan before the removal, with the last oplog that was saved';
   return [
     'backups continue while chunks drain, and wait while a collection or database moves; after the removal, earlier backups restore only as clones',
     ...(desired.backup.pitr

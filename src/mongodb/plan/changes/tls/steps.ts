@@ -34,8 +34,8 @@ export const TLS_STEPS: StepTable<TlsStep> = {
     target: memberTarget,
     guard: (step, input) =>
       guardMemberIdle(step, input) ?? guardNoRestart(step, input) ?? guardRotation(step, input),
-    // A new CA or client certificate restarts pbm-agent, which would lose its job.
-    conflicts: { ...NO_CONFLICTS, pbm: 'allJobs' },
+    // A new CA or client certificate restarts the process that runs backup jobs, which would lose its job.
+    conflicts: { ...NO_CONFLICTS, backupJobs: 'all' },
     disruptions: notDisruptive,
     onIntent: (state, step) =>
       withVersionUsed(step.harmless ? state : withMember(state, step.member, { stage: 'reloading' }), step),

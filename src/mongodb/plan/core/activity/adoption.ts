@@ -37,3 +37,17 @@ export const adoptionObstacle = (state: State, desired: Desired): string | null 
   isAdopting(state)
     ? `the adoption has not ended; end it with ${commandFor(desired, 'FinishAdoption')} or ${commandFor(desired, 'AbortAdoption')}`
     : null;
+
+/** Belay's members serve the database. */
+export const hasTakenOver = (state: State): boolean =>
+  state.adoption === undefined ||
+  (isAdoptionAt(state, 'AwaitingFinish', 'Finishing', 'Finished') && state.replicaSets[0]?.stage === 'ready');
+
+export const REPLACE_FIELD = 'spec.backup.replacePbmConfig';
+
+/** PBM's configuration in the database is Belay's. Earlier releases, older agents and restores set it without a claim. */
+export function ownsPbm({ adoption, backup }: State): boolean {
+  if (adoption === undefined) return true;
+  if (adoption.pbm !== undefined) return adoption.pbm === 'held';
+  return Object.values(backup?.goals ?? {}).some((goal) => !goal.withoutPbm);
+}

@@ -2,7 +2,7 @@
 
 import type { State } from '../types.ts';
 
-/** The name of the running Backup, or of another PBM job that must end before a restore begins. */
+/** The name of the running Backup, or of another job that must end before a restore begins. */
 export function runningBackup({ backup }: State): string | null {
   const task = backup?.job?.task;
   if (task === undefined) return null;

@@ -40,7 +40,7 @@ export const isSwitchingData = ({ restore }: State): boolean =>
   (restore?.active?.exclusive === true && restore.active.switches === true);
 
 /** No backups are taken or pruned while the data is incomplete: they would displace the good ones. */
-export function restoreOwnsPbm(state: State): boolean {
+export function restoreStopsBackups(state: State): boolean {
   const { active, reopening } = state.restore ?? {};
   return (
     !awaitsSafetyBackup(state) &&
@@ -72,7 +72,7 @@ const PBM_STAGES: readonly RestoreStage[] = [
 ];
 
 /** During a physical restore, PBM stops mongod and replaces its files. Agents must not restart it. */
-export function leavesMongodToPbm({ restore }: State): boolean {
+export function inPhysicalRestore({ restore }: State): boolean {
   const { active, hold } = restore ?? {};
   return hold?.physical === true || (active?.source?.physical === true && PBM_STAGES.includes(active.stage));
 }

@@ -1,8 +1,8 @@
 /** What an abort puts back beside the members, and what it leaves. */
 import { formatList } from '../../../../base/units.ts';
 import { isDataAccessUser } from '../../changes/users/dataAccess.ts';
+import { ownsPbm } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
-import { ownsPbm } from '../../protection/backup/pbm/existingPbm.ts';
 import type { SharedSet } from './sharedSet.ts';
 
 /** The `w` to set again; null unless the default is still one that Belay has changed. */

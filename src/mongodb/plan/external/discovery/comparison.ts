@@ -8,10 +8,9 @@ import { flattenConfig } from '../../../../model/mongodb/managedKeys.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
-import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
+import { isAdoptionAt, isTakingOver, ownsPbm } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
-import { ownsPbm } from '../../protection/backup/pbm/existingPbm.ts';
 import { isMuchSmaller, OPTIONS_FIELD, pbmFinding, settingsFindings, uncopiedFindings } from './settings.ts';
 
 /** Everything else is compared. */

@@ -8,7 +8,7 @@ import { CACHE_SIZE } from '../../../../model/mongodb/runtimeSettings.ts';
 import { ENGINE_CONFIG, OPLOG_SIZE, UNUSABLE_OPTIONS } from '../../../../model/mongodb/serverOptions.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 import type { ExistingPbm } from '../../../../protocol/pbm/commands.ts';
-import { REPLACE_FIELD } from '../../protection/backup/pbm/existingPbm.ts';
+import { REPLACE_FIELD } from '../../core/activity/adoption.ts';
 import { warning, warnings } from './types.ts';
 
 export const OPTIONS_FIELD = 'spec.additionalMongodConfig';

@@ -3,7 +3,7 @@ import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { backupCondition } from '../../../../../test/support/plan/problems.ts';
 import { DAY, HOUR, MINUTE } from '../../../../base/units.ts';
 import { cancelStep, guard, startStep } from '../../steps.ts';
-import { oplogPruning } from './catalog/retention.ts';
+import { oplogPruning } from './pbm/jobs.ts';
 import { withoutBackupSteps } from './plan.ts';
 import { withBackup } from './state.ts';
 import { backupStatuses, backupSummary } from './status.ts';

@@ -16,7 +16,7 @@ import { retryOf } from '../../core/state.ts';
 import { isArchiving, LAST_UPLOAD_LIMIT, lastUploaders } from './archive/archive.ts';
 import { continuedLag } from './archive/coverage.ts';
 import { backupsOf } from './catalog/backups.ts';
-import { pbmGoalsAcknowledged, planPbmGoals } from './goals.ts';
+import { areGoalsAcknowledged, planBackupGoals } from './goals.ts';
 import { backupState } from './state.ts';
 
 const KEEP: Remedy = {
@@ -39,7 +39,8 @@ function heldDeletion(input: PlannerInput): Decision {
 /** A member uploads its last writes when its goal no longer has the archive. */
 export const planLastUpload: Planner = (input) => {
   const { stoppingSince: since, holdsDeletion } = backupState(input.state).archive ?? {};
-  if (holdsDeletion) return verdict([...(planPbmGoals(input)?.decisions ?? []), heldDeletion(input)], true);
+  if (holdsDeletion)
+    return verdict([...(planBackupGoals(input)?.decisions ?? []), heldDeletion(input)], true);
   if (since === undefined || Math.abs(input.now - since) >= LAST_UPLOAD_LIMIT) return null;
   const name = lastUploaders(input).find(isArchiving)?.member.name;
   if (name === undefined) return null;
@@ -49,7 +50,7 @@ export const planLastUpload: Planner = (input) => {
     `${name} is archiving its last writes`,
     name,
   );
-  return verdict([...(planPbmGoals(input)?.decisions ?? []), uploading], true);
+  return verdict([...(planBackupGoals(input)?.decisions ?? []), uploading], true);
 };
 
 /** Needs only a host agent, so it also works for a suspended or broken database. */
@@ -58,7 +59,7 @@ export const planBackupCleanup: Planner = (input) => {
   const [storage] = backupState(state).used;
   if (desired.deleting === null || desired.deleting.keepBackups === true || storage === undefined)
     return null;
-  return verdict(planPbmGoals(input)?.decisions ?? [nextDecision(input, storage)], true);
+  return verdict(planBackupGoals(input)?.decisions ?? [nextDecision(input, storage)], true);
 };
 
 function nextDecision(input: PlannerInput, storage: string): Decision {
@@ -74,11 +75,11 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
       name,
     );
   }
-  if (!pbmGoalsAcknowledged(input))
+  if (!areGoalsAcknowledged(input))
     return wait(
       'SnapshotNotAcknowledged',
       soon(input),
-      'pbm-agent is stopping before the backups are deleted',
+      'the members are stopping their backup work before the backups are deleted',
     );
   const needed = backupsOf(input).find(({ neededBy }) => neededBy !== null);
   if (needed !== undefined)

@@ -38,22 +38,18 @@ function withDailySnapshot(
 
 export function desiredBackup({ backup }: MongoDBSpec, name: string): { readonly backup?: DesiredBackup } {
   if (backup?.enabled !== true) return {};
-  const { storage, schedules, compression, pitr, maxWriteStall, replacePbmConfig } = backup;
+  const { enabled: _, pitr, recoveryWindow, archiveInterval, ...policy } = backup;
   const oplogSpan = millisOf(pitr.oplogSpan, 10 * MINUTE);
-  const window = millisOf(backup.recoveryWindow, 0);
+  const window = millisOf(recoveryWindow, 0);
   return {
     backup: {
-      storage,
-      schedules,
-      compression,
+      ...policy,
       pitr: pitr.enabled,
       oplogSpan,
-      ...(maxWriteStall && { maxWriteStall }),
-      ...(replacePbmConfig && { replacePbmConfig }),
       ...(window > 0 && {
         pitr: true,
         schedules: withDailySnapshot(backup, name),
-        continuous: { window, interval: millisOf(backup.archiveInterval, 10 * SECOND) },
+        continuous: { window, interval: millisOf(archiveInterval, 10 * SECOND) },
       }),
     },
   };

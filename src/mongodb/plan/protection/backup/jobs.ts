@@ -1,18 +1,18 @@
-/** Follows the one running PBM job to its end. */
+/** Follows the one running job to its end. */
 
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
-import { isTakingSnapshot } from '../../core/activity/backup.ts';
 import { silence } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { withFailure, withoutRetry } from '../../core/state.ts';
 import type { State } from '../../core/types.ts';
-import { foundInStorage, succeededStatus, timeText } from './catalog/backups.ts';
-import { inventoryOf } from './goals.ts';
+import { foundInStorage, succeededStatus, withResult } from './catalog/backups.ts';
+import { timeText } from './catalog/restorePoints.ts';
+import { METHOD_JOBS } from './methodTables.ts';
 import { isPart, withPartTaken, withShardsStarted } from './snapshots/clusterSnapshot.ts';
 import { requestedLock } from './snapshots/snapshotLock.ts';
-import { backupState, FAILED_JOB, taskTarget, withBackup, withUsedStorage } from './state.ts';
-import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
+import { backupState, withBackup } from './state.ts';
+import type { BackupStatus, BackupTask, JobTask, RunningJob } from './types.ts';
 
 /** A job that no agent reports for this long has failed. */
 const SILENCE_LIMIT: Millis = 5 * MINUTE;
@@ -25,7 +25,7 @@ export function reportOf(input: PlannerInput, job: RunningJob): JobReport | unde
     .find(({ member }) => member.name === job.via)
     ?.facts?.backup?.requests.find(({ id }) => id === job.requestId);
   const backup =
-    inventoryOf(input)?.backups.find(({ name }) => name === job.pbmName) ??
+    METHOD_JOBS.listedBackups(input).find(({ name }) => name === storedNameOf(job)) ??
     (job.task.kind === 'backup' ? foundInStorage(input, job.task.storage, job.task.uid) : undefined);
   return (
     own ??
@@ -38,15 +38,13 @@ function follow(
   input: PlannerInput,
   known: RunningJob,
 ): { readonly job: RunningJob; readonly end?: JobReport } {
-  const { state, desired, now } = input;
+  const { desired, now } = input;
   const report = reportOf(input, known);
-  const ofPbm = !isTakingSnapshot(state);
-  const failed = input.all.find(({ facts }) => ofPbm && facts?.backup?.agent === 'failed');
+
   const silent = report === undefined ? silence(known.silentSince, now, SILENCE_LIMIT) : null;
   const job: RunningJob = {
-    ...(failed && { agentFailure: `${failed.member.name}: ${failed.facts?.backup?.message}` }),
     ...known,
-    ...(report?.name === undefined || known.task.kind !== 'backup' ? {} : { pbmName: report.name }),
+    ...(report?.name === undefined || known.task.kind !== 'backup' ? {} : withStoredName(report.name)),
     ...(known.locked && report?.progress?.stage === 'confirming' && { locked: false }),
     ...(report?.progress && {
       lockWait: report.progress.stage === 'awaitingLock' ? requestedLock(input, known).obstacle : null,
@@ -95,43 +93,27 @@ function followParts(input: PlannerInput, known: RunningJob, running: readonly R
 }
 
 function endJob(before: State, job: RunningJob, report: JobReport, now: Millis): State {
-  const { task } = job;
   const idle = withBackup(before, { job: null });
-  if (task.kind === 'backup') return endBackup(idle, job, task, report, now);
-  if (report.state !== 'succeeded') {
-    // A failed job may have changed the config all the same.
-    const unsure = task.kind === 'configure' ? withBackup(idle, { applied: null }) : idle;
-    return withFailure(unsure, FAILED_JOB, taskTarget(task), 'PbmJobFailed', report.message, now);
-  }
-  const state = withoutRetry(idle, FAILED_JOB, taskTarget(task));
-  switch (task.kind) {
-    case 'configure':
-      return withBackup(withUsedStorage(state, task.config.storage), {
-        applied: { config: task.config, at: now },
-      });
-    case 'addProfile':
-      return withBackup(withUsedStorage(state, task.name), {
-        profiles: { ...backupState(state).profiles, [task.name]: task.revision },
-      });
-    case 'deletePitr':
-      return withBackup(state, { oplogPrunedTo: task.olderThan });
-    default:
-      return state;
-  }
+  return job.task.kind === 'backup'
+    ? endBackup(idle, job, job.task, report, now)
+    : METHOD_JOBS.end(idle, job.task, report.state === 'succeeded' ? null : report.message, now);
+}
+
+/** Identifies a job in the journal and in its retries. The parts of a cluster's snapshot are retried separately. */
+export function taskTarget(task: JobTask): string {
+  if (task.kind !== 'backup') return METHOD_JOBS.target(task);
+  return task.snapshot?.part === 'later'
+    ? `backup ${task.name} ${task.snapshot.member}`
+    : `backup ${task.name}`;
 }
 
 export const startedStatus = (job: RunningJob, task: BackupTask): Partial<BackupStatus> => ({
   ...task.provenance,
   storage: task.storage,
   startedAt: timeText(job.startedAt),
-  ...(task.snapshot && { pbmName: task.snapshot.name }),
-  ...(job.pbmName === undefined ? {} : { pbmName: job.pbmName }),
+  ...(task.snapshot && withStoredName(task.snapshot.name)),
+  ...withStoredName(storedNameOf(job)),
 });
-
-export const withResult = (state: State, uid: string, status: Partial<BackupStatus>, now: Millis): State =>
-  withBackup(state, {
-    ended: [...backupState(state).ended, { uid, status: { ...status, finishedAt: timeText(now) } }],
-  });
 
 export function endBackup(
   before: State,

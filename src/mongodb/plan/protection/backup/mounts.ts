@@ -45,11 +45,3 @@ export function mountObstacle(
         ),
       };
 }
-
-/** PBM may choose any member on which pbm-agent runs. */
-export const pbmMountObstacle = (input: PlannerInput, storage: string): ProblemDraft | null =>
-  mountObstacle(
-    input,
-    storage,
-    input.all.filter(({ facts }) => facts?.backup?.agent === 'running'),
-  );

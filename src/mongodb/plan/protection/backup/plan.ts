@@ -1,53 +1,40 @@
 /** Adds backup steps to a plan. They run beside the other planners' steps, and leave the database Ready. */
 
 import { timingOf } from '../../../../model/kinds/timing.ts';
-import { storageOfProfile } from '../../../../model/mongodb/pbm/support.ts';
 import { sentJobs } from '../../core/activity/backup.ts';
 import { awaitsTerm } from '../../core/activity/clients.ts';
-import { restoreOwnsPbm } from '../../core/activity/restore.ts';
+import { restoreStopsBackups } from '../../core/activity/restore.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import { backingOff, type PlannerInput, soon } from '../../core/planner.ts';
+import { FAILED_JOB, JOB_STEP } from '../../core/stepNames.ts';
 import { componentOf } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { releaseSteps } from './archive/continuous.ts';
-import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog/backups.ts';
+import { backupLeader } from './agents.ts';
+import { backupsOf, isSnapshot, storageNameOf, storageOf, unfinishedBackups } from './catalog/backups.ts';
 import { searchSteps } from './catalog/missingData.ts';
-import { archivePruning, expiredBackups, oplogPruning } from './catalog/retention.ts';
+import { expiredBackups } from './catalog/retention.ts';
 import { creationSteps } from './catalog/schedules.ts';
-import { storageSearchSteps, unknownBackups } from './catalog/uncatalogued.ts';
+import { storageSearchSteps } from './catalog/uncatalogued.ts';
 import { fileLayoutOf } from './fileLayout.ts';
-import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
-import { reportOf } from './jobs.ts';
-import {
-  configTask,
-  isRepeatedRepair,
-  pbmStorageRefusal,
-  profileTask,
-  storageObstacle,
-} from './pbm/config.ts';
-import { claimSteps } from './pbm/existingPbm.ts';
+import { goalSteps } from './goals.ts';
+import { reportOf, taskTarget } from './jobs.ts';
+import { oplogHosts } from './methods.ts';
+import { methodSteps, nextTasks } from './methodTables.ts';
 import { policyOf } from './policy.ts';
 import type { QueueInput } from './queue.ts';
-import {
-  conflictsWithJobs,
-  databaseObstacle,
-  holdForBackup,
-  holdForJob,
-  otherWork,
-  queueReason,
-} from './queue.ts';
+import { conflictsWithJobs, holdForBackup, holdForJob, otherWork, queueReason } from './queue.ts';
 import { requestedLock } from './snapshots/snapshotLock.ts';
-import { failingUpload, isSnapshot, needsPbm, snapshotTask } from './snapshots/snapshots.ts';
-import { backupState, FAILED_JOB, taskTarget } from './state.ts';
-import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
+import { failingUpload, snapshotTask } from './snapshots/snapshots.ts';
+import { backedUpSets, backupState } from './state.ts';
+import type { BackupRequest, BackupStep, BackupTask, RunningJob } from './types.ts';
 
 export function planBackups(input: QueueInput, others: Plan): Plan {
   const { observed, desired, state, now } = input;
   if (observed.backup === undefined || desired.paused || desired.deleting !== null) return others;
   const busy = otherWork(input, others);
   const steps = backupSteps(input, busy).filter(
-    (step) => !(step.kind === 'pbmJob' && !step.resend && conflictsWithJobs(input, others)),
+    (step) => !(step.kind === JOB_STEP && !step.resend && conflictsWithJobs(input, others)),
   );
   const running = activeBackup(input, steps);
   const plan = running === null ? holdForJob(input, others) : holdForBackup(input, others, running);
@@ -80,7 +67,7 @@ export function withoutBackupSteps(plan: Plan): Plan {
 
 /** The Backup that is running, or that these steps start. */
 export function activeBackup({ state }: PlannerInput, steps: readonly Step[]): string | null {
-  const task = (backupState(state).job ?? steps.find((step) => step.kind === 'pbmJob'))?.task;
+  const task = (backupState(state).job ?? steps.find((step) => step.kind === JOB_STEP))?.task;
   return task?.kind === 'backup' ? task.name : null;
 }
 
@@ -97,27 +84,20 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
   // A restored state may be wrong about the directory, and about which backups have yet to be taken.
   const catchUp = due(storageSearchSteps(input)).slice(0, 1);
   if (catchUp.length > 0) return catchUp;
-  if (restoreOwnsPbm(input.state) || input.desired.suspend || awaitsTerm(input.state)) return due(following);
+  if (restoreStopsBackups(input.state) || input.desired.suspend || awaitsTerm(input.state))
+    return due(following);
   // Its result can change the directory.
   const search = job === null ? due(searchSteps(input)) : [];
   if (search.length > 0) return search;
-  // A changed goal restarts pbm-agent, so goals and jobs never overlap.
+  // A changed goal can restart the process that runs jobs, so goals and jobs never overlap.
   const goals = job === null ? due(goalSteps(input)) : [];
   return due([
     ...following,
-    ...claimSteps(input),
+
     ...goals,
-    ...releaseSteps(input),
-    ...archivePruning(input),
+    ...methodSteps(input),
     ...(job === null && goals.length === 0 ? nextJob(input, busy) : []),
     ...creationSteps(input),
-    ...(unknownBackups(input) ?? []).slice(0, 1).map(
-      (backup): BackupStep => ({
-        kind: 'adoptBackup',
-        storage: storageOfProfile(backup.profile ?? input.desired.backup?.storage ?? ''),
-        backup,
-      }),
-    ),
     ...expiredBackups(input).map(({ uid, name }): BackupStep => ({ kind: 'expireBackup', uid, name })),
   ]);
 }
@@ -144,82 +124,39 @@ function jobSteps(input: PlannerInput, job: RunningJob): readonly BackupStep[] {
     return [{ kind: 'lockSnapshot', member: via, requestId, resend: job.locked === true, ...stalls }];
   }
   const lost = report === undefined && Math.abs(input.now - job.startedAt) >= RESEND_AFTER;
-  return lost ? [{ kind: 'pbmJob', via, requestId, task, resend: true }] : [];
+  return lost ? [{ kind: JOB_STEP, via, requestId, task, resend: true }] : [];
 }
 
 /** An agent normally reports a job that it has accepted within this time. */
 const RESEND_AFTER = 3_000;
 
 function nextJob(input: PlannerInput, busy: string | null): readonly BackupStep[] {
-  const via = pbmLeader(input)?.member.name;
-  const main = policyOf(input)?.storage ?? '';
-  if (via === undefined) return [];
-  const snapshots = unfinishedBackups(input)
-    .filter((backup) => !needsPbm(input, backup) && queueReason(input, backup, busy) === null)
-    .map((backup) => backupTask(input, backup));
-  const pbmWorks =
-    (databaseObstacle(input, true) ?? storageObstacle(input, main) ?? pbmStorageRefusal(input)) === null;
-  const task = [...snapshots, ...(pbmWorks ? candidateTasks(input, busy) : [])]
-    .filter((candidate) => candidate !== null)
-    .find((candidate) =>
-      ['pbmJob', FAILED_JOB].every((action) => backingOff(input, action, taskTarget(candidate)) === null),
-    );
+  const leader = backupLeader(input)?.member.name;
+  if (leader === undefined) return [];
+  const queued = unfinishedBackups(input).map((backup) => ({
+    backup,
+    task: queueReason(input, backup, busy) === null ? backupTask(input, backup) : null,
+  }));
+  const task = nextTasks(input, queued).find((candidate) =>
+    [JOB_STEP, FAILED_JOB].every((action) => backingOff(input, action, taskTarget(candidate)) === null),
+  );
   if (task === undefined) return [];
   const requestId = `${task.kind}-${task.kind === 'backup' ? task.uid : input.now}`;
   const member = task.kind === 'backup' ? task.snapshot?.member : undefined;
-  return [{ kind: 'pbmJob', via: member ?? via, requestId, task, resend: false }];
-}
-
-/** In order of precedence. Nothing is written or deleted until PBM points at the database's own folder. */
-function candidateTasks(input: PlannerInput, busy: string | null): readonly (PbmTask | null)[] {
-  const config = configTask(input);
-  if (config !== null) return isRepeatedRepair(input, config) ? [] : [config];
-  const on = (backup: BackupRequest, task: PbmTask | null): PbmTask | null => {
-    const storage = storageNameOf(input, backup);
-    return storageObstacle(input, storage) === null ? (profileTask(input, storage) ?? task) : null;
-  };
-  const backups = unfinishedBackups(input)
-    .filter((backup) => needsPbm(input, backup))
-    .map((backup) =>
-      on(backup, queueReason(input, backup, busy) === null ? backupTask(input, backup) : null),
-    );
-  const cleanup = [
-    ...backupsOf(input)
-      .filter(isDeletable)
-      .map((backup) => {
-        const task = deletionTask(input, backup);
-        return task && on(backup, task);
-      }),
-    oplogPruning(input),
-  ];
-  // Deletions go first, so that a busy schedule cannot fill the storage, unless they keep failing.
-  return input.state.retries.some(({ action }) => action === FAILED_JOB)
-    ? [...backups, ...cleanup]
-    : [...cleanup, ...backups];
-}
-
-const isDeletable = ({ deleting, neededBy, status }: BackupRequest): boolean =>
-  deleting && neededBy === null && !isUnfinished(status);
-
-/** Null if PBM does not list the backup. */
-export function deletionTask(input: PlannerInput, { status }: BackupRequest): PbmTask | null {
-  const listed = inventoryOf(input)?.backups.find(({ name }) => name === status.pbmName);
-  return listed === undefined ? null : { kind: 'deleteBackup', name: listed.name };
+  return [{ kind: JOB_STEP, via: member ?? leader, requestId, task, resend: false }];
 }
 
 function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
   const { desired, state, now } = input;
   const storage = storageNameOf(input, backup);
-  const replicaSets = state.replicaSets
-    .filter(({ role, registered }) => role !== 'shardServer' || registered)
-    .map(({ name, role, shardIndex }) => ({
-      name,
-      role,
-      ...(shardIndex === null ? {} : { shardIndex }),
-      ...(backup.spec.type !== 'logical' && {
-        fileLayout: fileLayoutOf(componentOf(desired, { role, shardIndex })?.mongodConfig),
-      }),
-    }));
+  const replicaSets = backedUpSets(input).map(({ name, role, shardIndex }) => ({
+    name,
+    role,
+    ...(shardIndex === null ? {} : { shardIndex }),
+    ...(backup.spec.type !== 'logical' && {
+      fileLayout: fileLayoutOf(componentOf(desired, { role, shardIndex })?.mongodConfig),
+    }),
+  }));
   const hosts = [
     ...new Set(state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])))),
   ];
@@ -245,6 +182,6 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
       destination: storageOf(input, storage)?.location ?? '',
     },
     balancerWasOn: balancer && !isSnapshot(backup),
-    ...snapshotTask(input, backup, state.balancer?.wasEnabled ?? balancer),
+    ...snapshotTask(input, backup, state.balancer?.wasEnabled ?? balancer, oplogHosts(input)),
   };
 }

@@ -3,7 +3,7 @@ import { awaitsSafetyBackup } from '../../core/activity/restore.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { DesiredBackup } from './types.ts';
 
-/** How PBM is set up: by `spec.backup`, or without it for the safety backup of a restore whose source has been checked. */
+/** The backup policy: that of `spec.backup`, or without it one for the safety backup of a restore whose source has been checked. */
 export function policyOf({ desired, state }: PlannerInput): DesiredBackup | undefined {
   const { safetyStorage: storage, stage } = state.restore?.active ?? {};
   if (desired.backup !== undefined || storage === undefined) return desired.backup;

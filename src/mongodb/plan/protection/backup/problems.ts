@@ -5,15 +5,12 @@ import { reasonOf } from '../../../../model/kinds/statusProblem.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ConditionState, ProblemDraft, Report } from '../../core/problems.ts';
-import { archiveProblems } from './archive/problems.ts';
-import { goodBackups } from './catalog/backups.ts';
+import { goodBackups, storageObstacle } from './catalog/backups.ts';
 import { catalogProblems } from './catalog/problems.ts';
+import { methodProblems } from './methodTables.ts';
 import { mountObstacle } from './mounts.ts';
-import { storageObstacle } from './pbm/config.ts';
-import { pbmProblems } from './pbm/problems.ts';
 import { databaseObstacle, notConfigured } from './queue.ts';
-import { snapshotProblems } from './snapshots/problems.ts';
-import { isBackupAction } from './state.ts';
+import { isBackupAction } from './steps.ts';
 
 /** Every problem that holds, in the order of the table, and then the state of BackupReady without problems. */
 export function backupReports(input: PlannerInput): readonly Report[] {
@@ -27,9 +24,7 @@ export function backupReports(input: PlannerInput): readonly Report[] {
     // A storage is checked by the database's agents, so it waits for them while the database is created or suspended.
     ...storageProblems(input).filter((each) => isRunning || reasonOf(each) !== 'AgentNotConnected'),
     ...catalogProblems(input, isRunning),
-    ...snapshotProblems(input),
-    ...archiveProblems(input, isRunning),
-    ...pbmProblems(input, isRunning),
+    ...methodProblems(input, isRunning),
   ].sort((a, b) => PROBLEM_CODES.indexOf(a.code) - PROBLEM_CODES.indexOf(b.code));
   return [...problems.map((each) => withLastError(input, each)), readyCondition(input)];
 }

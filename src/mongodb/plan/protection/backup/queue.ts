@@ -5,21 +5,20 @@
 
 import { HOUR, type Millis } from '../../../../base/units.ts';
 import { isPersistent, moveText, retryDelay } from '../../changes/shardRemoval/moves.ts';
-import { awaitsSafetyBackup, restoreOwnsPbm } from '../../core/activity/restore.ts';
+import { awaitsSafetyBackup, restoreStopsBackups } from '../../core/activity/restore.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { hasEnded } from '../../core/interpret.ts';
 import { busyText } from '../../core/operations/busy.ts';
 import { type PlannerInput, soon } from '../../core/planner.ts';
 import type { ProblemDraft } from '../../core/problems.ts';
 import type { DefinitionOf } from '../../core/stepDefinition.ts';
-import { archiveObstacle, reportedArchive } from './archive/archive.ts';
-import { storageNameOf, storageOf } from './catalog/backups.ts';
-import { agentObstacle, isResharding } from './goals.ts';
-import { pbmMountObstacle } from './mounts.ts';
-import { configObstacle, storageObstacle } from './pbm/config.ts';
-import { claimObstacle, hasTakenOver } from './pbm/existingPbm.ts';
+import { isResharding } from './agents.ts';
+import { isSnapshot, storageNameOf, waitedFor } from './catalog/backups.ts';
+import { hasAcknowledged } from './goals.ts';
+import type { BackupMethod } from './method.ts';
+import { agentMethod, methodFor } from './methods.ts';
 import { policyOf } from './policy.ts';
-import { isSnapshot, needsPbm, SNAPSHOT_PATIENCE, snapshotWait } from './snapshots/snapshots.ts';
+import { snapshotWait } from './snapshots/snapshots.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest } from './types.ts';
 
@@ -32,10 +31,10 @@ export interface QueueInput extends PlannerInput {
 
 function conflicts({ state, observed, desired, all, definitionOf }: QueueInput, step: Step): boolean {
   const definition = definitionOf(step);
-  const { pbm, interruptsBackup } = definition.conflicts;
+  const { backupJobs, interruptsBackup } = definition.conflicts;
   if (interruptsBackup(step)) return false;
   return (
-    pbm !== 'none' ||
+    backupJobs !== 'none' ||
     definition
       .disruptions(step, { state, observed, desired })
       .some(({ member }) => all.some((view) => view.member.name === member && !hasEnded(view)))
@@ -54,7 +53,7 @@ export function holdForBackup(input: QueueInput, plan: Plan, backup: string): Pl
 }
 
 export const conflictsWithJobs = ({ definitionOf }: QueueInput, { act }: Plan): boolean =>
-  act?.steps.some((step) => definitionOf(step).conflicts.pbm === 'allJobs') === true;
+  act?.steps.some((step) => definitionOf(step).conflicts.backupJobs === 'all') === true;
 
 /** Jobs other than backups are retried, so a step waits no longer than this for one. */
 const JOB_GRACE: Millis = 120_000;
@@ -63,7 +62,7 @@ export function holdForJob(input: QueueInput, plan: Plan): Plan {
   const { job } = backupState(input.state);
   if (job === null || !conflictsWithJobs(input, plan) || Math.abs(input.now - job.startedAt) > JOB_GRACE)
     return plan;
-  const detail = `waiting for a PBM job to finish; next: ${plan.act?.detail}`;
+  const detail = `waiting for a backup job to finish; next: ${plan.act?.detail}`;
   return {
     ...plan,
     act: null,
@@ -91,26 +90,23 @@ export function otherWork(input: QueueInput, plan: Plan): string | null {
   return between === undefined ? null : `a rollout: ${between.detail}`;
 }
 
-export const waitedFor = ({ state, now }: PlannerInput, { createdAt }: BackupRequest): Millis =>
-  now - Math.max(createdAt, backupState(state).idleSince);
-
 export const notConfigured = ({ desired }: PlannerInput): ProblemDraft => ({
   code: 'BackupsNotConfigured',
   message: `set spec.backup of ${desired.name} to enable backups`,
 });
 
-/** Why the database can run no job of the backup planner, with PBM or without. */
+/** Why the database can run no job of this method. */
 export function databaseObstacle(
   input: PlannerInput,
-  withPbm = backupState(input.state).withoutPbm === undefined,
+  method: BackupMethod = agentMethod(input),
 ): ProblemDraft | null {
   const { desired, state } = input;
   if (policyOf(input) === undefined) return notConfigured(input);
   if (desired.deleting !== null) return { code: 'BackupsEnded', message: 'the database is being deleted' };
   if (desired.paused) return { code: 'BackupsPaused', message: 'the database is paused' };
   if (desired.suspend) return { code: 'BackupsSuspended', message: 'the database is suspended' };
-  if (restoreOwnsPbm(state)) return { code: 'BackupsAwaitRestore', message: 'a restore is in progress' };
-  return (withPbm || !hasTakenOver(state) ? claimObstacle(input) : null) ?? agentObstacle(input, withPbm);
+  if (restoreStopsBackups(state)) return { code: 'BackupsAwaitRestore', message: 'a restore is in progress' };
+  return method.agentObstacle(input, (view) => hasAcknowledged(input, view));
 }
 
 /** Why a queued backup does not start; null if it can. */
@@ -121,17 +117,13 @@ export function queueReason(input: PlannerInput, backup: BackupRequest, busy: st
   if (moving !== undefined) return `waiting for the move of ${moveText(moving)}`;
   if (busy !== null && waitedFor(input, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
   const storage = storageNameOf(input, backup);
-  const obstacle = needsPbm(input, backup)
-    ? (databaseObstacle(input) ?? configObstacle(input, storage))
-    : (databaseObstacle(input, false) ?? storageObstacle(input, storage) ?? archiveWait(input, backup));
+  const method = methodFor(input, backup);
+  const obstacle =
+    databaseObstacle(input, method) ??
+    method.storageObstacle(input, storage) ??
+    method.backupWait(input, backup);
   if (obstacle !== null) return obstacle.message;
-  if (!isSnapshot(backup)) return pbmMountObstacle(input, storage)?.message ?? null;
+  if (!isSnapshot(backup)) return null;
   // It would fail, but only after copying every shard.
   return isResharding(input) ? 'waiting for resharding to finish' : snapshotWait(input, storage);
-}
-
-/** The archive must begin before the snapshot that it is to continue. If it does not, a snapshot alone is better than none. */
-function archiveWait(input: PlannerInput, backup: BackupRequest): ProblemDraft | null {
-  const begun = reportedArchive(input, storageOf(input, policyOf(input)?.storage)?.location) !== undefined;
-  return begun || waitedFor(input, backup) > SNAPSHOT_PATIENCE ? null : archiveObstacle(input);
 }

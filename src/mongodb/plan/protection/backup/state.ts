@@ -1,9 +1,8 @@
-/** Accessors for `state.backup`, which is absent until a database uses PBM. */
+/** Accessors for `state.backup`, which is absent until a database uses backups. */
 import { equalValues } from '../../../../base/equal.ts';
-import { hash } from '../../../../base/rng.ts';
-import { stable } from '../../core/configInputs.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import type { State } from '../../core/types.ts';
-import type { BackupState, BackupStep, PbmTask, RunningJob } from './types.ts';
+import type { BackupState, RunningJob } from './types.ts';
 
 const INITIAL: BackupState = {
   goals: {},
@@ -42,33 +41,6 @@ export function withSentJob(state: State, via: string, change: Partial<RunningJo
 export const withUsedStorage = (state: State, storage: string): State =>
   withBackup(state, { used: [...new Set([...backupState(state).used, storage])] });
 
-/** The retry action of a job that the agent accepted and that then failed. */
-export const FAILED_JOB = 'pbmTask';
-
-const ACTIONS: ReadonlySet<string> = new Set<BackupStep['kind'] | typeof FAILED_JOB>([
-  'findEarlierData',
-  'searchStorage',
-  'claimPbm',
-  'pbmGoal',
-  'pbmJob',
-  'removeStorageKeys',
-  'pruneOplog',
-  'lockSnapshot',
-  'cancelBackup',
-  'createBackup',
-  'adoptBackup',
-  'expireBackup',
-  FAILED_JOB,
-]);
-
-/** Failures of these actions appear in BackupReady, and do not block the database. */
-export const isBackupAction = (action: string): boolean => ACTIONS.has(action);
-
-/** Includes the inputs, so that a corrected storage does not wait out the backoff of the wrong one. */
-export function taskTarget(task: PbmTask): string {
-  if (task.kind === 'configure') return `configure ${hash(stable(task.config))}`;
-  if (task.kind === 'addProfile') return `addProfile ${task.name} ${hash(task.revision)}`;
-  if (task.kind === 'backup' && task.snapshot?.part === 'later')
-    return `backup ${task.name} ${task.snapshot.member}`;
-  return task.kind === 'deletePitr' ? task.kind : `${task.kind} ${task.name}`;
-}
+/** The replica set, or the config servers and then the shards that have been added. */
+export const backedUpSets = ({ state }: { readonly state: State }): readonly ReplicaSetState[] =>
+  state.replicaSets.filter(({ role, registered }) => role !== 'shardServer' || registered);

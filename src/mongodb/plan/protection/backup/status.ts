@@ -7,34 +7,32 @@ import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { type ArchiveSummary, archiveObstacle, archiveSummary } from './archive/archive.ts';
+import { type ArchiveSummary, archiveSummary } from './archive/archive.ts';
 import { coverageProblems } from './archive/coverage.ts';
 import {
+  awaitsBaseCheck,
   backupsOf,
   goodBackups,
   hasArchive,
   hasBase,
-  isEarlier,
+  isSnapshot,
   isUnfinished,
-  storageNameOf,
-  timeOf,
-  timeText,
 } from './catalog/backups.ts';
 import { positionSummary } from './catalog/clockSkew.ts';
 import { backupEncryptionWarnings } from './catalog/encryption.ts';
 import { lostRanges } from './catalog/lostRanges.ts';
-import { rangeEndOf, restorableRanges, withRange } from './catalog/ranges.ts';
-import { compareEnds, endPointOf } from './catalog/restorePoints.ts';
+import { withRange } from './catalog/rangeEnds.ts';
+import { rangeEndOf, restorableRanges } from './catalog/ranges.ts';
+import { compareEnds, endPointOf, timeOf, timeText } from './catalog/restorePoints.ts';
 import { lastGoodRun } from './catalog/scheduleResults.ts';
-import { awaitsBaseCheck } from './catalog/schedules.ts';
-import { inventoryOf, usesPbm } from './goals.ts';
 import { reportOf, startedStatus } from './jobs.ts';
-import { bypassesPbm, configObstacle, failureOf } from './pbm/config.ts';
-import { activeBackup, deletionTask } from './plan.ts';
+import { oplogMethod } from './methods.ts';
+import { METHOD_JOBS } from './methodTables.ts';
+import { activeBackup } from './plan.ts';
 import { isContinuous } from './policy.ts';
-import { databaseObstacle, queueReason } from './queue.ts';
+import { queueReason } from './queue.ts';
 import { stallLimitOf } from './snapshots/snapshotLock.ts';
-import { alwaysStalling, isSnapshot } from './snapshots/snapshots.ts';
+import { alwaysStalling } from './snapshots/snapshots.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
 
@@ -80,7 +78,8 @@ function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Parti
   if (isUnfinished(backup.status))
     return { state: 'Waiting', message: queueReason(input, backup, plan.backup?.busy ?? null) ?? 'queued' };
   if (backup.deleting) {
-    const reason = deletionWait(input, backup);
+    const reason =
+      backup.neededBy === null ? METHOD_JOBS.deletionWait(input, backup) : `${backup.neededBy} needs it`;
     // The state Deleting passes the object to the reconciler that removes the remaining files.
     return reason === null
       ? { ...backup.status, state: 'Deleting', message: 'deleting its files' }
@@ -126,20 +125,6 @@ function progressOf(input: PlannerInput): { progress: string; doneBytes: number;
     doneBytes: sum('doneBytes'),
     totalBytes: sum('totalBytes'),
   };
-}
-
-function deletionWait(input: PlannerInput, backup: BackupRequest): string | null {
-  if (backup.neededBy !== null) return `${backup.neededBy} needs it`;
-  if (isSnapshot(backup) || isEarlier(input, backup) || bypassesPbm(input, backup) || !usesPbm(input))
-    return null;
-  if (backup.status.pbmName === undefined || input.desired.backup === undefined || input.state.suspended)
-    return null;
-  const obstacle = databaseObstacle(input) ?? configObstacle(input, input.desired.backup.storage);
-  const task = deletionTask(input, backup);
-  if (obstacle !== null || task === null) return obstacle?.message ?? null;
-  return (
-    configObstacle(input, storageNameOf(input, backup))?.message ?? failureOf(input, task) ?? 'queued in PBM'
-  );
 }
 
 export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStatus, 'backup'> {
@@ -205,8 +190,7 @@ function impliedStallLimit(input: PlannerInput): string | null {
 function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['pitr'] {
   if (input.desired.backup?.pitr !== true) return 'Disabled';
   if (!hasBase(input) || awaitsBaseCheck(input)) return 'WaitingForBase';
-  const running = isContinuous(input) ? archiveObstacle(input) === null : inventoryOf(input)?.pitr.running;
-  return running ? 'Running' : 'Starting';
+  return oplogMethod(input).savesOplog(input) ? 'Running' : 'Starting';
 }
 
 export function backupEvents(

@@ -5,8 +5,8 @@ import { MINUTE } from '../../../../base/units.ts';
 import { endFields, knownEnd, RANGE_ENDS } from '../../../../model/kinds/rangeEnd.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
 import { restorableRanges } from './catalog/ranges.ts';
-import { BASE_ATTEMPTS } from './catalog/schedules.ts';
-import { pbmGoalsAcknowledged } from './goals.ts';
+import { areGoalsAcknowledged } from './goals.ts';
+import { BASE_ATTEMPTS } from './pbm/method.ts';
 import { withBackup } from './state.ts';
 import { backupStatuses } from './status.ts';
 import type { BackupStatus } from './types.ts';
@@ -25,7 +25,7 @@ describe('a host without the marker', () => {
       reason: 'StorageNotMounted',
       message: expect.stringContaining(`host ${host} does not see`),
     });
-    expect(pbmGoalsAcknowledged(f.scene())).toBe(true);
+    expect(areGoalsAcknowledged(f.scene())).toBe(true);
     f.add('s', 'Waiting', { type: 'snapshot' });
     expect(f.steps()).toMatchObject([{ kind: 'pbmJob', via: name === 'orders-1' ? 'orders-2' : 'orders-1' }]);
   });

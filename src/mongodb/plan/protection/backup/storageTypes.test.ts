@@ -3,7 +3,7 @@ import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { backupCondition } from '../../../../../test/support/plan/problems.ts';
 import { DAY, SECOND } from '../../../../base/units.ts';
 
-const AZURE = { withoutPbm: true, encrypted: true, passwordRevision: '1', revision: '2' };
+const AZURE = { snapshotsOnly: true, encrypted: true, passwordRevision: '1', revision: '2' };
 
 test('without a recovery window, PBM gets no job for a storage that it cannot use', () => {
   const f = new BackupFixture();

@@ -1,9 +1,13 @@
+/** What the backup planner observes and persists, and its steps. It includes the types of each method. */
 import type { Millis } from '../../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/index.ts';
+import type { StoredName } from '../../../../model/kinds/backup.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
-import type { BackupFacts, BackupJob } from '../../../../protocol/backups.ts';
+import type { BackupFacts } from '../../../../protocol/backups.ts';
 import type { SnapshotPart, SnapshotSource } from '../../../../protocol/snapshot.ts';
 import type { StorageMarker } from '../../../../protocol/storage.ts';
+import type { GOAL_STEP, JOB_STEP } from '../../core/stepNames.ts';
+import type { PbmState, PbmStep, PbmTask } from './pbm/types.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
 
@@ -57,8 +61,8 @@ export interface ObservedStorage {
   readonly location: string;
   /** Changes with the spec and the credentials. */
   readonly revision: string;
-  /** PBM cannot use its type. */
-  readonly withoutPbm?: boolean;
+  /** Its type can hold only snapshots and the oplog archive. */
+  readonly snapshotsOnly?: boolean;
   /** It names a password for snapshots. */
   readonly encrypted?: boolean;
   /** Changes with that password; null while its Secret is missing. */
@@ -95,33 +99,14 @@ export interface ObservedBackups {
   /** As in `BackupGoal`. */
   readonly storagePaths?: readonly string[];
   readonly storageMarkers?: readonly StorageMarker[];
-  /** Hosts whose agents cannot run PBM. */
+  /** Hosts whose agents cannot run backups. */
   readonly unsupportedHosts: readonly string[];
   readonly hostsWithoutSnapshots?: readonly string[];
   /** A maintenance task that was refused because of a backup and still waits. */
   readonly waitingTask: string | null;
 }
 
-export interface PbmConfig {
-  readonly storage: string;
-  readonly revision: string;
-  readonly pitr: { readonly enabled: boolean; readonly oplogSpanMin: number; readonly compression: string };
-  readonly oplogOnly?: true;
-  /** With `oplogOnly`, so that the saved oplog of a new shard is begun before its first snapshot. */
-  readonly shards?: number;
-}
-
-/** A PBM job without its secrets, as it is stored. */
-export type PbmTask =
-  | ({ readonly kind: 'configure'; readonly config: PbmConfig; readonly resync: boolean } & Pick<
-      Extract<BackupJob, { kind: 'configure' }>,
-      'oplogOnly'
-    >)
-  | { readonly kind: 'addProfile'; readonly name: string; readonly revision: string }
-  | { readonly kind: 'removeProfile'; readonly name: string }
-  | { readonly kind: 'deleteBackup'; readonly name: string }
-  | { readonly kind: 'deletePitr'; readonly olderThan: Millis; readonly snapshot?: true }
-  | BackupTask;
+export type JobTask = BackupTask | PbmTask;
 
 export interface BackupTask {
   readonly kind: 'backup';
@@ -160,12 +145,12 @@ export interface SnapshotTask {
   readonly part?: 'first' | 'later';
 }
 
-export interface RunningJob {
+export interface RunningJob extends StoredName {
   readonly requestId: string;
   readonly via: string;
-  readonly task: PbmTask;
+  readonly task: JobTask;
   readonly startedAt: Millis;
-  readonly pbmName?: string;
+
   readonly cancelSent?: true;
   /** The member of a snapshot is, or may soon be, under `fsyncLock`. It keeps its maintenance lock meanwhile. */
   readonly locked?: boolean;
@@ -252,12 +237,11 @@ interface SentGoal {
   readonly withoutPbm?: true;
 }
 
-export interface BackupState {
+export interface BackupState extends PbmState {
   /** The goal last sent to each member. */
   readonly goals: Readonly<Record<string, SentGoal>>;
   readonly archive?: ArchiveState;
-  /** The database needs no PBM. With `hasKeys`, PBM's collections still hold the storage's keys. */
-  readonly withoutPbm?: 'hasKeys' | 'clean';
+
   /** The last rotation of the backup user's password. */
   readonly rotation: { readonly uid: string; readonly staged: boolean } | null;
   readonly caPem: string;
@@ -265,12 +249,10 @@ export interface BackupState {
   readonly storageMarkers?: readonly StorageMarker[];
   /** The active restore, during which `caPem`, `storagePaths` and `storageMarkers` stay fixed. */
   readonly restoreUid: string | null;
-  /** A restore has taken over PBM. */
+  /** A restore has stopped the backups. */
   readonly restoring: boolean;
-  readonly applied: { readonly config: PbmConfig; readonly at: Millis } | null;
-  /** Storage name to the revision of its PBM profile. */
-  readonly profiles: Readonly<Record<string, string>>;
-  /** Storages that PBM may have written to. */
+
+  /** Storages that the database may have written to. */
   readonly used: readonly string[];
   readonly job: RunningJob | null;
   /** Results that their Backup objects do not show yet. */
@@ -283,11 +265,10 @@ export interface BackupState {
   readonly coveredRestore: Millis | null;
   /** When the latest restores and undos replaced the data, oldest first. */
   readonly restores?: readonly Millis[];
-  readonly oplogPrunedTo: Millis;
+
   /** The last base backup that was taken because the restorable range had ended, and the least time until the next. */
   readonly renewal?: { readonly at: Millis; readonly delay: Millis };
-  /** Every backup that PBM started up to this time has had a Backup object. */
-  readonly cataloguedUntil?: Millis;
+
   /** The storages that were searched after the state restore with this `State.restoredAtVersion`. */
   readonly searched?: { readonly restoredAtVersion: number; readonly storages: readonly string[] };
 }
@@ -317,24 +298,35 @@ export interface EarlierData {
   readonly missing?: readonly RecoveryPoint[];
 }
 
+/** What a member's agent is to run. Each method sets its own fields. */
+export interface MemberGoal {
+  /** The member accepts jobs. */
+  readonly run: boolean;
+  readonly pbm?: true;
+  readonly archive?: ArchiveTarget;
+  readonly previousArchive?: ArchiveTarget;
+}
+
+export interface GoalStep extends MemberGoal {
+  readonly kind: typeof GOAL_STEP;
+  readonly member: string;
+  readonly version: number;
+  readonly hash: number;
+}
+
+/** A Backup that has not started. `task` is null while it must wait. */
+export interface QueuedBackup {
+  readonly backup: BackupRequest;
+  readonly task: BackupTask | null;
+}
+
 export type BackupStep =
   /** Searches the storages for earlier backups under the database's name, and imports the latest. */
   | { readonly kind: 'findEarlierData'; readonly database: string; readonly storages: readonly string[] }
   /** Registers the backups that are newer than the restored state, and removes those that have expired since. */
   | { readonly kind: 'searchStorage'; readonly storage: string }
-  /** Sets aside the PBM configuration of an adopted replica set. */
-  | { readonly kind: 'claimPbm'; readonly via: string; readonly replace: boolean }
-  | {
-      readonly kind: 'pbmGoal';
-      readonly member: string;
-      readonly version: number;
-      readonly hash: number;
-      readonly run: boolean;
-      readonly withoutPbm?: true;
-      readonly archive?: ArchiveTarget;
-      readonly previousArchive?: ArchiveTarget;
-    }
-  | { readonly kind: 'removeStorageKeys'; readonly via: string }
+  | GoalStep
+  | PbmStep
   /** As the storage command of this name. */
   | {
       readonly kind: 'pruneOplog';
@@ -343,10 +335,10 @@ export type BackupStep =
       readonly chunksBefore: Millis;
     }
   | {
-      readonly kind: 'pbmJob';
+      readonly kind: typeof JOB_STEP;
       readonly via: string;
       readonly requestId: string;
-      readonly task: PbmTask;
+      readonly task: JobTask;
       /** An earlier send may have reached the agent. */
       readonly resend: boolean;
     }
@@ -368,7 +360,6 @@ export type BackupStep =
       /** The restorable range has ended. */
       readonly renewal?: true;
     }
-  | { readonly kind: 'adoptBackup'; readonly storage: string; readonly backup: BackupInfo }
   | { readonly kind: 'expireBackup'; readonly uid: string; readonly name: string }
   /** Deletes the database's own folders on a storage, and the Backup objects in them. */
   | { readonly kind: 'purgeBackups'; readonly storage: string };

@@ -2,23 +2,29 @@
 
 import { CLOCK_TOLERANCE } from '../../../../base/uncertainTimes.ts';
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
-import { physicalBackupProblem } from '../../../../model/kinds/backupRules.ts';
 import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
-import { leavesMongodToPbm, restoreOwnsPbm } from '../../core/activity/restore.ts';
+import { inPhysicalRestore, restoreStopsBackups } from '../../core/activity/restore.ts';
 import { views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { updateArchive, updatePbmUse } from './archive/continuous.ts';
-import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog/backups.ts';
+import {
+  isSnapshot,
+  isUnfinished,
+  storageNameOf,
+  storageOf,
+  unfinishedBackups,
+  waitedFor,
+  withResult,
+} from './catalog/backups.ts';
 import { leaveMixedDirectory } from './catalog/histories.ts';
 import { updateBase, updateSchedules } from './catalog/schedules.ts';
-import { updateCatalogued } from './catalog/uncatalogued.ts';
-import { followJob, withResult } from './jobs.ts';
-import { bypassesPbm, pbmStorageRefusal } from './pbm/config.ts';
-import { policyOf } from './policy.ts';
-import { queueReason, waitedFor } from './queue.ts';
-import { isSnapshot, needsPbm, snapshotRefusal } from './snapshots/snapshots.ts';
-import { backupState, isBackupAction, withBackup } from './state.ts';
+import { followJob } from './jobs.ts';
+import { methodFor } from './methods.ts';
+import { METHOD_UPDATES } from './methodTables.ts';
+import { queueReason } from './queue.ts';
+import { snapshotRefusal } from './snapshots/snapshots.ts';
+import { backupState, withBackup } from './state.ts';
+import { isBackupAction } from './steps.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
 
 /** A queued backup that still cannot start after this long fails. */
@@ -30,17 +36,14 @@ const RESTORES_KEPT = 100;
 const UPDATES = [
   forgetOld,
   forgetFutureTimes,
-  updateCatalogued,
   followJob,
   leaveMixedDirectory,
   updateGoalInputs,
-  releaseConfig,
   endQueued,
   updateSchedules,
   recordRestore,
   updateBase,
-  updateArchive,
-  updatePbmUse,
+  ...METHOD_UPDATES,
 ];
 
 export function updateBackups(state: State, desired: Desired, observed: Observed, now: Millis): State {
@@ -82,9 +85,9 @@ function updateGoalInputs({ state, observed, now }: PlannerInput): State {
     state.operation !== null && work?.staged === true && work.users.includes('backup')
       ? { uid: state.operation.uid, staged: !work.kept }
       : before.rotation && { ...before.rotation, staged: false };
-  const restoring = restoreOwnsPbm(state);
+  const restoring = restoreStopsBackups(state);
   const restoreUid = state.restore?.active?.uid ?? null;
-  const reading = restoreUid === null ? leavesMongodToPbm(state) : restoreUid === before.restoreUid;
+  const reading = restoreUid === null ? inPhysicalRestore(state) : restoreUid === before.restoreUid;
   const storagePaths = reading ? undefined : observed.backup?.storagePaths;
   const storageMarkers = reading ? undefined : observed.backup?.storageMarkers;
   return withBackup(state, {
@@ -93,22 +96,11 @@ function updateGoalInputs({ state, observed, now }: PlannerInput): State {
     ...(storagePaths && { storagePaths }),
     restoreUid,
     restoring,
-    // Another CA restarts pbm-agent, which would interrupt the restore.
+    // Another CA changes the members' goals, which would interrupt the restore.
     caPem:
       restoreUid !== null && restoreUid === before.restoreUid ? before.caPem : (observed.backup?.caPem ?? ''),
     idleSince: before.restoring && !restoring ? now : before.idleSince,
   });
-}
-
-/** In these states PBM's config or the storage can change unnoticed, so both are set and read again afterwards. */
-function releaseConfig(input: PlannerInput): State {
-  const { state } = input;
-  const released =
-    restoreOwnsPbm(state) ||
-    state.suspended ||
-    policyOf(input) === undefined ||
-    backupsOf(input).some((backup) => bypassesPbm(input, backup));
-  return released ? withBackup(state, { applied: null, profiles: {} }) : state;
 }
 
 function recordRestore({ state }: PlannerInput): State {
@@ -132,13 +124,11 @@ function earlyResult(input: PlannerInput, backup: BackupRequest): Partial<Backup
   if (desired.deleting !== null) return { state: 'Cancelled', message: 'the database was deleted' };
   if (backup.cancelRequested || backup.deleting)
     return { state: 'Cancelled', message: 'cancelled before it started' };
-  const unsupported = backup.spec.type === 'physical' ? physicalBackupProblem(desired.version) : null;
-  if (unsupported !== null) return { state: 'Failed', message: unsupported };
   const name = storageNameOf(input, backup);
   const refusal =
-    (needsPbm(input, backup) ? pbmStorageRefusal(input, name) : null) ??
-    (isSnapshot(backup) ? snapshotRefusal(input, name) : null);
-  if (refusal !== null) return { state: 'Failed', message: refusal.message };
+    methodFor(input, backup).backupRefusal?.(input, backup) ??
+    (isSnapshot(backup) ? snapshotRefusal(input, name)?.message : null);
+  if (refusal) return { state: 'Failed', message: refusal };
   const storage = storageOf(input, name);
   if (storage?.problem?.reason === 'StorageAccessDenied' && (storage.checkedAt ?? 0) >= backup.createdAt)
     return { state: 'Failed', message: `BackupStorage ${name}: ${storage.problem.message}` };

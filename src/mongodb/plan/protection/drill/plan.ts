@@ -29,8 +29,8 @@ import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import type { HostFacts } from '../../../../protocol/facts.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
-import { timeOf, timeText } from '../backup/catalog/backups.ts';
 import { blamesBackup } from '../backup/catalog/failedRestores.ts';
+import { timeOf, timeText } from '../backup/catalog/restorePoints.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/catalog/selection.ts';
 import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
 

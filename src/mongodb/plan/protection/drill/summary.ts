@@ -2,7 +2,7 @@
 import type { Millis } from '../../../../base/units.ts';
 import type { DrillStatus, DrillSummary } from '../../../../model/kinds/drill.ts';
 import { nextCronRun } from '../../core/windows.ts';
-import { timeText } from '../backup/catalog/backups.ts';
+import { timeText } from '../backup/catalog/restorePoints.ts';
 
 export const DRILLS_ANNOTATION = 'belay.dev/drills';
 /** The drill's uid, on its scratch database. Documents cannot set it, so a drill never deletes a user's database. */

@@ -11,7 +11,7 @@ import { type MemberView, majority } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { storageOf } from '../backup/catalog/backups.ts';
-import { restoreObstacle } from '../backup/pbm/existingPbm.ts';
+import { restoreClaimObstacle } from '../backup/pbm/existingPbm.ts';
 import { runningPbm } from '../backup/pbm/pbmVersions.ts';
 import { agentProblems, collationProblems, type RestoreProblem, restoreProblems, selects } from './checks.ts';
 import { safetySource, safetyType, setWithoutCopy } from './kept.ts';
@@ -32,7 +32,7 @@ export function acceptRestore(
   input: PlannerInput,
   request: RestoreRequest,
 ): Result<AcceptedRestore, readonly RestoreProblem[]> {
-  const adopting = adoptionObstacle(input.state, input.desired) ?? restoreObstacle(input);
+  const adopting = adoptionObstacle(input.state, input.desired) ?? restoreClaimObstacle(input);
   if (adopting !== null) return err([{ field: 'backup', message: adopting }]);
   const cannotPause = expiryProblem(input, request);
   if (cannotPause !== null) return err([cannotPause]);

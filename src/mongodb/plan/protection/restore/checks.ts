@@ -13,9 +13,9 @@ import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { groupsOf, isRouter } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
-import { physicalReplayProblem } from '../backup/catalog/ranges.ts';
 import { precedes, uncertainTimeProblem } from '../backup/catalog/restorePoints.ts';
 import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
+import { physicalReplayProblem } from '../backup/pbm/ranges.ts';
 import { startOf } from './source.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 

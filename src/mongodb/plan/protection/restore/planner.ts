@@ -1,7 +1,7 @@
 /** Plans the steps of the active restore, and decides when a queued one begins. */
 
 import type { Remedy } from '../../../../model/remedies/remedy.ts';
-import { restoreOwnsPbm } from '../../core/activity/restore.ts';
+import { restoreStopsBackups } from '../../core/activity/restore.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import {
   act,
@@ -16,7 +16,7 @@ import {
 } from '../../core/planner.ts';
 import { planDeploy, planProvisioning } from '../../lifecycle/provisioning/infrastructure.ts';
 import { planOwnership } from '../../lifecycle/provisioning/ownership.ts';
-import { planPbmGoals } from '../backup/goals.ts';
+import { planBackupGoals } from '../backup/goals.ts';
 import { acceptRestore } from './accept.ts';
 import { describeSource } from './checks.ts';
 import { isUnreachable } from './members.ts';
@@ -71,8 +71,8 @@ function holdAdvice({ state }: PlannerInput): Block['advice'] {
 
 /** With its old settings, PBM on kept directories would append to the saved oplog of other data. */
 const pbmGoals = (input: PlannerInput): readonly Decision[] =>
-  restoreOwnsPbm(input.state) && input.state.restore?.reopening === undefined
-    ? (planPbmGoals(input)?.decisions ?? [])
+  restoreStopsBackups(input.state) && input.state.restore?.reopening === undefined
+    ? (planBackupGoals(input)?.decisions ?? [])
     : [];
 
 /** Provisions the members that have no runtime. */

@@ -5,9 +5,10 @@ import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
+import { backupLeader } from '../backup/agents.ts';
 import { archiveObstacle, failureIn, isArchiving } from '../backup/archive/archive.ts';
 import { continuedLag } from '../backup/archive/coverage.ts';
-import { inventoryOf, pbmLeader } from '../backup/goals.ts';
+import { inventoryOf } from '../backup/pbm/agents.ts';
 import { isContinuous } from '../backup/policy.ts';
 import { hasPrimaries } from './members.ts';
 import { reportedBalancer } from './settings.ts';
@@ -65,7 +66,7 @@ const isPitrOn: Condition = (_, input) => {
 const canSaveOplog: Condition = (restore, input) =>
   restore.failure === undefined &&
   hasPrimaries(input) &&
-  ['running', 'starting'].includes(pbmLeader(input)?.facts?.backup?.agent ?? '') &&
+  ['running', 'starting'].includes(backupLeader(input)?.facts?.backup?.agent ?? '') &&
   isPitrOn(restore, input);
 
 /** A pbm-agent that stopped reporting may still be writing. Switching directories also stops it. */
@@ -351,6 +352,6 @@ export const unsavedOplogWarning = (input: PlannerInput, restore: ActiveRestore)
   restore.failure === undefined &&
   !(isContinuous(input)
     ? restore.stage === 'saveArchive' || (canSaveArchive(restore, input) && !failureIn(continuedLag(input)))
-    : canSaveOplog(restore, input) && (supports(pbmLeader(input)?.facts, 'saveOplog') || isSlicing(input)))
+    : canSaveOplog(restore, input) && (supports(backupLeader(input)?.facts, 'saveOplog') || isSlicing(input)))
     ? 'the latest writes before the restore may be missing from the saved oplog'
     : null;

@@ -9,7 +9,7 @@ import { type MemberView, views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { pbmLeader } from '../backup/goals.ts';
+import { backupLeader } from '../backup/agents.ts';
 import { resolveInterrupted } from './interrupted.ts';
 import { confirmKeptData, expireKeptData, safetySource, withKeptData } from './kept.ts';
 import { linkRestores } from './keptRecovery.ts';
@@ -181,7 +181,7 @@ function followDrop(state: State, { stage, left }: ActiveRestore): State | null 
 function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
   const { job, waitingSince, pbmName } = restore;
   if (job === null) {
-    const leader = pbmLeader(input);
+    const leader = backupLeader(input);
     return leader === null ? null : withActive(input.state, { job: jobOn(leader, false) });
   }
   const report = reportedJob(input, restore);

@@ -4,7 +4,7 @@ import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { planUsers } from '../../changes/users/users.ts';
 import { runningBackup } from '../../core/activity/backup.ts';
-import { leavesMongodToPbm } from '../../core/activity/restore.ts';
+import { inPhysicalRestore } from '../../core/activity/restore.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
 import {
   configRowOf,
@@ -20,7 +20,8 @@ import { isRouter } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { isArchiving, lastUploaders } from '../backup/archive/archive.ts';
 import { backupsOf } from '../backup/catalog/backups.ts';
-import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
+import { hasAcknowledged } from '../backup/goals.ts';
+import { inventoryOf } from '../backup/pbm/agents.ts';
 import {
   founderOf,
   hasPrimaries,
@@ -91,7 +92,7 @@ function pbmAgentsPending(input: PlannerInput, restore: ActiveRestore): string |
     stateOf(view) === 'SECONDARY' &&
     !configRowOf(view, input.all)?.secondaryDelaySecs;
   const late = participants(input, restore)
-    .filter((view) => leavesMongodToPbm(input.state) || stateOf(view) === 'PRIMARY' || mayRunIt(view))
+    .filter((view) => inPhysicalRestore(input.state) || stateOf(view) === 'PRIMARY' || mayRunIt(view))
     .find((view) => !hasAcknowledged(input, view));
   if (late === undefined) return inventoryOf(input) === null ? 'PBM has not reported its state' : null;
   return `pbm-agent of ${late.member.name}: ${late.facts?.backup?.message || 'not running yet'}`;

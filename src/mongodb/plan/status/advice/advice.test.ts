@@ -7,7 +7,7 @@ import { mongodbStatusSchema } from '../../../../model/kinds/mongodbStatus.ts';
 import { remedyCommand } from '../../../../model/remedies/remedy.ts';
 import type { ProcessFacts } from '../../../../protocol/facts.ts';
 import { scopeOf } from '../../core/remedyScope.ts';
-import { timeText } from '../../protection/backup/catalog/backups.ts';
+import { timeText } from '../../protection/backup/catalog/restorePoints.ts';
 import { withRestore } from '../../protection/restore/state.ts';
 import { status } from '../status.ts';
 

@@ -1,19 +1,20 @@
-/** Reconciles the Backups that no database does: those whose source is gone, and deleted ones that PBM has released. */
+/** Reconciles the Backups that no database does: those whose source is gone, and deleted ones that their database has released. */
 
 import { asBelayError } from '../../../../../base/error.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
+import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import type { StorageCommand, StorageResult } from '../../../../../protocol/storageCommands.ts';
 import type { State } from '../../../../plan/core/types.ts';
-import { isUnfinished, timeText, withChecks } from '../../../../plan/protection/backup/catalog/backups.ts';
+import { isUnfinished, withChecks } from '../../../../plan/protection/backup/catalog/backups.ts';
 import {
   withListedRange,
   withRange,
   withReplayLimit,
-} from '../../../../plan/protection/backup/catalog/ranges.ts';
-import { withoutFuture } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+} from '../../../../plan/protection/backup/catalog/rangeEnds.ts';
+import { timeText, withoutFuture } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { expiryOf } from '../../../../plan/protection/backup/catalog/retention.ts';
 import { completeStatus } from '../../../../plan/protection/backup/status.ts';
 import type { BackupStatus } from '../../../../plan/protection/backup/types.ts';
@@ -125,8 +126,9 @@ async function deleteFiles(
   backup: StoredObject<'Backup'>,
   inUse: boolean,
 ): Promise<string | null> {
-  const { storage: name, prefix, pbmName } = backup.status ?? {};
-  if (name === undefined || prefix === undefined || pbmName === undefined) return null;
+  const { storage: name, prefix } = backup.status ?? {};
+  const storedName = storedNameOf(backup.status ?? {});
+  if (name === undefined || prefix === undefined || storedName === undefined) return null;
   const { namespace } = backup.metadata;
   const users = backupIndex.usersOf({ namespace, name });
   const hosts = storageHosts({ users, backups: [backup] });
@@ -137,7 +139,7 @@ async function deleteFiles(
     const access = hasSnapshots([backup]) && { snapshots: await storages.snapshotAccess(namespace, name) };
     const run = (command: StorageCommand): Promise<StorageResult> =>
       storages.run(command, hosts, DELETE_LIMIT);
-    const deleted = await run({ kind: 'deleteBackup', storage, backup: pbmName, ...access });
+    const deleted = await run({ kind: 'deleteBackup', storage, backup: storedName, ...access });
     // The repository goes with the last snapshot, even if its password is lost.
     if (!inUse && (deleted.ok || (access && !deleted.pending))) {
       const { found } = succeeded(await run({ kind: 'list', ...folder }));

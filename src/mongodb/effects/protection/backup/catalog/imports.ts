@@ -1,8 +1,9 @@
 /** Relates the backups in a listing of a storage to Backup objects. */
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Store, StoredObject } from '../../../../../engine/store.ts';
+import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import type { DiscoveredBackup } from '../../../../plan/protection/backup/catalog/discovery.ts';
-import { withListedRange, withRange } from '../../../../plan/protection/backup/catalog/ranges.ts';
+import { withListedRange, withRange } from '../../../../plan/protection/backup/catalog/rangeEnds.ts';
 import type { Candidate } from '../../../../plan/protection/backup/catalog/selection.ts';
 
 export interface ListedBackup extends DiscoveredBackup {
@@ -10,15 +11,18 @@ export interface ListedBackup extends DiscoveredBackup {
   readonly existing: StoredObject<'Backup'> | undefined;
 }
 
+/** Identifies the files of a backup on its storage. */
+export const filesIdOf = ({ status }: { readonly status: StoredObject<'Backup'>['status'] }): string =>
+  `${status?.prefix}/${storedNameOf(status ?? {})}`;
+
 /** `objects` are the Backups on the same storage. */
 export function withObjects(
   backups: readonly DiscoveredBackup[],
   namespace: string,
   objects: readonly StoredObject<'Backup'>[],
 ): readonly ListedBackup[] {
-  const idOf = ({ prefix, pbmName }: Candidate['status']): string => `${prefix}/${pbmName}`;
-  const known = new Map(objects.map((backup) => [idOf(backup.status ?? {}), backup]));
-  return backups.map((backup) => ({ ...backup, namespace, existing: known.get(idOf(backup.status)) }));
+  const known = new Map(objects.map((backup) => [filesIdOf(backup), backup]));
+  return backups.map((backup) => ({ ...backup, namespace, existing: known.get(filesIdOf(backup)) }));
 }
 
 export function candidateOf(listed: ListedBackup): Candidate & { readonly listed: ListedBackup } {

@@ -4,7 +4,7 @@ import { makeApi } from '../../../../../../test/support/server/rig.ts';
 import { DAY } from '../../../../../base/units.ts';
 import { listAll } from '../../../../../engine/listAll.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
-import { timeText } from '../../../../plan/protection/backup/catalog/backups.ts';
+import { timeText } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { markRestored } from '../../../../plan/repair/restoredState.ts';
 import { applyOutcome } from '../../../../plan/steps.ts';
 import { BACKUP_FINALIZER } from '../../../core/names.ts';

@@ -7,21 +7,23 @@ import type { StoredObject } from '../../../../../engine/store.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { parseDirectory } from '../../../../plan/core/backupDirectory.ts';
 import type { StepOf } from '../../../../plan/core/decisions.ts';
-import { isUnfinished, timeOf, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
+import { isUnfinished, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
 import {
   type DiscoveredBackup,
   discoveredBackups,
   ownBackup,
   withOriginalNames,
 } from '../../../../plan/protection/backup/catalog/discovery.ts';
+import { timeOf } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { expiryOf } from '../../../../plan/protection/backup/catalog/retention.ts';
-import type { StorageSearch } from '../../../../plan/protection/backup/types.ts';
+import type { BackupStatus, StorageSearch } from '../../../../plan/protection/backup/types.ts';
 import type { Effect } from '../../../core/effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../../core/names.ts';
 import { done, type Work } from '../../../core/work.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
 import { type Folder, highestTermIn, listFolders } from './folders.ts';
-import { isBackupOf } from './objects.ts';
+import { filesIdOf } from './imports.ts';
+import { backupsAmong, isBackupOf } from './objects.ts';
 
 type BackupObject = StoredObject<'Backup'>;
 
@@ -37,15 +39,19 @@ function describe(
   return found ? ownBackup(found, desired, storageHosts({ state }), origin?.expireAfter) : null;
 }
 
-/** The finalizer makes a deletion of the object delete its files. */
-export async function createOwnBackup(
+/** Creates a Backup of the database, unless it exists. The finalizer makes a deletion of the object delete its files. */
+export async function createBackup(
   { store, informer, desired }: Work,
-  { name, spec, status }: DiscoveredBackup,
-): Promise<void> {
+  name: string,
+  fields: Omit<DiscoveredBackup['spec'], 'mongodbResourceRef'>,
+  status?: BackupStatus,
+): Promise<Effect> {
   const key = { kind: 'Backup', namespace: desired.namespace, name };
+  const spec = { mongodbResourceRef: { name: desired.name }, ...fields };
   const labels = { [OPERATION_TARGET_LABEL]: desired.name };
-  const object = { ...key, spec, status, labels, finalizers: [BACKUP_FINALIZER] };
+  const object = { ...key, spec, ...(status && { status }), labels, finalizers: [BACKUP_FINALIZER] };
   informer.upsert((await store.get(key)) ?? (await store.create(object)));
+  return done({});
 }
 
 /** Removes the object, and leaves the storage alone. */
@@ -53,9 +59,6 @@ async function forgetBackup({ store, informer }: Work, backup: BackupObject): Pr
   await store.update(keyOf(backup), { delete: true, finalizers: [] });
   informer.evict(backup);
 }
-
-const idOf = ({ status }: { readonly status: BackupObject['status'] }): string =>
-  `${status?.prefix}/${status?.pbmName}`;
 
 /**
  * The backups that follow the newest one in the restored state, oldest first. An earlier one without an object was removed from
@@ -67,21 +70,21 @@ function laterThanKnown(
   own: readonly BackupObject[],
 ): readonly DiscoveredBackup[] {
   const completed = own.filter(({ status }) => wasCompleted(status ?? {}));
-  const completedIds = new Set(completed.map(idOf));
+  const completedIds = new Set(completed.map(filesIdOf));
   // `markRestored` derives the version from the time in seconds.
   const restoredAt = (state.restoredAtVersion ?? 0) * SECOND;
   const restoredIds = new Set(
-    completed.filter(({ metadata }) => timeOf(metadata.creationTimestamp) < restoredAt).map(idOf),
+    completed.filter(({ metadata }) => timeOf(metadata.creationTimestamp) < restoredAt).map(filesIdOf),
   );
   const startOf = ({ status }: DiscoveredBackup): Millis => timeOf(status.startedAt);
   const newestKnown = Math.max(
     0,
     ...listed
-      .filter((backup) => restoredIds.has(idOf(backup)) && startOf(backup) <= clock.now())
+      .filter((backup) => restoredIds.has(filesIdOf(backup)) && startOf(backup) <= clock.now())
       .map(startOf),
   );
   return listed
-    .filter((backup) => !completedIds.has(idOf(backup)) && startOf(backup) > newestKnown)
+    .filter((backup) => !completedIds.has(filesIdOf(backup)) && startOf(backup) > newestKnown)
     .sort((a, b) => startOf(a) - startOf(b));
 }
 
@@ -91,10 +94,10 @@ function expiredSince(
   listed: readonly DiscoveredBackup[],
   own: readonly BackupObject[],
 ): readonly BackupObject[] {
-  const listedIds = new Set(listed.map(idOf));
+  const listedIds = new Set(listed.map(filesIdOf));
   return own.filter((backup) => {
     const { spec, status } = backup;
-    if (!status || !wasCompleted(status) || listedIds.has(idOf(backup))) return false;
+    if (!status || !wasCompleted(status) || listedIds.has(filesIdOf(backup))) return false;
     const inDirectory = listed.filter((other) => other.status.prefix === status.prefix);
     const isLater = (other: DiscoveredBackup): boolean =>
       timeOf(other.status.restoreTo) > timeOf(status.restoreTo);
@@ -124,21 +127,31 @@ export async function searchStorage(work: Work, { storage }: StepOf<'searchStora
       .filter(({ status }) => isUnfinished(status ?? {}))
       .map(({ metadata }) => [metadata.name, metadata.uid]),
   );
-  const existing = new Map(objects.filter(onStorage).map((backup) => [idOf(backup), backup]));
+  const existing = new Map(objects.filter(onStorage).map((backup) => [filesIdOf(backup), backup]));
   const names = objects.map(({ metadata }) => metadata.name);
   const finished: StorageSearch['finished'][number][] = [];
   for (const backup of withOriginalNames(laterThanKnown(work, listed, own.filter(onStorage)), names)) {
     const uid = unfinished.get(backup.status.originalName ?? '');
-    const known = existing.get(idOf(backup));
+    const known = existing.get(filesIdOf(backup));
     if (uid !== undefined) finished.push({ uid, status: backup.status });
-    else if (known === undefined) await createOwnBackup(work, backup);
+    else if (known === undefined) await createBackup(work, backup.name, backup.spec, backup.status);
     else if (!own.includes(known)) {
       // It was imported, and would never expire.
       await forgetBackup(work, known);
-      await createOwnBackup(work, { ...backup, name: known.metadata.name });
+      await createBackup(work, known.metadata.name, backup.spec, backup.status);
     }
   }
   for (const backup of expiredSince(work, listed, own.filter(onStorage))) await forgetBackup(work, backup);
   const directory = folders.at(-1)?.prefix ?? first;
   return done({ storageSearch: { directory, finished }, term: highestTermIn(folders) });
 }
+
+/** The Backups whose files are in a folder on a storage, including imported ones. */
+export const backupsInFolder = (
+  { backupIndex, desired, state }: Work,
+  name: string,
+  folder = state.backupPrefix,
+): readonly StoredObject<'Backup'>[] =>
+  backupsAmong(backupIndex.usersOf({ namespace: desired.namespace, name })).filter(
+    ({ status }) => status?.prefix === folder,
+  );

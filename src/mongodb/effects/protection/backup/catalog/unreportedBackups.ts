@@ -1,8 +1,9 @@
-/** pbm-agent outlives its agent, so a backup can finish without a report. Only the storage then knows of it. */
+/** The process that takes a backup can outlive its agent, so the backup can finish without a report. Only the storage then knows of it. */
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
+import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
-import { timeOf } from '../../../../plan/protection/backup/catalog/backups.ts';
+import { timeOf } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import type { UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
 
 const CLOCK_SKEW: Millis = 5 * SECOND;
@@ -25,16 +26,17 @@ export function unreportedBackups(
   known: readonly StoredObject<'Backup'>[],
   stored: readonly BackupInfo[],
 ): readonly UnreportedBackup[] {
-  const claimed = new Set(known.map((backup) => backup.status?.pbmName));
+  const claimed = new Set(known.map((backup) => storedNameOf(backup.status ?? {})));
   return candidates.flatMap((candidate) => {
-    const { pbmName, startedAt, finishedAt } = candidate.status ?? {};
+    const { startedAt, finishedAt } = candidate.status ?? {};
+    const storedName = storedNameOf(candidate.status ?? {});
     const matches = (backup: BackupInfo): boolean =>
-      pbmName === undefined
+      storedName === undefined
         ? !claimed.has(backup.name) &&
           backup.type === candidate.spec.type &&
           backup.startedAt >= timeOf(startedAt) - CLOCK_SKEW &&
           (finishedAt === undefined || backup.startedAt < timeOf(finishedAt))
-        : backup.name === pbmName;
+        : backup.name === storedName;
     const metadata = stored.find(
       (backup) => backup.state === 'succeeded' && !backup.problem && matches(backup),
     );

@@ -27,7 +27,7 @@ export const flawOf = (password: Secret<string> | undefined): string | null =>
 export const wasPasswordInUse = ({ status }: StoredObject<'BackupStorage'>): boolean =>
   status?.keepsUnsuitablePassword ?? status?.lastChecked !== undefined;
 
-/** The backups of PBM need neither restic nor the password, so a storage that may hold them only gets warnings. */
+/** Logical and physical backups need neither restic nor the password, so a storage that may hold them only gets warnings. */
 export function snapshotVerdict({ name, users, flaw, passwordInUse, restic }: SnapshotEvidence): {
   readonly failure: Failure | undefined;
   readonly warnings: readonly string[];
@@ -45,7 +45,9 @@ export function snapshotVerdict({ name, users, flaw, passwordInUse, restic }: Sn
     });
   if (restic?.state === 'fails') failures.push({ reason: 'SnapshotsUnsupported', message: restic.message });
   if (restic?.state === 'untested') warnings.push(restic.message);
-  const mayUsePbm = users.some((user) => user.kind === 'MongoDB' && windowOf(user.spec) === undefined);
-  const failure = mayUsePbm ? undefined : failures.shift();
+  const mayHoldOtherTypes = users.some(
+    (user) => user.kind === 'MongoDB' && windowOf(user.spec) === undefined,
+  );
+  const failure = mayHoldOtherTypes ? undefined : failures.shift();
   return { failure, warnings: [...failures.map(({ message }) => message), ...warnings] };
 }

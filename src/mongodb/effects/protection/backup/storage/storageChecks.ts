@@ -6,17 +6,13 @@ import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../../engine/status.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
+import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import { lacks, supports } from '../../../../../protocol/features.ts';
 import type { StorageTarget } from '../../../../../protocol/storage.ts';
 import type { ResticTrial, StorageResult, StoredBackups } from '../../../../../protocol/storageCommands.ts';
-import {
-  isUnfinished,
-  timeOf,
-  timeText,
-  wasCompleted,
-} from '../../../../plan/protection/backup/catalog/backups.ts';
+import { isUnfinished, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
 import { listedRangeOf } from '../../../../plan/protection/backup/catalog/ranges.ts';
-import { compareEnds } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+import { compareEnds, timeOf, timeText } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { NOT_MOUNTED, notMountedText } from '../../../../plan/protection/backup/mounts.ts';
 import type { StorageFinding } from '../../../../plan/protection/backup/types.ts';
 import { backupsAmong, databaseKeyOf, hasSnapshots, type StorageUser } from '../catalog/objects.ts';
@@ -315,7 +311,7 @@ export class StorageChecks implements Reconciler {
 const folderOf = (backup: StoredObject<'Backup'> | undefined): string => backup?.status?.prefix ?? '';
 const uidOf = ({ metadata }: StoredObject<'Backup'>): string => metadata.uid;
 
-/** A change is a reason to list the database's folder: PBM may have saved oplog that it can no longer report. */
+/** A change is a reason to list the database's folder: the members may have saved oplog that they can no longer report. */
 export function backupActivity(database: StorageUser | null): string {
   const reasonOf = (condition: string): string =>
     database?.status?.conditions?.find(({ type }) => type === condition)?.reason ?? '';
@@ -387,8 +383,8 @@ function compare(
   const findings: StorageFinding[] = [];
   for (const object of expected) {
     const { uid } = object.metadata;
-    const { pbmName = '' } = object.status ?? {};
-    const backup = stored.get(pbmName);
+
+    const backup = stored.get(storedNameOf(object.status ?? {}) ?? '');
     const range = backup && folder && listedRangeOf(folder, backup);
     const afterDeletion = awaited.includes(uid);
     const isLonger = compareEnds(range ?? {}, object.status ?? {}) > 0;

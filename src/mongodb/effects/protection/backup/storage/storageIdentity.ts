@@ -3,6 +3,7 @@
 import { hash } from '../../../../../base/rng.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
+import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import { type StorageTarget, storageLocation } from '../../../../../protocol/storage.ts';
 import type { MarkerCommand } from '../../../../../protocol/storageCommands.ts';
 import type { StorageIdentity } from '../../../../plan/protection/backup/types.ts';
@@ -129,7 +130,7 @@ class Surveyor {
     const statuses = backups.map(({ status }) => status ?? {});
     // A Missing backup may have been written to a local disk, by an agent that does not know markers.
     const stored = statuses.filter(({ state }) => state === 'Succeeded');
-    const names = new Set((stored.length > 0 ? stored : statuses).map(({ pbmName }) => pbmName));
+    const names = new Set((stored.length > 0 ? stored : statuses).map(storedNameOf));
     const { namespace, name } = object.metadata;
     const storage = withoutMarker(await this.#storages.resolve(namespace, name, statuses[0]?.prefix ?? ''));
     const witnesses: { readonly host: string; readonly found: readonly string[] }[] = [];

@@ -6,14 +6,14 @@ import { editSpec } from '../../../../../model/remedies/remedy.ts';
 import { type ArchiveFacts, IDLE_INTERVALS } from '../../../../../protocol/archive.ts';
 import { lacks, supports } from '../../../../../protocol/features.ts';
 import type { CheckedRanges } from '../../../../../protocol/oplogRanges.ts';
-import { restoreOwnsPbm } from '../../../core/activity/restore.ts';
+import { restoreStopsBackups } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { mountObstacle } from '../mounts.ts';
 import { isContinuous } from '../policy.ts';
-import { backupState } from '../state.ts';
+import { backedUpSets, backupState } from '../state.ts';
 import type { ArchiveTarget, MemberArchives } from '../types.ts';
 
 export type ArchiveSummary = NonNullable<NonNullable<MongoDBStatus['backup']>['archive']>;
@@ -52,7 +52,7 @@ function hasSecrets({ observed }: PlannerInput, { storage: name }: ArchiveTarget
 export function archiveTargets(input: PlannerInput, view: MemberView): readonly ArchiveTarget[] {
   const { state } = input;
   const { target, previous, stoppingSince } = backupState(state).archive ?? {};
-  const stopped = stoppingSince !== undefined || stopsForDeletion(input) || restoreOwnsPbm(state);
+  const stopped = stoppingSince !== undefined || stopsForDeletion(input) || restoreStopsBackups(state);
   if (stopped || !supports(view.facts, 'oplogArchive')) return [];
   // The agent itself checks that a directory is mounted.
   const isReachable = ({ location, storage }: ArchiveTarget): boolean =>
@@ -91,13 +91,10 @@ interface SetReport extends Partial<ArchiveFacts> {
   readonly member?: string;
 }
 
-const endOf = ({ ranges }: Partial<ArchiveFacts>): Millis =>
+const archivedUntil = ({ ranges }: Partial<ArchiveFacts>): Millis =>
   ranges?.at(-1)?.writtenAt ?? ranges?.at(-1)?.end ?? 0;
 
-const archivedSets = ({ state }: PlannerInput): readonly string[] =>
-  state.replicaSets.flatMap(({ name, role, registered }) =>
-    role !== 'shardServer' || registered ? name : [],
-  );
+const archivedSets = (input: PlannerInput): readonly string[] => backedUpSets(input).map(({ name }) => name);
 
 function membersOf(input: PlannerInput, set: string): readonly MemberArchives[] {
   if (!archivedSets(input).includes(set))
@@ -124,11 +121,14 @@ function reportsOf(
         return archive ? { ...archive, member: reporter.member } : [];
       });
       const [best] = reports.sort(
-        (a, b) => rank(b) - rank(a) || (b.backlogShare ?? 0) - (a.backlogShare ?? 0) || endOf(b) - endOf(a),
+        (a, b) =>
+          rank(b) - rank(a) ||
+          (b.backlogShare ?? 0) - (a.backlogShare ?? 0) ||
+          archivedUntil(b) - archivedUntil(a),
       );
       return { ...best, replicaSet: name };
     })
-    .sort((a, b) => endOf(a) - endOf(b));
+    .sort((a, b) => archivedUntil(a) - archivedUntil(b));
 }
 
 /** The members keep their target while a new main storage fails its check. */
@@ -169,14 +169,14 @@ export const hasUploadedLastWrites = (input: PlannerInput, location: string | un
 export function archiveLag(input: PlannerInput, location: string | undefined): ProblemDraft | null {
   const reports = reportsOf(input, location);
   const isLate = (report: SetReport): boolean =>
-    endOf(report) > 0 && input.now - endOf(report) > lagLimit(input);
+    archivedUntil(report) > 0 && input.now - archivedUntil(report) > lagLimit(input);
   const stopped = reports.find(({ error }) => error !== undefined) ?? reports.find(isLate);
   if (stopped === undefined)
     return reports.every(({ state }) => state === 'active')
       ? null
       : { code: 'ArchiveStarting', message: 'the oplog archive is starting' };
   const { replicaSet, member, error, state } = stopped;
-  const since = endOf(stopped) > 0 ? ` after ${formatMoment(endOf(stopped))}` : '';
+  const since = archivedUntil(stopped) > 0 ? ` after ${formatMoment(archivedUntil(stopped))}` : '';
   const cause =
     error ??
     (state === 'active' ? 'the upload is slow or hangs, or the clock is wrong' : 'no member is uploading');
@@ -211,7 +211,7 @@ export function oplogRunningOut(input: PlannerInput): ProblemDraft | null {
 
 /** `known` stands in for agents that have not listed the archive since they started. */
 export function archiveSummary(input: PlannerInput, known: Millis): ArchiveSummary {
-  const until = Math.max(endOf(currentReports(input)[0] ?? {}), known);
+  const until = Math.max(archivedUntil(currentReports(input)[0] ?? {}), known);
   const { previous } = backupState(input.state).archive ?? {};
   return {
     ...(previous && previous.location !== mainLocation(input) && { previousStorage: previous.storage }),

@@ -2,22 +2,31 @@
 import { type RestorePoint, timestampOf } from '../../../../../base/oplogPosition.ts';
 import { joinPeriods } from '../../../../../base/uncertainTimes.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
-import { otherEnd } from '../../../../../model/kinds/rangeEnd.ts';
+import type { KnownRangeEnd } from '../../../../../model/kinds/rangeEnd.ts';
+import { knownEnd, otherEnd } from '../../../../../model/kinds/rangeEnd.ts';
 import { isLaterHistory } from '../../../../../protocol/dataDirectory.ts';
 import type { CheckedRanges, OplogRange } from '../../../../../protocol/oplogRanges.ts';
-import { timeOf, timeText } from '../catalog/backups.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { isEarlier, storageOf } from '../catalog/backups.ts';
+import { removedShardsOf, withListedRange } from '../catalog/rangeEnds.ts';
 import {
   compareEnds,
   endedBy,
   periodText,
   precedes,
   type RangeEnd,
+  rangeFieldsOf,
   reportedEnd,
   startPointOf,
+  timeOf,
+  timeText,
   uncertainPeriodsOf,
   withExactEnd,
 } from '../catalog/restorePoints.ts';
-import type { BackupStatus } from '../types.ts';
+import { isContinuous } from '../policy.ts';
+import { backupState } from '../state.ts';
+import type { BackupRequest, BackupStatus } from '../types.ts';
+import { isArchivedTo, reportedArchive } from './archive.ts';
 
 const NOT_ARCHIVED = endedBy(otherEnd('the archive lacks the oplog after the snapshot'));
 
@@ -69,4 +78,44 @@ export function archiveRange({ archiveRanges = {} }: CheckedRanges, status: Part
     { ...first, ...(latest && { latest }), uncertainTimes: periods.map(periodText) },
     start.time,
   );
+}
+
+/** The reasons for which Belay stops an archive. A last upload can still extend a range that has one of them. */
+const STOP_CODES: readonly KnownRangeEnd[] = ['ShardRemoved', 'StorageChanged', 'WindowRemoved'];
+
+export function archivedRangeEnd(
+  input: PlannerInput,
+  backup: BackupRequest,
+  listed: RangeEnd = {},
+): RangeEnd {
+  const { status } = backup;
+  if (isEarlier(input, backup)) return withListedRange(status, listed);
+  const restoreTo = timeOf(status.restoreTo);
+  if (restoreTo < (backupState(input.state).archive?.pruned[status.storage ?? '']?.before ?? 0)) return {};
+  const location = storageOf(input, status.storage)?.location;
+  const sets = status.replicaSets ?? [];
+  const active = sets.length > 0 && reportedArchive(input, location, 'active', sets);
+  if (active) return withListedRange(archiveRange(active, status), listed);
+  const stopped = reportedArchive(input, location, 'stopped', sets);
+  const last = archiveRange(stopped ?? { ranges: [] }, status);
+  const earlierStop = STOP_CODES.find((code) => code === status.rangeEndCode);
+  const known = earlierStop ? withoutReason(status) : status;
+  const isLater = compareEnds(last, known) > 0;
+  const range = withListedRange(isLater ? withListedRange(known, last) : known, listed);
+  if (range.rangeEndReason !== undefined) return range;
+  const stop = earlierStop ?? stopCode(input, backup, location);
+  return stop === undefined ? range : { ...range, ...endedBy(knownEnd(stop)) };
+}
+
+const withoutReason = ({ rangeEndReason: _, ...range }: RangeEnd): RangeEnd => rangeFieldsOf(range);
+
+/** Why the members no longer archive the oplog that would continue this snapshot. */
+function stopCode(
+  input: PlannerInput,
+  backup: BackupRequest,
+  location: string | undefined,
+): KnownRangeEnd | undefined {
+  if (removedShardsOf(input, backup).length > 0) return 'ShardRemoved';
+  if (isArchivedTo(input, location)) return undefined;
+  return isContinuous(input) ? 'StorageChanged' : 'WindowRemoved';
 }

@@ -1,21 +1,16 @@
-/** Moves a database between PBM and the oplog archive. Each keeps saving the oplog until the other has a base backup. */
+/** Chooses where the members archive. After the recovery window is removed, they continue until the next method has a base backup. */
 
-import { restoreOwnsPbm } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
-import { backupsOf, baseBackups, hasArchive, storageOf, unfinishedBackups } from '../catalog/backups.ts';
+import { backupsOf, baseBackups, hasArchive, storageObstacle, storageOf } from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
-import { archivePruning } from '../catalog/retention.ts';
-import { inventoryOf, pbmGoalsAcknowledged, pbmLeader } from '../goals.ts';
-import { pbmStorageRefusal, storageObstacle } from '../pbm/config.ts';
-import { ownsPbm } from '../pbm/existingPbm.ts';
 import { isContinuous } from '../policy.ts';
-import { isSnapshot } from '../snapshots/snapshots.ts';
 import { backupState, withBackup } from '../state.ts';
-import type { ArchiveState, ArchiveTarget, BackupStep } from '../types.ts';
+import type { ArchiveState, ArchiveTarget } from '../types.ts';
 import { isArchivedTo } from './archive.ts';
 import { newMemberFields, previousTarget, shardRemovalFields } from './handover.ts';
 import { lastUploadFields } from './lastUpload.ts';
+import { archivePruning } from './retention.ts';
 
 /** A storage that fails its check leaves the members with the target that they have. */
 function targetOf(input: PlannerInput, known: ArchiveTarget | undefined): ArchiveTarget | undefined {
@@ -80,41 +75,4 @@ export function updateArchive(input: PlannerInput): State {
     },
     ...(target && !used.includes(target.storage) && { used: [...used, target.storage] }),
   });
-}
-
-function requestsPbm(input: PlannerInput): boolean {
-  const { source } = input.state.restore?.active ?? {};
-  if (source != null && source.snapshot === undefined) return true;
-  if (pbmStorageRefusal(input) !== null) return false;
-  return (
-    input.desired.backup?.schedules.some(({ type }) => type !== 'snapshot') === true ||
-    !unfinishedBackups(input).every(isSnapshot)
-  );
-}
-
-export function updatePbmUse(input: PlannerInput): State {
-  const { state, desired } = input;
-  const { withoutPbm, ...backup } = backupState(state);
-  if (withoutPbm === undefined && !isContinuous(input)) return state;
-  if (requestsPbm(input) || (desired.backup !== undefined && !isContinuous(input)))
-    return withoutPbm === undefined ? state : { ...state, backup };
-  if (withoutPbm !== undefined) return state;
-  if (!ownsPbm(state) || Object.values(backup.goals).every((goal) => goal.withoutPbm))
-    return withBackup(state, { withoutPbm: 'clean' });
-  const slicing = backup.applied?.config.pitr.enabled === true || inventoryOf(input)?.pitr.running === true;
-  const works =
-    pbmStorageRefusal(input) === null &&
-    (input.all.some(({ facts }) => facts?.backup?.agent === 'running') || pbmLeader(input) === null);
-  if (backup.job !== null || restoreOwnsPbm(state) || (slicing && (works || baseBackups(input).length === 0)))
-    return state;
-  return withBackup(state, { withoutPbm: 'hasKeys', applied: null, profiles: {} });
-}
-
-/** PBM keeps the storage's keys in the database. */
-export function releaseSteps(input: PlannerInput): readonly BackupStep[] {
-  if (backupState(input.state).withoutPbm !== 'hasKeys') return [];
-  const leader = pbmLeader(input);
-  return leader?.facts?.backup?.agent === 'stopped' && pbmGoalsAcknowledged(input)
-    ? [{ kind: 'removeStorageKeys', via: leader.member.name }]
-    : [];
 }

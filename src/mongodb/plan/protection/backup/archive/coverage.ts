@@ -1,13 +1,12 @@
 /** Whether a snapshot and an archive, on any storage, can restore the latest writes. */
 
-import { awaitsClone, restoreOwnsPbm } from '../../../core/activity/restore.ts';
+import { hasTakenOver } from '../../../core/activity/adoption.ts';
+import { awaitsClone, restoreStopsBackups } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { ProblemDraft } from '../../../core/problems.ts';
-import { goodBackups, hasArchive, storageOf } from '../catalog/backups.ts';
+import { goodBackups, hasArchive, storageObstacle, storageOf } from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
-import { inventoryOf } from '../goals.ts';
-import { storageObstacle } from '../pbm/config.ts';
-import { hasTakenOver } from '../pbm/existingPbm.ts';
+import { oplogMethodOf } from '../methods.ts';
 import { isContinuous } from '../policy.ts';
 import { backupState } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
@@ -52,11 +51,11 @@ function storageProblem(input: PlannerInput, name = ''): ProblemDraft | null {
   );
 }
 
-/** PBM saves the oplog until the archive has its first snapshot. */
-const isSavedByPbm = (input: PlannerInput): boolean =>
-  inventoryOf(input)?.pitr.running === true &&
+/** The earlier method saves the oplog until the archive has its first snapshot. */
+const isSavedByEarlierMethod = (input: PlannerInput): boolean =>
   goodBackups(input).some((backup) => {
-    const { restorableUntil, rangeEndReason } = hasArchive(backup) ? {} : rangeEndOf(input, backup);
+    if (hasArchive(backup) || !oplogMethodOf(backup.status).savesOplog(input)) return false;
+    const { restorableUntil, rangeEndReason } = rangeEndOf(input, backup);
     return restorableUntil !== undefined && rangeEndReason === undefined;
   });
 
@@ -65,11 +64,11 @@ const hasWrites = ({ state }: PlannerInput): boolean =>
   state.replicaSets.some(({ stage }) => stage === 'ready') &&
   hasTakenOver(state) &&
   !awaitsClone(state) &&
-  !restoreOwnsPbm(state);
+  !restoreStopsBackups(state);
 
 /** Why the latest writes cannot be restored; null if they can. */
 function unprotectedWrites(input: PlannerInput): ProblemDraft | null {
-  if (!isContinuous(input) || !hasWrites(input) || isSavedByPbm(input)) return null;
+  if (!isContinuous(input) || !hasWrites(input) || isSavedByEarlierMethod(input)) return null;
   const { stoppingSince, lastUploadPending } = backupState(input.state).archive ?? {};
   // The range of a snapshot with a removed shard ends at the removal, even if the archive has not reached it yet.
   const sets = input.state.replicaSets.map(({ name }) => name);
@@ -95,7 +94,7 @@ function unprotectedWrites(input: PlannerInput): ProblemDraft | null {
 /** For the status. A failing upload to a new storage counts, although the previous one still protects the writes. */
 export function coverageProblems(input: PlannerInput): readonly ProblemDraft[] {
   const { state } = input;
-  const stopped = backupState(state).archive?.stoppingSince !== undefined || restoreOwnsPbm(state);
+  const stopped = backupState(state).archive?.stoppingSince !== undefined || restoreStopsBackups(state);
   const lag = stopped ? null : archiveLag(input, mainLocation(input));
   return [failureIn(lag), unprotectedWrites(input)].filter((each) => each !== null);
 }

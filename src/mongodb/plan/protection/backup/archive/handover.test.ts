@@ -3,8 +3,8 @@ import { Archived } from '../../../../../../test/support/plan/archived.ts';
 import { backupCondition } from '../../../../../../test/support/plan/problems.ts';
 import { DAY, HOUR, MINUTE } from '../../../../../base/units.ts';
 import { rangeWarnings } from '../../../preview/archive.ts';
-import { archivePruning } from '../catalog/retention.ts';
 import { coverageProblems } from './coverage.ts';
+import { archivePruning } from './retention.ts';
 
 const DEAD = { problem: { reason: 'StorageUnavailable', message: 'no answer' } };
 const MOVED = 'the backups moved to another storage';

@@ -3,8 +3,10 @@
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import { isOnLostHost } from '../../../core/damage.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { baseBackups, goodBackups, storageOf, timeOf, wasChecked } from '../catalog/backups.ts';
-import { rangeEndOf, withRange } from '../catalog/ranges.ts';
+import { baseBackups, goodBackups, storageOf, wasChecked } from '../catalog/backups.ts';
+import { withRange } from '../catalog/rangeEnds.ts';
+import { rangeEndOf } from '../catalog/ranges.ts';
+import { timeOf } from '../catalog/restorePoints.ts';
 import { reachOf } from '../catalog/selection.ts';
 import { backupState } from '../state.ts';
 import type { ArchiveState, ArchiveTarget, BackupRequest, RemovedShard } from '../types.ts';
@@ -14,7 +16,7 @@ import { continuedLag, continuedSnapshots, locationOf } from './coverage.ts';
 /** How long a removed shard may fail to upload while the other replica sets succeed. */
 const REMOVED_SHARD_LIMIT: Millis = 15 * MINUTE;
 
-const endOf = (input: PlannerInput, snapshot: BackupRequest): Millis =>
+const rangeReach = (input: PlannerInput, snapshot: BackupRequest): Millis =>
   reachOf({ ...snapshot, status: withRange(snapshot.status, rangeEndOf(input, snapshot)) });
 
 /** A snapshot on the main storage that a check has found, and that its archive continues. */
@@ -33,7 +35,7 @@ function isNeeded(input: PlannerInput, { storage, location }: ArchiveTarget): bo
   if (snapshot === undefined) return false;
   const base = provenBase(input);
   if (base === undefined || location === mainLocation(input)) return true;
-  const end = endOf(input, snapshot);
+  const end = rangeReach(input, snapshot);
   const hasStopped =
     archiveLag(input, location)?.code === 'ArchiveUploadFailing' || input.now - end > lagLimit(input);
   return end < timeOf(base.status.restoreTo) && !hasStopped;
@@ -66,7 +68,8 @@ export function newMemberFields(input: PlannerInput): Pick<ArchiveState, 'newMem
       ? [[name, Math.min(since, now)]]
       : [];
   });
-  const ends = joined.length === 0 ? [] : continuedSnapshots(input).map((snapshot) => endOf(input, snapshot));
+  const ends =
+    joined.length === 0 ? [] : continuedSnapshots(input).map((snapshot) => rangeReach(input, snapshot));
   const unarchived = ends.length === 0 ? [] : joined.filter(([, since]) => Math.max(...ends) < since);
   return unarchived.length === 0 ? {} : { newMembers: Object.fromEntries(unarchived) };
 }

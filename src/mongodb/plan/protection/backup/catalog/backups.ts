@@ -1,9 +1,10 @@
 /** The database's Backup objects. */
 
 import { CLOCK_TOLERANCE, type Period } from '../../../../../base/uncertainTimes.ts';
-import { type Millis, SECOND } from '../../../../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import type { BackupStorage } from '../../../../../model/index.ts';
 import { withStoredName } from '../../../../../model/kinds/backup.ts';
+import { codeFor } from '../../../../../model/kinds/problemTable.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import {
   methodFieldsOf,
@@ -11,10 +12,12 @@ import {
   type SnapshotPart,
 } from '../../../../../protocol/snapshot.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { inventoryOf } from '../goals.ts';
+import type { PlainCode, ProblemDraft } from '../../../core/problems.ts';
+import type { State } from '../../../core/types.ts';
 import { isContinuous, policyOf } from '../policy.ts';
-import { backupState } from '../state.ts';
+import { backupState, withBackup } from '../state.ts';
 import type { BackupRequest, BackupStatus, ObservedStorage } from '../types.ts';
+import { timeOf, timeText } from './restorePoints.ts';
 
 /** `spec.schedule` of an automatic base backup. No user's schedule can have this name. */
 export const BASE_SCHEDULE = '@base';
@@ -26,16 +29,31 @@ export const isUnfinished = ({ state }: Partial<BackupStatus>): boolean =>
 export const wasCompleted = ({ state }: Partial<BackupStatus>): boolean =>
   state === 'Succeeded' || state === 'Missing';
 
+export const isSnapshot = ({ spec }: BackupRequest): boolean => spec.type === 'snapshot';
+
 /** The oplog archive continues it. */
 export const hasArchive = ({ status }: BackupRequest): boolean => status.continuous === true;
-
-export const timeOf = (text: string | undefined): Millis => (text === undefined ? 0 : Date.parse(text));
-export const timeText = (time: Millis): string => new Date(time).toISOString();
 
 export const storageOf = (
   { observed }: PlannerInput,
   name: string | undefined,
 ): ObservedStorage | undefined => observed.backup?.storages.get(name ?? '');
+
+/** Why a storage cannot be used now. */
+export function storageObstacle(input: PlannerInput, name: string): ProblemDraft | null {
+  const storage = storageOf(input, name);
+  if (storage === undefined)
+    return { code: 'StorageNotFound', message: `BackupStorage ${name} does not exist; apply it` };
+  if (storage.checkedAt === null)
+    return { code: 'StorageUnchecked', message: `BackupStorage ${name} is being checked` };
+  if (storage.problem === null) return null;
+  const { reason } = storage.problem;
+  const message = `BackupStorage ${name}: ${storage.problem.message}`;
+  const code = codeFor('BackupReady', reason) as PlainCode | undefined;
+  return code === undefined
+    ? { code: 'StorageCheckFailed', message, details: { reason } }
+    : { code, message };
+}
 
 export const storageNameOf = (input: PlannerInput, { spec, status }: BackupRequest): string =>
   status.storage ?? spec.storage ?? policyOf(input)?.storage ?? '';
@@ -130,21 +148,16 @@ export const foundInStorage = (
 ): BackupInfo | undefined =>
   storageOf(input, storage)?.unreported?.find((backup) => backup.uid === uid)?.metadata;
 
-/** A pbm-agent that was given up on can still finish its backup. The next storage check confirms the files. */
+/** A backup that was given up on can still finish. A storage check then finds its files. */
 function withLateSuccess(
   input: PlannerInput,
   uid: string,
   status: Partial<BackupStatus>,
 ): Partial<BackupStatus> {
-  if (status.state !== 'Failed') return status;
-  const inventory = inventoryOf(input);
-  const listed = inventory?.operations.length === 0 ? inventory.backups : [];
-  const backup =
-    listed.find(({ name, state }) => name === status.pbmName && state === 'succeeded') ??
-    foundInStorage(input, status.storage, uid);
-  return backup === undefined
+  const found = status.state === 'Failed' ? foundInStorage(input, status.storage, uid) : undefined;
+  return found === undefined
     ? status
-    : { ...status, ...succeededStatus(backup), finishedAt: timeText(input.now) };
+    : { ...status, ...succeededStatus(found), finishedAt: timeText(input.now) };
 }
 
 const cache = new WeakMap<PlannerInput, readonly BackupRequest[]>();
@@ -213,6 +226,23 @@ export function baseBackups(input: PlannerInput): readonly BackupRequest[] {
 
 export const hasBase = (input: PlannerInput): boolean => baseBackups(input).length > 0;
 
+export function needsBase(input: PlannerInput): boolean {
+  const { state, desired } = input;
+  const restored = (state.restore?.restoredAt ?? null) !== backupState(state).coveredRestore;
+  return desired.backup !== undefined && (desired.backup.pitr || restored) && !hasBase(input);
+}
+
+/** An automatic base backup has succeeded, and no storage check has found its files yet. */
+export const awaitsBaseCheck = (input: PlannerInput): boolean =>
+  hasBase(input) && (backupState(input.state).base?.attempts ?? 0) > 0;
+
+/** The least time between two attempts at a base backup. */
+export const BASE_RETRY: Millis = MINUTE;
+
+/** How long a queued backup has had its turn. */
+export const waitedFor = ({ state, now }: PlannerInput, { createdAt }: BackupRequest): Millis =>
+  now - Math.max(createdAt, backupState(state).idleSince);
+
 /** A restore has found damaged files since the last snapshot on this storage began. The next one must not reuse them unread. */
 export function hasUnrepairedDamage(input: PlannerInput, storage: string): boolean {
   const snapshots = storedBackups(input).filter(
@@ -221,4 +251,10 @@ export function hasUnrepairedDamage(input: PlannerInput, storage: string): boole
   const lastStart = timeOf(snapshots.at(-1)?.status.startedAt);
   // A time in the future comes from a clock that was ahead, and no snapshot would ever follow it.
   return snapshots.some(({ damageFoundAt = 0 }) => lastStart < damageFoundAt && damageFoundAt <= input.now);
+}
+
+/** Records the result of a Backup, until its object shows it. */
+export function withResult(state: State, uid: string, status: Partial<BackupStatus>, now: Millis): State {
+  const others = backupState(state).ended.filter((result) => result.uid !== uid);
+  return withBackup(state, { ended: [...others, { uid, status: { ...status, finishedAt: timeText(now) } }] });
 }

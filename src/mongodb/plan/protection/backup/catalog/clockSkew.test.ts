@@ -8,7 +8,7 @@ import { advanceSchedule } from '../../drill/summary.ts';
 import { archiveRange } from '../archive/archiveRange.ts';
 import { backupState } from '../state.ts';
 import { backupStatuses, backupSummary } from '../status.ts';
-import { timeText } from './backups.ts';
+import { timeText } from './restorePoints.ts';
 import { type Candidate, latestProblem, latestTargetOf, selectBackup } from './selection.ts';
 
 const JUMP: Millis = 10 * HOUR;

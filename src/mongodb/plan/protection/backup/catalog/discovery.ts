@@ -10,8 +10,9 @@ import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import type { Desired } from '../../../core/types.ts';
 import { completeStatus } from '../status.ts';
 import type { BackupStatus } from '../types.ts';
-import { succeededStatus, timeText, withChecks } from './backups.ts';
+import { succeededStatus, withChecks } from './backups.ts';
 import { listedRangeOf } from './ranges.ts';
+import { timeText } from './restorePoints.ts';
 import { scheduleOfName } from './schedules.ts';
 
 export interface DiscoveredBackup {

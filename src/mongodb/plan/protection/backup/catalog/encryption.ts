@@ -1,9 +1,8 @@
 /** Warns about data that is stored unencrypted on a storage with a password. */
 import { notEncryptedText } from '../../../../../model/kinds/snapshotRules.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { isSnapshot } from '../snapshots/snapshots.ts';
 import type { BackupRequest } from '../types.ts';
-import { backupsOf, isUnfinished, storageNameOf, storageOf } from './backups.ts';
+import { backupsOf, isSnapshot, isUnfinished, storageNameOf, storageOf } from './backups.ts';
 
 const isExposed = (input: PlannerInput, backup: BackupRequest): boolean =>
   !isSnapshot(backup) &&

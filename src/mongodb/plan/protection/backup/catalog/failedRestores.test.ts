@@ -8,7 +8,6 @@ import {
   UNKNOWN,
   UNRELATED,
 } from '../../../../../protocol/restoreCause.ts';
-import { timeText } from './backups.ts';
 import {
   adviceAfter,
   correctedMark,
@@ -16,6 +15,7 @@ import {
   type RelatedResult,
   type RestoreMark,
 } from './failedRestores.ts';
+import { timeText } from './restorePoints.ts';
 
 const SNAPSHOT = { restoreTo: 10_000, continuous: true };
 const DUPLICATE = 'could not restore the data: mongorestore: E11000 duplicate key error';

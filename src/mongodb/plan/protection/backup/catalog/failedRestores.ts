@@ -6,7 +6,7 @@ import type { RestoreCause } from '../../../../../model/kinds/restoreCause.ts';
 import { translateReleased } from '../../../../../model/released/texts.ts';
 import { UNKNOWN } from '../../../../../protocol/restoreCause.ts';
 import type { ReplayLimit } from '../types.ts';
-import { timeOf } from './backups.ts';
+import { timeOf } from './restorePoints.ts';
 
 export interface RestoreResult {
   readonly name: string;
@@ -134,11 +134,11 @@ export function markAfter(
   backup: MarkedBackup,
   restores: readonly RelatedResult[],
 ): RestoreMark | undefined {
-  const endOf = ({ status }: RestoreResult): Millis => timeOf(status.finishedAt);
-  const ended = restores.filter((restore) => endOf(restore) > (before?.at ?? 0));
+  const finishedAt = ({ status }: RestoreResult): Millis => timeOf(status.finishedAt);
+  const ended = restores.filter((restore) => finishedAt(restore) > (before?.at ?? 0));
   let mark = before;
-  for (const restore of ended.sort((a, b) => endOf(a) - endOf(b))) {
-    const dated = { ...mark, at: endOf(restore) };
+  for (const restore of ended.sort((a, b) => finishedAt(a) - finishedAt(b))) {
+    const dated = { ...mark, at: finishedAt(restore) };
     if (restore.status.state === 'Failed') mark = afterFailure(dated, backup, restore) ?? mark;
     if (restore.status.state === 'Succeeded') mark = afterSuccess(dated, restore) ?? mark;
   }

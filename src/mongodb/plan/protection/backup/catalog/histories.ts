@@ -1,16 +1,17 @@
 /** Moves the backups to a new directory when a database continues with other data. Retention works within one directory. */
 import { formatBytes, formatCount, type Millis } from '../../../../../base/units.ts';
-import { restoreOwnsPbm } from '../../../core/activity/restore.ts';
+import { restoreStopsBackups } from '../../../core/activity/restore.ts';
 import { type HistoryKind, nextDirectory, parseDirectory } from '../../../core/backupDirectory.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
 import { backupState, withBackup } from '../state.ts';
-import { allStoredBackups, isEarlier, storedBackups, timeOf } from './backups.ts';
+import { allStoredBackups, isEarlier, storedBackups } from './backups.ts';
+import { timeOf } from './restorePoints.ts';
 
 /** More suggest a routine, such as a nightly restore from production, that would fill the storage. */
 const HISTORIES_WITHOUT_WARNING = 5;
 
-/** No PBM job may be running. */
+/** No job may be running. */
 export const withNewHistory = (state: State, kind: HistoryKind, now: Millis): State =>
   withDirectory(state, nextDirectory(state.backupPrefix, now, kind));
 
@@ -25,7 +26,7 @@ export function withDirectory({ earlierData, ...state }: State, backupPrefix: st
 export function leaveMixedDirectory(input: PlannerInput): State {
   const { state, observed, now } = input;
   const replacedAt = observed.backup?.replacedAt;
-  if (!replacedAt || backupState(state).job !== null || restoreOwnsPbm(state)) return state;
+  if (!replacedAt || backupState(state).job !== null || restoreStopsBackups(state)) return state;
   const mixed = storedBackups(input).some(
     ({ spec, status }) => spec.schedule !== undefined && timeOf(status.finishedAt) < replacedAt,
   );

@@ -1,8 +1,9 @@
 /** Damage directly after a snapshot leaves no range that could show it. */
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { goodBackups, timeOf } from './backups.ts';
+import { goodBackups } from './backups.ts';
 import { rangeEndOf } from './ranges.ts';
+import { timeOf } from './restorePoints.ts';
 
 type Summary = NonNullable<MongoDBStatus['backup']>;
 

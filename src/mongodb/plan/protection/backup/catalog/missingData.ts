@@ -8,9 +8,9 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
-import { storageObstacle } from '../pbm/config.ts';
 import { backupState } from '../state.ts';
 import type { BackupStep, RecoveryPoint } from '../types.ts';
+import { storageObstacle } from './backups.ts';
 import { withNewHistory } from './histories.ts';
 import { describeHistory } from './storageSource.ts';
 

@@ -7,18 +7,17 @@ import { isTakingSnapshot } from '../../../core/activity/backup.ts';
 import { awaitsClone } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type PlainCode, type ProblemDraft, problem, problemsOf } from '../../../core/problems.ts';
-import { isResharding } from '../goals.ts';
+import { isResharding } from '../agents.ts';
+import { oplogMethod, preferredType } from '../methods.ts';
 import { isContinuous } from '../policy.ts';
-import { prefersSnapshots } from '../snapshots/snapshots.ts';
 import { backupState } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
-import { goodBackups, storageNameOf, unfinishedBackups } from './backups.ts';
+import { awaitsBaseCheck, goodBackups, needsBase, storageNameOf, unfinishedBackups } from './backups.ts';
 import { clockWarnings } from './clockSkew.ts';
 import { historyWarnings } from './histories.ts';
 import { missingDataProblems, searchWarnings, sourceWarnings } from './missingData.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
 import { failedRuns, finishedBackups } from './scheduleResults.ts';
-import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase } from './schedules.ts';
 import { storageSearchWarnings } from './uncatalogued.ts';
 
 type BackupType = BackupRequest['spec']['type'];
@@ -34,9 +33,6 @@ export const catalogProblems = (input: PlannerInput, isRunning: boolean): readon
   ...problemsOf('ReplacedDataKept', historyWarnings(input)),
   ...problemsOf('StorageSearchFailed', storageSearchWarnings(input)),
 ];
-
-const preferredType = (input: PlannerInput): BackupType =>
-  isContinuous(input) || prefersSnapshots(input) ? 'snapshot' : 'logical';
 
 /** The remedy for a problem that a new backup ends. It is left out while such a backup is queued or running. */
 function newBackup(
@@ -130,10 +126,10 @@ function awaitedBase({ state, desired }: PlannerInput): ProblemDraft {
   return problem('WaitingForBase', `waiting for a new base backup${meanwhile}`);
 }
 
-/** With a recovery window, the attempts never end. The last ones are logical backups. */
+/** The method has given up. Its last attempts were logical backups. */
 function failedBases(input: PlannerInput): readonly ProblemDraft[] {
   const attempts = backupState(input.state).base?.attempts ?? 0;
-  if (isContinuous(input) || attempts < BASE_ATTEMPTS || unfinishedBackups(input).length > 0) return [];
+  if (attempts < oplogMethod(input).baseAttempts || unfinishedBackups(input).length > 0) return [];
   const message = `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${input.desired.backup?.storage} does`;
   return [problem('BaseBackupFailed', message, ...newBackup(input, 'logical'))];
 }

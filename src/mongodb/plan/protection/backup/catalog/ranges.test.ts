@@ -4,10 +4,12 @@ import { backupCondition, backupWarnings } from '../../../../../../test/support/
 import { DAY, HOUR, MINUTE } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import type { OplogRange } from '../../../../../protocol/oplogRanges.ts';
+import { rangeOf } from '../pbm/ranges.ts';
 import { withBackup } from '../state.ts';
-import { backupsOf, timeText } from './backups.ts';
-import { listedRangeOf, rangeOf, restorableRanges } from './ranges.ts';
+import { backupsOf } from './backups.ts';
+import { listedRangeOf, restorableRanges } from './ranges.ts';
 import { renewalReason } from './renewal.ts';
+import { timeText } from './restorePoints.ts';
 import { selectBackup } from './selection.ts';
 
 function withBase(): BackupFixture {

@@ -20,8 +20,9 @@ export type RangeEnd = Pick<
   'restorableUntil' | 'rangeEndReason' | 'rangeEndCode' | 'latest' | 'uncertainTimes'
 >;
 
-const timeOf = (text: string | undefined): Millis => (text === undefined ? 0 : Date.parse(text));
-const timeText = (time: Millis): string => new Date(time).toISOString();
+/** The time of a timestamp in a status; 0 without one. */
+export const timeOf = (text: string | undefined): Millis => (text === undefined ? 0 : Date.parse(text));
+export const timeText = (time: Millis): string => new Date(time).toISOString();
 
 /** Where the backup's own data ends in the oplog. Without an increment, only the second is known. */
 export const startPointOf = ({ oplogPosition = '', restoreTo }: Status): RestorePoint =>
@@ -97,7 +98,7 @@ export function withExactEnd({ restorableUntil, ...range }: RangeEnd, start: Mil
 
 /**
  * Compares a range with the control plane's clock. The oplog itself does not show a clock that is still ahead, and neither do
- * PBM or older agents. The times since the backup's last exact one stay uncertain, also after the clock has passed them.
+ * oplog chunks or older agents. The times since the backup's last exact one stay uncertain, also after the clock has passed them.
  */
 export function withoutFuture(range: RangeEnd, known: Status, now: Millis): RangeEnd {
   const start = startPointOf(known).time;

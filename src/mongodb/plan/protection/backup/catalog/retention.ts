@@ -1,14 +1,10 @@
 /** Which backups and how much oplog are no longer kept. */
 
-import { DAY, MINUTE, type Millis } from '../../../../../base/units.ts';
+import { DAY, type Millis } from '../../../../../base/units.ts';
 import { parseDuration } from '../../../../../model/index.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { DAILY_SCHEDULE } from '../desired.ts';
-import { inventoryOf } from '../goals.ts';
-import { isContinuous } from '../policy.ts';
-import { isSnapshot, outdatedAgent } from '../snapshots/snapshots.ts';
-import { backupState } from '../state.ts';
-import type { BackupRequest, BackupStep, PbmTask } from '../types.ts';
+import type { BackupRequest } from '../types.ts';
 import {
   BASE_SCHEDULE,
   backupsOf,
@@ -16,12 +12,11 @@ import {
   hasArchive,
   isEarlier,
   mainBackups,
-  storageOf,
   storedBackups,
-  timeOf,
   wasChecked,
 } from './backups.ts';
 import { rangeEndOf } from './ranges.ts';
+import { timeOf } from './restorePoints.ts';
 import { failedRuns } from './scheduleResults.ts';
 import { recoveryWindow } from './window.ts';
 
@@ -52,7 +47,7 @@ const seedSources = (input: PlannerInput): readonly (BackupRequest | undefined)[
     .map(({ initialSync }) => backupsOf(input).find(({ name }) => name === initialSync?.backup));
 
 /** A backup replaces an older one only after a storage check has found its files. */
-const safeguardsOf = (input: PlannerInput): Safeguards => ({
+export const safeguardsOf = (input: PlannerInput): Safeguards => ({
   confirmed: goodBackups(input).filter((backup) => wasChecked(input, backup)),
   held: [
     ...pitrBases(input),
@@ -139,46 +134,5 @@ export function oldestBase(input: PlannerInput, { confirmed, held }: Safeguards)
   const start = windowStart(input, confirmed);
   return mainBackups(input).find(
     (backup) => timeOf(backup.status.restoreTo) >= start || held.includes(backup),
-  );
-}
-
-export function oplogPruning(input: PlannerInput): PbmTask | null {
-  if (isContinuous(input)) return null;
-  const oldest = oldestBase(input, safeguardsOf(input));
-  const olderThan = timeOf(oldest?.status.restoreTo);
-  const first = inventoryOf(input)?.pitr.ranges[0];
-  if (first === undefined || olderThan <= backupState(input.state).oplogPrunedTo) return null;
-  // The oplog begins with the writes made during its base backup.
-  if (first.start >= timeOf(oldest?.status.startedAt) - 1000) return null;
-  if (backupsOf(input).some(({ deleting, neededBy }) => deleting && neededBy !== null)) return null;
-  if (oldest === undefined || !isSnapshot(oldest)) return { kind: 'deletePitr', olderThan };
-  return outdatedAgent(input) === null ? { kind: 'deletePitr', olderThan, snapshot: true } : null;
-}
-
-/** The time from which the archive is kept. An older snapshot stays restorable, but loses its oplog. */
-export const archiveStart = (input: PlannerInput, { confirmed, held }: Safeguards): Millis =>
-  Math.min(
-    recoveryWindow(input, confirmed)?.start ?? 0,
-    ...held.flatMap((backup) =>
-      backup && hasArchive(backup) && !isEarlier(input, backup) ? timeOf(backup.status.restoreTo) : [],
-    ),
-  );
-
-/** PBM's chunks from before the archive stay as long as a backup that they continue. */
-export function archivePruning(input: PlannerInput): readonly BackupStep[] {
-  const { archive } = backupState(input.state);
-  if (archive === undefined || input.desired.backup === undefined) return [];
-  const before = archiveStart(input, safeguardsOf(input));
-  const ofPbm = backupsOf(input).flatMap((backup) =>
-    backup.status.restorableUntil && !hasArchive(backup) && !isEarlier(input, backup)
-      ? timeOf(backup.status.startedAt) - MINUTE
-      : [],
-  );
-  const chunksBefore = isContinuous(input) ? Math.min(before, ...ofPbm) : 0;
-  return Object.entries(archive.pruned).flatMap(([storage, pruned]) =>
-    storageOf(input, storage)?.problem === null &&
-    (before > pruned.before || (before === pruned.before && !pruned.done))
-      ? { kind: 'pruneOplog', storage, before, chunksBefore }
-      : [],
   );
 }

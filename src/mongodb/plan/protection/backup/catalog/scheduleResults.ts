@@ -1,7 +1,8 @@
 /** The results of each schedule, so that the successes of one do not hide the failures of another. */
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { BackupRequest } from '../types.ts';
-import { backupsOf, goodBackups, isEarlier, isUnfinished, timeOf } from './backups.ts';
+import { backupsOf, goodBackups, isEarlier, isUnfinished } from './backups.ts';
+import { timeOf } from './restorePoints.ts';
 
 /** In the order in which they ended, without cancelled ones. */
 export const finishedBackups = (input: PlannerInput): readonly BackupRequest[] =>

@@ -2,39 +2,27 @@
 
 import { hash } from '../../../../../base/rng.ts';
 import { CLOCK_TOLERANCE } from '../../../../../base/uncertainTimes.ts';
-import { formatMoment, HOUR, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
-import { isTakingSnapshot } from '../../../core/activity/backup.ts';
+import { formatMoment, type Millis } from '../../../../../base/units.ts';
 import { stable } from '../../../core/configInputs.ts';
-import { hasEnded } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { Desired, State } from '../../../core/types.ts';
 import { nextCronRun } from '../../../core/windows.ts';
-import { agentObstacle, inventoryOf, isResharding } from '../goals.ts';
-import { configObstacle, storageObstacle } from '../pbm/config.ts';
+import { isResharding } from '../agents.ts';
+import { oplogMethod } from '../methods.ts';
 import { isContinuous } from '../policy.ts';
 import { databaseObstacle } from '../queue.ts';
-import { isSnapshot, prefersSnapshots, SNAPSHOT_PATIENCE, snapshotWait } from '../snapshots/snapshots.ts';
-import { backupState, withBackup } from '../state.ts';
-import type { BackupStep, ScheduleState } from '../types.ts';
+import { backedUpSets, backupState, withBackup } from '../state.ts';
+import type { BackupRequest, BackupStep, ScheduleState } from '../types.ts';
 import {
   BASE_SCHEDULE,
   baseBackups,
   hasBase,
-  storageNameOf,
+  needsBase,
   storageOf,
   unfinishedBackups,
   wasChecked,
 } from './backups.ts';
 import { isRenewalDue } from './renewal.ts';
-
-/** The first base backup and three replacements. */
-export const BASE_ATTEMPTS = 4;
-const BASE_RETRY: Millis = MINUTE;
-const LONGEST_RETRY: Millis = 4 * HOUR;
-/** How long a base snapshot waits for a member that shows no sign of coming back. */
-const DOWN_MEMBER_WAIT: Millis = 20 * SECOND;
-/** PBM keeps showing an old slicing error, so one counts only when slicing has had this long to start. */
-export const SLICING_START: Millis = 3 * MINUTE;
 
 const scheduleSuffix = (uid: string, schedule: string): string =>
   `-${hash(`${uid}/${schedule}`).toString(36).slice(-4)}`;
@@ -85,7 +73,7 @@ export function withBackupCreated(state: State, schedule: string, now: Millis): 
   });
 }
 
-/** A restore, another main storage, a new shard, another FCV and a gap in the oplog each need a new base. */
+/** A restore, another main storage, a new shard and another FCV each need a new base. */
 export function updateBase(input: PlannerInput): State {
   const { state, desired, now } = input;
   if (desired.backup === undefined) return withBackup(state, { base: null });
@@ -94,7 +82,7 @@ export function updateBase(input: PlannerInput): State {
     restoredAt,
     desired.backup.pitr,
     storageOf(input, desired.backup.storage)?.location ?? null,
-    state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered).map(({ name }) => name),
+    backedUpSets(input).map(({ name }) => name),
     // A new shard reports the previous FCV for a while after it has joined.
     state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv ?? null,
     ...(isContinuous(input) ? ['continuous'] : []),
@@ -105,27 +93,8 @@ export function updateBase(input: PlannerInput): State {
   // The storage check may yet find the backup missing, and then it was a failed attempt. The oplog continues from it meanwhile.
   if (!baseBackups(input).some((backup) => wasChecked(input, backup)))
     return desired.backup.pitr ? withBackup(state, { coveredRestore: restoredAt }) : state;
-  const since = hasOplogGap(input) ? now : base.since;
-  return withBackup(state, { base: { timeline, since, attempts: 0 }, coveredRestore: restoredAt });
-}
 
-/** An automatic base backup has succeeded, and no storage check has found its files yet. */
-export const awaitsBaseCheck = (input: PlannerInput): boolean =>
-  hasBase(input) && (backupState(input.state).base?.attempts ?? 0) > 0;
-
-function hasOplogGap(input: PlannerInput): boolean {
-  const { applied, job } = backupState(input.state);
-  const pitr = inventoryOf(input)?.pitr;
-  if (isContinuous(input)) return false;
-  if (applied?.config.pitr.enabled !== true || job !== null || input.now - applied.at < SLICING_START)
-    return false;
-  return pitr?.running === false && pitr.needsBase === true;
-}
-
-export function needsBase(input: PlannerInput): boolean {
-  const { state, desired } = input;
-  const restored = (state.restore?.restoredAt ?? null) !== backupState(state).coveredRestore;
-  return desired.backup !== undefined && (desired.backup.pitr || restored) && !hasBase(input);
+  return withBackup(state, { base: { ...base, attempts: 0 }, coveredRestore: restoredAt });
 }
 
 export function creationSteps(input: PlannerInput): readonly BackupStep[] {
@@ -138,9 +107,8 @@ export function creationSteps(input: PlannerInput): readonly BackupStep[] {
       ? []
       : [{ kind: 'createBackup', name: backupName(input, name, due.next), schedule: name, type, storage }];
   });
-  if (scheduled.length > 0 || !isBaseDue(input, policy.storage)) return scheduled;
-  const type = baseType(input, policy.storage);
-  if (type === null) return [];
+  const type = scheduled.length === 0 ? dueBaseType(input, policy.storage) : null;
+  if (type === null) return scheduled;
   const name = backupName(input, BASE_SCHEDULE, now);
   return [
     {
@@ -154,35 +122,12 @@ export function creationSteps(input: PlannerInput): readonly BackupStep[] {
   ];
 }
 
-/** A logical backup takes the place of a snapshot that keeps failing or cannot start. Null while it may yet start. */
-function baseType(input: PlannerInput, storage: string): 'snapshot' | 'logical' | null {
-  const { since = 0, attempts = 0 } = backupState(input.state).base ?? {};
-  if (isContinuous(input)) return prefersSnapshots(input) ? 'snapshot' : null;
-  if (!prefersSnapshots(input) || attempts >= BASE_ATTEMPTS / 2) return 'logical';
-  if (snapshotWait(input, storage) === null) return 'snapshot';
-  const anyDown = input.all.some((view) => view.facts === null || hasEnded(view));
-  return input.now - since < (anyDown ? DOWN_MEMBER_WAIT : SNAPSHOT_PATIENCE) ? null : 'logical';
-}
-
-function isBaseDue(input: PlannerInput, storage: string): boolean {
-  const { base, idleSince } = backupState(input.state);
-  const renews = isRenewalDue(input);
-  if (base === null || !(needsBase(input) || renews)) return false;
+/** The type of the base backup to create now; null if none is due, or it could not start. */
+function dueBaseType(input: PlannerInput, storage: string): BackupRequest['spec']['type'] | null {
+  if (backupState(input.state).base === null || !(needsBase(input) || isRenewalDue(input))) return null;
   // The backup would be inconsistent, and would use up an attempt.
-  if (isResharding(input)) return false;
-  // Only a snapshot can be the base of the archive, so the attempts never end.
-  if (isContinuous(input))
-    return (
-      input.now >= idleSince + Math.min((2 ** base.attempts - 1) * BASE_RETRY, LONGEST_RETRY) &&
-      !unfinishedBackups(input).some(
-        (backup) => isSnapshot(backup) && storageNameOf(input, backup) === storage,
-      ) &&
-      (databaseObstacle(input, false) ?? storageObstacle(input, storage)) === null
-    );
-  if (base.attempts >= BASE_ATTEMPTS || input.now < idleSince + base.attempts * BASE_RETRY) return false;
-  // A snapshot that waits for a member does not stand in for the base.
-  const stuck = !isTakingSnapshot(input.state) && snapshotWait(input, storage) !== null;
-  const coming = unfinishedBackups(input).filter((backup) => !(stuck && isSnapshot(backup)));
-  if (coming.some((backup) => storageNameOf(input, backup) === storage)) return false;
-  return (agentObstacle(input) ?? configObstacle(input, storage)) === null;
+  if (isResharding(input)) return null;
+  const method = oplogMethod(input);
+  const obstacle = databaseObstacle(input, method) ?? method.storageObstacle(input, storage);
+  return obstacle === null ? method.nextBaseType(input, storage) : null;
 }

@@ -3,8 +3,7 @@
 import { joinPeriods, type Period } from '../../../../../base/uncertainTimes.ts';
 import { formatMoment, type Millis } from '../../../../../base/units.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
-import { timeOf } from './backups.ts';
-import { endPointOf, startPointOf, uncertainPeriodsOf } from './restorePoints.ts';
+import { endPointOf, startPointOf, timeOf, uncertainPeriodsOf } from './restorePoints.ts';
 import { type Candidate, hasOplog } from './selection.ts';
 
 /** One history in one directory and format, by the seconds of its timestamps. */

@@ -45,8 +45,8 @@ export interface RestoreTarget {
   readonly oplogPosition?: string | undefined;
 }
 
-const startOf = ({ status }: Candidate): Millis => Date.parse(status.restoreTo ?? '');
-const endOf = ({ status }: Candidate): Millis => Date.parse(status.restorableUntil ?? '');
+const dataTimeOf = ({ status }: Candidate): Millis => Date.parse(status.restoreTo ?? '');
+const restorableUntilOf = ({ status }: Candidate): Millis => Date.parse(status.restorableUntil ?? '');
 
 /** Restores all the oplog that follows a backup. Empty if none does. Only the archive knows its end within a second. */
 export function latestTargetOf({ status }: Pick<Candidate, 'status'>): RestoreTarget {
@@ -72,7 +72,11 @@ export function latestProblem({ name, status }: Candidate): string | null {
 
 /** The time of day of the last data that a backup restores. */
 export const reachOf = (backup: Candidate): Millis =>
-  Math.max(startOf(backup), endOf(backup) || 0, Date.parse(backup.status.latest?.time ?? '') || 0);
+  Math.max(
+    dataTimeOf(backup),
+    restorableUntilOf(backup) || 0,
+    Date.parse(backup.status.latest?.time ?? '') || 0,
+  );
 
 const lastTimestampOf = (backup: Candidate): bigint =>
   timestampOf(hasOplog(backup) ? endPointOf(backup.status) : startPointOf(backup.status));
@@ -85,7 +89,7 @@ function byHistory({ status: a }: Candidate, { status: b }: Candidate): number {
 }
 
 export const byReach = (a: Candidate, b: Candidate): number =>
-  byHistory(a, b) || Number(lastTimestampOf(a) - lastTimestampOf(b)) || startOf(a) - startOf(b);
+  byHistory(a, b) || Number(lastTimestampOf(a) - lastTimestampOf(b)) || dataTimeOf(a) - dataTimeOf(b);
 
 /** In the last second of a range, the agents check a position. */
 function reachesPoint({ status }: Candidate, point: RestorePoint): boolean {
@@ -104,7 +108,7 @@ export function selectBackup(
         status.state === 'Succeeded' && status.phase !== 'Deleting' && status.source?.name === database,
     )
     .filter(({ name }) => backup === undefined || name === backup)
-    .sort(latest ? byReach : (a, b) => startOf(a) - startOf(b));
+    .sort(latest ? byReach : (a, b) => dataTimeOf(a) - dataTimeOf(b));
   const own = named.filter(({ status }) => status.source?.uid === uid);
   const second = Math.floor((time ?? 0) / SECOND) * SECOND;
   const reaches = (each: Candidate): boolean =>
@@ -139,7 +143,8 @@ export function selectBackup(
   const ranges = good
     .filter(
       (each, i) =>
-        endOf(each) > startOf(each) && good.findIndex((other) => endOf(other) === endOf(each)) === i,
+        restorableUntilOf(each) > dataTimeOf(each) &&
+        good.findIndex((other) => restorableUntilOf(other) === restorableUntilOf(each)) === i,
     )
     .flatMap(({ status }) =>
       exactPeriodsOf(status).map(({ from, to }) => {

@@ -9,12 +9,12 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { unsavedOplogWarning } from '../../restore/procedures.ts';
 import { STAGES } from '../../restore/stages.ts';
 import type { ActiveRestore } from '../../restore/types.ts';
+import { archivePruning } from '../archive/retention.ts';
 import { DAILY_SCHEDULE } from '../desired.ts';
 import { configTask } from '../pbm/config.ts';
 import type { BackupRequest } from '../types.ts';
-import { timeOf, timeText } from './backups.ts';
 import { isRenewalDue, withRenewal } from './renewal.ts';
-import { archivePruning } from './retention.ts';
+import { timeOf, timeText } from './restorePoints.ts';
 
 const DAILY = { name: DAILY_SCHEDULE, cron: '0 0 * * *', type: 'snapshot', keep: 1 } as const;
 

@@ -4,35 +4,64 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { isContinuous } from '../policy.ts';
 import { backupState } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
-import { backupsOf, hasArchive, storedBackups, timeOf } from './backups.ts';
+import { backupsOf, hasArchive, storedBackups } from './backups.ts';
+import { timeOf } from './restorePoints.ts';
 
+/** A pause between two backups up to this length always counts in full. */
 const USUAL_PAUSE: Millis = 2 * DAY;
 
-/**
- * The newest of these ascending times that is a window old, both by the clock and by the later backups. A clock that has jumped
- * leaves one long pause between backups, so the longest counts only as much as the second longest.
- */
-function baseTime(times: readonly Millis[], window: Millis, now: Millis): Millis {
-  const pauses = times.slice(1).map((time, i) => time - (times[i] ?? time));
-  let [age, longest, second] = [0, USUAL_PAUSE, USUAL_PAUSE];
-  const index = pauses.findLastIndex((pause, i) => {
-    [age, longest, second] = [
-      age + pause,
-      Math.max(longest, pause),
-      Math.max(second, Math.min(longest, pause)),
-    ];
-    return Math.min(age - longest + second, now - (times[i] ?? now)) > window;
-  });
-  return times[index] ?? 0;
+/** A summary of the pauses between consecutive backups. */
+interface Pauses {
+  readonly sum: Millis;
+  readonly longest: Millis;
+  readonly secondLongest: Millis;
 }
 
-/** The snapshots expire together, once another backup is a window later than their last restorable time. */
+const NO_PAUSES: Pauses = { sum: 0, longest: USUAL_PAUSE, secondLongest: USUAL_PAUSE };
+
+const withPause = ({ sum, longest, secondLongest }: Pauses, pause: Millis): Pauses => ({
+  sum: sum + pause,
+  longest: Math.max(longest, pause),
+  secondLongest: Math.max(secondLongest, Math.min(longest, pause)),
+});
+
+/** The newest of these ascending times that is older than the window, both by the clock and by the later backups; 0 if none is. */
+function baseTime(times: readonly Millis[], window: Millis, now: Millis): Millis {
+  const [newest = 0, ...older] = times.toReversed();
+  let laterTime = newest;
+  let pauses = NO_PAUSES;
+  for (const time of older) {
+    pauses = withPause(pauses, laterTime - time);
+    // A clock that has jumped leaves one long pause, so the longest counts only as much as the second longest.
+    const ageByBackups = pauses.sum - pauses.longest + pauses.secondLongest;
+    const ageByClock = now - time;
+    if (ageByBackups > window && ageByClock > window) return time;
+    laterTime = time;
+  }
+  return 0;
+}
+
+/** The start of a window that was removed. Its snapshots expire together, once another backup is a window later than their last restorable time. */
 function startOfRemoved(input: PlannerInput, confirmed: readonly BackupRequest[], window: Millis): Millis {
   const newest = timeOf(confirmed.findLast((backup) => !hasArchive(backup))?.status.restoreTo);
   const ends = backupsOf(input)
     .filter(hasArchive)
     .map(({ status }) => timeOf(status.restorableUntil ?? status.restoreTo));
   return Math.max(...ends) + window < Math.min(newest, input.now) ? newest : 0;
+}
+
+/** Leaves out each backup on demand that lies within the range of an earlier snapshot. */
+function withoutCovered(backups: readonly BackupRequest[]): readonly BackupRequest[] {
+  const needed: BackupRequest[] = [];
+  let coveredUntil = 0;
+  for (const backup of backups) {
+    const { spec, status } = backup;
+    if (spec.schedule === undefined && timeOf(status.restoreTo) < coveredUntil) continue;
+    needed.push(backup);
+    // A range outside the archive can stop growing without a reason, so it covers nothing.
+    if (status.problem === undefined && hasArchive(backup)) coveredUntil = timeOf(status.restorableUntil);
+  }
+  return needed;
 }
 
 export interface RecoveryWindow {
@@ -57,14 +86,8 @@ export function recoveryWindow(
   const start = isContinuous(input)
     ? baseTime(times, window, input.now)
     : startOfRemoved(input, confirmed, window);
-  let covered = 0;
-  const needed = storedBackups(input).filter((backup) => {
-    const { spec, status } = backup;
-    const from = timeOf(status.restoreTo);
-    if (from < start || !isBase(backup) || (spec.schedule === undefined && from < covered)) return false;
-    // The range of one of PBM's backups stops growing without a reason.
-    if (status.problem === undefined && hasArchive(backup)) covered = timeOf(status.restorableUntil);
-    return true;
-  });
-  return { start, needed };
+  const candidates = storedBackups(input).filter(
+    (backup) => isBase(backup) && timeOf(backup.status.restoreTo) >= start,
+  );
+  return { start, needed: withoutCovered(candidates) };
 }

@@ -1,42 +1,51 @@
 /** Keeps PBM's config equal to the spec: one main storage with the oplog, and a profile for each other storage. */
 
 import { equalValues } from '../../../../../base/equal.ts';
+import { hash } from '../../../../../base/rng.ts';
 import { MINUTE } from '../../../../../base/units.ts';
-import { codeFor } from '../../../../../model/kinds/problemTable.ts';
 import { withoutPbmText } from '../../../../../model/kinds/storageTypes.ts';
 import { profileName, storageOfProfile } from '../../../../../model/mongodb/pbm/support.ts';
+import { stable } from '../../../core/configInputs.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import type { PlainCode, ProblemDraft } from '../../../core/problems.ts';
+import type { ProblemDraft } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
-import { backupsOf, hasBase, mainBackups, storageOf } from '../catalog/backups.ts';
-import { inventoryOf, usesPbm } from '../goals.ts';
+import { FAILED_JOB, JOB_STEP } from '../../../core/stepNames.ts';
+import {
+  backupsOf,
+  hasBase,
+  isSnapshot,
+  isUnfinished,
+  mainBackups,
+  storageNameOf,
+  storageObstacle,
+  storageOf,
+} from '../catalog/backups.ts';
 import { isContinuous, policyOf } from '../policy.ts';
-import { isSnapshot, savesOplogOnly } from '../snapshots/snapshots.ts';
-import { backupState, FAILED_JOB, taskTarget } from '../state.ts';
-import type { BackupRequest, PbmConfig, PbmTask } from '../types.ts';
+import { canSnapshotToMain, schedulesSnapshots } from '../snapshots/snapshots.ts';
+import { backupState } from '../state.ts';
+import type { BackupRequest } from '../types.ts';
+import { inventoryOf, usesPbm } from './agents.ts';
+import type { PbmConfig, PbmTask } from './types.ts';
 
 /** The least time between two repairs of an unchanged config. */
 const REPAIR_INTERVAL = MINUTE;
 
-export function storageObstacle(input: PlannerInput, name: string): ProblemDraft | null {
-  const storage = storageOf(input, name);
-  if (storage === undefined)
-    return { code: 'StorageNotFound', message: `BackupStorage ${name} does not exist; apply it` };
-  if (storage.checkedAt === null)
-    return { code: 'StorageUnchecked', message: `BackupStorage ${name} is being checked` };
-  if (storage.problem === null) return null;
-  const { reason } = storage.problem;
-  const message = `BackupStorage ${name}: ${storage.problem.message}`;
-  const code = codeFor('BackupReady', reason) as PlainCode | undefined;
-  return code === undefined
-    ? { code: 'StorageCheckFailed', message, details: { reason } }
-    : { code, message };
-}
-
 /** Why PBM cannot write to a storage until a spec changes. */
 export function pbmStorageRefusal(input: PlannerInput, name?: string): ProblemDraft | null {
-  const refused = [name, policyOf(input)?.storage].find((each) => storageOf(input, each)?.withoutPbm);
+  const refused = [name, policyOf(input)?.storage].find((each) => storageOf(input, each)?.snapshotsOnly);
   return refused === undefined ? null : { code: 'ConfigurationFailed', message: withoutPbmText(refused) };
+}
+
+/** The oplog may have to follow a snapshot, which PBM does not know as a base backup. */
+function savesOplogOnly(input: PlannerInput): boolean {
+  const policy = input.desired.backup;
+  if (policy?.pitr !== true || isContinuous(input)) return false;
+  if (mainBackups(input).some(isSnapshot)) return true;
+  const requested = backupsOf(input).some(
+    (backup) =>
+      isSnapshot(backup) && isUnfinished(backup.status) && storageNameOf(input, backup) === policy.storage,
+  );
+  return (requested || schedulesSnapshots(input)) && canSnapshotToMain(input);
 }
 
 /** The job that corrects PBM's main config; null if it is right. */
@@ -45,7 +54,7 @@ export function configTask(input: PlannerInput): PbmTask | null {
   const storage = storageOf(input, policy?.storage);
   const inventory = inventoryOf(input);
   if (policy === undefined || storage === undefined || inventory === null || !usesPbm(input)) return null;
-  if (storage.withoutPbm) return null;
+  if (storage.snapshotsOnly) return null;
   const { applied } = backupState(input.state);
   // PBM saves the oplog until the archive has its first snapshot.
   const kept = isContinuous(input) && !hasBase(input) && applied?.config.pitr.enabled ? applied.config : null;
@@ -117,9 +126,16 @@ export function profileTask(input: PlannerInput, name: string): PbmTask | null {
   return current ? null : { kind: 'addProfile', name, revision };
 }
 
+/** Includes the inputs, so that a corrected storage does not wait out the backoff of the wrong one. */
+export function pbmTaskTarget(task: PbmTask): string {
+  if (task.kind === 'configure') return `configure ${hash(stable(task.config))}`;
+  if (task.kind === 'addProfile') return `addProfile ${task.name} ${hash(task.revision)}`;
+  return task.kind === 'deletePitr' ? task.kind : `${task.kind} ${task.name}`;
+}
+
 export function failureOf({ state }: PlannerInput, task: PbmTask): string | undefined {
-  const target = taskTarget(task);
-  return (retryOf(state, 'pbmJob', target) ?? retryOf(state, FAILED_JOB, target))?.message;
+  const target = pbmTaskTarget(task);
+  return (retryOf(state, JOB_STEP, target) ?? retryOf(state, FAILED_JOB, target))?.message;
 }
 
 /** Why PBM is not set up to use a storage. It needs a working main storage even to write to another. */

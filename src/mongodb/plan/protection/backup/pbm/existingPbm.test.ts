@@ -7,7 +7,7 @@ import { withFailure } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
 import { goalSteps } from '../goals.ts';
 import type { DesiredBackup } from '../types.ts';
-import { CLAIM_TARGET, restoreObstacle } from './existingPbm.ts';
+import { CLAIM_TARGET, restoreClaimObstacle } from './existingPbm.ts';
 
 const WITH_PBM = { record: effectiveSettings({ pbm: OWN_PBM }) };
 const startsAgents = (f: BackupFixture): boolean => goalSteps(f.scene()).some(({ run }) => run);
@@ -29,7 +29,7 @@ test("without the owner's choice, neither a backup nor a restore touches an exis
   const f = adopted(WITH_PBM);
   expect(f.steps()).toEqual([]);
   expect(backupCondition(f.scene())).toMatchObject({ status: 'False', reason: 'PbmConfigExists' });
-  expect(restoreObstacle(f.scene())).toContain(OWN_PBM.storage);
+  expect(restoreClaimObstacle(f.scene())).toContain(OWN_PBM.storage);
 });
 
 test('pbm-agents start only after the claim, which waits for foreign ones', () => {
@@ -43,7 +43,7 @@ test('pbm-agents start only after the claim, which waits for foreign ones', () =
   });
   expect(startsAgents(f)).toBe(false);
   f.perform(steps);
-  expect([startsAgents(f), restoreObstacle(f.scene())]).toEqual([true, null]);
+  expect([startsAgents(f), restoreClaimObstacle(f.scene())]).toEqual([true, null]);
 });
 
 test('an installation that the record lacks is found by the claim', () => {

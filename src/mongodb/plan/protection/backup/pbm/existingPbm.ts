@@ -6,12 +6,13 @@
 import { editSpec, manual } from '../../../../../model/remedies/remedy.ts';
 import { lacks, supports } from '../../../../../protocol/features.ts';
 import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../../protocol/pbm/commands.ts';
-import { isAdoptionAt } from '../../../core/activity/adoption.ts';
+import { hasTakenOver, isAdoptionAt, ownsPbm, REPLACE_FIELD } from '../../../core/activity/adoption.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
+import { takeoverObstacle } from '../agents.ts';
 import { backupState } from '../state.ts';
 import type { BackupStep } from '../types.ts';
 
@@ -19,16 +20,8 @@ type ClaimStep = Extract<BackupStep, { kind: 'claimPbm' }>;
 type Claim = NonNullable<NonNullable<State['adoption']>['pbm']>;
 
 export const CLAIM_TARGET = 'PBM';
-export const REPLACE_FIELD = 'spec.backup.replacePbmConfig';
-
 export const withPbmClaim = (state: State, pbm: Claim): State =>
   state.adoption === undefined ? state : { ...state, adoption: { ...state.adoption, pbm } };
-
-/** Earlier releases, older agents and restores start pbm-agents without a claim. */
-export const ownsPbm = (state: State): boolean =>
-  state.adoption?.pbm === undefined
-    ? state.adoption === undefined || Object.values(backupState(state).goals).some((goal) => !goal.withoutPbm)
-    : state.adoption.pbm === 'held';
 
 /** The storage of a configuration that is not Belay's; undefined if none is known. */
 function foreignStorage(state: State): string | undefined {
@@ -36,11 +29,6 @@ function foreignStorage(state: State): string | undefined {
   const retry = retryOf(state, 'claimPbm', CLAIM_TARGET);
   return retry?.code === PBM_CONFIG_EXISTS ? retry.message : state.adoption?.record?.pbm?.storage;
 }
-
-/** Belay's members serve the database. */
-export const hasTakenOver = (state: State): boolean =>
-  state.adoption === undefined ||
-  (isAdoptionAt(state, 'AwaitingFinish', 'Finishing', 'Finished') && state.replicaSets[0]?.stage === 'ready');
 
 const leaderOf = ({ state, all }: PlannerInput): MemberView | null =>
   state.adoption !== undefined && hasTakenOver(state) ? primaryOf(all) : null;
@@ -76,8 +64,7 @@ export const foreignAgents = (addresses: string | undefined): ProblemDraft | nul
 export function claimObstacle(input: PlannerInput): ProblemDraft | null {
   const { state, desired } = input;
   if (mayUsePbm(input)) return null;
-  if (isAdoptionAt(state, 'Aborting', 'Aborted'))
-    return { code: 'BackupsNotConfigured', message: 'the adoption was aborted' };
+  if (isAdoptionAt(state, 'Aborting', 'Aborted')) return takeoverObstacle(input);
   const storage = foreignStorage(state);
   if (storage !== undefined && desired.backup?.replacePbmConfig !== true)
     return problem(
@@ -105,7 +92,7 @@ export function claimObstacle(input: PlannerInput): ProblemDraft | null {
 }
 
 /** A restore configures PBM too. */
-export function restoreObstacle(input: PlannerInput): string | null {
+export function restoreClaimObstacle(input: PlannerInput): string | null {
   const { state } = input;
   const storage = foreignStorage(state);
   if (storage !== undefined)

@@ -5,14 +5,14 @@ import { isTakingSnapshot } from '../../../core/activity/backup.ts';
 import { brief } from '../../../core/brief.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
-import { goodBackups, storageNameOf, timeOf, unfinishedBackups } from '../catalog/backups.ts';
-import { needsBase } from '../catalog/schedules.ts';
+import { goodBackups, isSnapshot, needsBase, storageNameOf, unfinishedBackups } from '../catalog/backups.ts';
+import { timeOf } from '../catalog/restorePoints.ts';
+import { oplogHosts } from '../methods.ts';
 import { isContinuous } from '../policy.ts';
 import { databaseObstacle } from '../queue.ts';
 import type { BackupRequest } from '../types.ts';
 import {
   failingUpload,
-  isSnapshot,
   outdatedAgent,
   plannedStall,
   SNAPSHOT_PATIENCE,
@@ -26,7 +26,7 @@ export function snapshotProblems(input: PlannerInput): readonly ProblemDraft[] {
   const scheduled = schedules.filter(({ type }) => type === 'snapshot');
   const queued = unfinishedBackups(input).find(isSnapshot);
   const next = queued?.spec ?? scheduled[0];
-  const stall = next && plannedStall(input, next.storage ?? main);
+  const stall = next && plannedStall(input, next.storage ?? main, oplogHosts(input));
   return [
     ...scheduled.flatMap(({ storage = main }) => [snapshotRefusal(input, storage), outdatedAgent(input)]),
     failingUpload(input),

@@ -1,13 +1,22 @@
 /** Decides whether a member may be locked for a snapshot, and whether that may stall writes. */
 
 import type { Millis } from '../../../../../base/units.ts';
+import { MINUTE } from '../../../../../base/units.ts';
 import { writeStallLimit } from '../../../../../model/kinds/snapshotRules.ts';
-import { cloneObstacle } from '../../../../../protocol/snapshot.ts';
+import { cloneObstacle, SNAPSHOT_LOCK_LIMIT } from '../../../../../protocol/snapshot.ts';
+import { sentJobs } from '../../../core/activity/backup.ts';
 import { checkAvailability, commitsWrites, fullyHealthy } from '../../../core/availability/check.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
+import type { StepOf } from '../../../core/decisions.ts';
+import type { GuardInput, Refusal } from '../../../core/guard.ts';
+import { refuse } from '../../../core/guard.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf, replicaSetOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import type { Desired } from '../../../core/types.ts';
+import { withViews } from '../../../core/planner.ts';
+import type { StepTable } from '../../../core/stepDefinition.ts';
+import { BACKGROUND_STEP, memberTarget, NO_CONFLICTS } from '../../../core/stepDefinition.ts';
+import type { Desired, State } from '../../../core/types.ts';
+import { withSentJob } from '../state.ts';
 import type { RunningJob } from '../types.ts';
 
 export interface LockDecision {
@@ -62,3 +71,40 @@ export function requestedLock(input: PlannerInput, { via, requestId, task }: Run
   const kept = stallLimit <= (stallLimitOf(input.desired) ?? 0);
   return decide(input, view, kept ? null : 'the limit was set after the snapshot had started');
 }
+
+const withoutUnsentLock = (state: State, { member, resend }: StepOf<'lockSnapshot'>): State =>
+  resend ? state : withSentJob(state, member, { locked: false });
+
+function guardLock({ member, stallsWrites }: StepOf<'lockSnapshot'>, input: GuardInput): Refusal | null {
+  const job = sentJobs(input.state).find(({ via }) => via === member);
+  if (job === undefined) return refuse('Stale', `the snapshot of ${member} has ended`);
+  const { obstacle, stall } = requestedLock(withViews(input), job);
+  if (obstacle !== null) return refuse('WouldInterrupt', obstacle);
+  return stall === 'bounded' && !stallsWrites ? refuse('Stale', `writes have come to need ${member}`) : null;
+}
+
+export const SNAPSHOT_STEPS: StepTable<StepOf<'lockSnapshot'>> = {
+  lockSnapshot: {
+    ...BACKGROUND_STEP,
+    target: memberTarget,
+    guard: guardLock,
+    conflicts: {
+      ...NO_CONFLICTS,
+      locksHeld: (state) => sentJobs(state).flatMap(({ locked, via }) => (locked ? via : [])),
+    },
+    // The agent unlocks at once if another member fails, so one that is already down need not prevent a snapshot.
+    disruptions: ({ member, stallsWrites }) => [
+      {
+        member,
+        why: 'fsyncLock for a snapshot',
+        mode: 'weak',
+        // A member that is locked for longer counts as unavailable by its lag.
+        duration: SNAPSHOT_LOCK_LIMIT + 10 * MINUTE,
+        ...(stallsWrites && { stallsWrites }),
+      },
+    ],
+    onIntent: (state, { member }) => withSentJob(state, member, { locked: true }),
+    onCancel: withoutUnsentLock,
+    onFailure: withoutUnsentLock,
+  },
+};

@@ -12,33 +12,21 @@ import type { ReplicaSetState } from '../../../core/replicaSetState.ts';
 import { componentOf, memberHost } from '../../../core/topology.ts';
 import type { Desired } from '../../../core/types.ts';
 import {
-  backupsOf,
   hasUnrepairedDamage,
-  isUnfinished,
-  mainBackups,
+  isSnapshot,
   storageNameOf,
   storageOf,
   storedBackups,
 } from '../catalog/backups.ts';
 import { fileLayoutOf } from '../fileLayout.ts';
-import { inventoryOf } from '../goals.ts';
 import { mountObstacle } from '../mounts.ts';
 import { isContinuous } from '../policy.ts';
+import { backedUpSets } from '../state.ts';
 import type { BackupRequest, BackupTask, SnapshotTask } from '../types.ts';
 import { plannedLock, stallLimitOf } from './snapshotLock.ts';
 
 /** A member that is only restarting is back within this time. */
 export const SNAPSHOT_PATIENCE: Millis = 5 * MINUTE;
-
-export const isSnapshot = ({ spec }: BackupRequest): boolean => spec.type === 'snapshot';
-
-/** With a recovery window, a snapshot does not depend on PBM, even while other backups use it. */
-export const needsPbm = (input: PlannerInput, backup: BackupRequest): boolean =>
-  !(isSnapshot(backup) && isContinuous(input));
-
-/** The replica set, or the config servers and then the shards that have been added. */
-const setsToCopy = ({ state }: PlannerInput): readonly ReplicaSetState[] =>
-  state.replicaSets.filter(({ role, registered }) => role !== 'shardServer' || registered);
 
 /** The files are those of the binaries that run now, and the metadata is that of the feature compatibility version. */
 function seriesRefusal({ desired, state }: PlannerInput): string | null {
@@ -63,7 +51,7 @@ const stallingSet = (desired: Desired, sets: readonly SetIdentity[], most = 2): 
 
 /** A replica set whose writes need every member. */
 export const alwaysStalling = (input: PlannerInput): SetIdentity | undefined =>
-  stallingSet(input.desired, setsToCopy(input));
+  stallingSet(input.desired, backedUpSets(input));
 
 /** Why the spec lets no member of one of these replica sets be locked. */
 export function stallRefusal(desired: Desired, sets: readonly SetIdentity[]): string | null {
@@ -80,7 +68,7 @@ export function snapshotRefusal(input: PlannerInput, storage: string): ProblemDr
   const message =
     (input.desired.sharded && seriesRefusal(input)) ??
     (storageOf(input, storage)?.encrypted === false ? noPasswordText(storage) : null) ??
-    stallRefusal(input.desired, setsToCopy(input));
+    stallRefusal(input.desired, backedUpSets(input));
   return message === null ? null : { code: 'SnapshotRefused', message };
 }
 
@@ -95,7 +83,7 @@ export function failingUpload({ state, all }: PlannerInput): ProblemDraft | null
     : { code: 'SnapshotUploadFailing', message: `the running snapshot cannot use its storage: ${error}` };
 }
 
-/** An older agent would overlook the snapshots when it configures PBM or deletes oplog. */
+/** An older agent would overlook the snapshots when it starts saving or deletes oplog chunks. */
 export function outdatedAgent({ observed, desired, all }: PlannerInput): ProblemDraft | null {
   const outdated = desired.sharded && all.find(({ facts }) => lacks(facts, 'shardedSnapshots'));
   const host = observed.backup?.hostsWithoutSnapshots?.[0] ?? outdated?.member.host ?? undefined;
@@ -108,7 +96,12 @@ export function outdatedAgent({ observed, desired, all }: PlannerInput): Problem
  * Members that writes do not need come first. The files of two members have little in common, so within a class the member
  * of the last snapshot comes first. A locked member saves no oplog, which outweighs both if the last lock was long.
  */
-function candidates(input: PlannerInput, storage: string, set: string): readonly MemberView[] {
+function candidates(
+  input: PlannerInput,
+  storage: string,
+  set: string,
+  oplogHosts: readonly string[] = [],
+): readonly MemberView[] {
   const all = viewsOfSet(input, set);
   const taken = storedBackups(input).flatMap(
     ({ status }) => (status.storage === storage && status.snapshot) || [],
@@ -116,8 +109,9 @@ function candidates(input: PlannerInput, storage: string, set: string): readonly
   const used = taken.flatMap(({ parts, member }) => parts?.map((part) => part.member) ?? member);
   const locksLong =
     (taken.at(-1)?.lockedMillis ?? 0) > Math.max(MINUTE, input.desired.backup?.oplogSpan ?? 0);
-  const saving = inventoryOf(input)?.pitr.hosts ?? [];
-  const savesOplog = ({ member }: MemberView): number => Number(saving.includes(memberHost(member) ?? ''));
+
+  const savesOplog = ({ member }: MemberView): number =>
+    Number(oplogHosts.includes(memberHost(member) ?? ''));
   const classOf = (view: MemberView): number => {
     const row = configRowOf(view, all);
     if (primaryOf(all) === view) return 3;
@@ -144,15 +138,20 @@ const memberObstacle = (input: PlannerInput, view: MemberView, storage: string):
 export function snapshotWait(input: PlannerInput, storage: string): string | null {
   const obstacle = snapshotRefusal(input, storage) ?? outdatedAgent(input);
   if (obstacle !== null) return obstacle.message;
-  const waits = setsToCopy(input).map(({ name }) => memberWait(input, storage, name));
+  const waits = backedUpSets(input).map(({ name }) => memberWait(input, storage, name));
   const wait = waits.find((reason) => reason !== null);
   if (wait === undefined) return null;
   const advice = stallAdvice(input, storage);
   return `${advice === null ? wait : `${advice}; now ${wait}`}; a logical backup needs no lock`;
 }
 
-const chosenMember = (input: PlannerInput, storage: string, set: string): MemberView | undefined =>
-  candidates(input, storage, set).find((view) => memberObstacle(input, view, storage) === null);
+const chosenMember = (
+  input: PlannerInput,
+  storage: string,
+  set: string,
+  oplogHosts?: readonly string[],
+): MemberView | undefined =>
+  candidates(input, storage, set, oplogHosts).find((view) => memberObstacle(input, view, storage) === null);
 
 /** The change of `maxWriteStall` with which a waiting snapshot would start; null if there is none. */
 export function stallAdvice(input: PlannerInput, storage: string): string | null {
@@ -162,18 +161,22 @@ export function stallAdvice(input: PlannerInput, storage: string): string | null
   const backup = maxWriteStall === undefined ? { ...rest, maxWriteStall: '10s' } : rest;
   const changed = { ...input, desired: { ...desired, backup } };
   if ((snapshotRefusal(changed, storage) ?? outdatedAgent(changed)) !== null) return null;
-  if (!setsToCopy(input).every(({ name }) => chosenMember(changed, storage, name))) return null;
+  if (!backedUpSets(input).every(({ name }) => chosenMember(changed, storage, name))) return null;
   return maxWriteStall === undefined
     ? 'set spec.backup.maxWriteStall, such as 10s, to accept a short stall of writes'
     : 'remove spec.backup.maxWriteStall to accept a longer stall of writes';
 }
 
 /** The bounded stall that a snapshot would cause now; null if it would cause none. */
-export function plannedStall(input: PlannerInput, storage: string): string | null {
+export function plannedStall(
+  input: PlannerInput,
+  storage: string,
+  oplogHosts: readonly string[],
+): string | null {
   const limit = stallLimitOf(input.desired);
   if (limit === null) return null;
-  const members = setsToCopy(input).flatMap(({ name }) => {
-    const view = chosenMember(input, storage, name);
+  const members = backedUpSets(input).flatMap(({ name }) => {
+    const view = chosenMember(input, storage, name, oplogHosts);
     return view && plannedLock(input, view).stall === 'bounded' ? view.member.name : [];
   });
   return members.length === 0
@@ -204,9 +207,10 @@ export function snapshotTask(
   input: PlannerInput,
   backup: BackupRequest,
   balancer: boolean,
+  oplogHosts: readonly string[],
 ): Pick<BackupTask, 'snapshot' | 'cluster'> {
   const tasks = isSnapshot(backup)
-    ? setsToCopy(input).flatMap((set) => memberTask(input, backup, set) ?? [])
+    ? backedUpSets(input).flatMap((set) => memberTask(input, backup, set, oplogHosts) ?? [])
     : [];
   const [first, ...others] = tasks;
   if (first === undefined) return {};
@@ -215,10 +219,15 @@ export function snapshotTask(
   return { snapshot: { ...first, part: 'first' }, cluster: { shards, balancer, taken: [] } };
 }
 
-function memberTask(input: PlannerInput, backup: BackupRequest, set: ReplicaSetState): SnapshotTask | null {
+function memberTask(
+  input: PlannerInput,
+  backup: BackupRequest,
+  set: ReplicaSetState,
+  oplogHosts: readonly string[],
+): SnapshotTask | null {
   const { desired } = input;
   const storage = storageNameOf(input, backup);
-  const view = chosenMember(input, storage, set.name);
+  const view = chosenMember(input, storage, set.name, oplogHosts);
   if (view === undefined) return null;
   const interrupts = plannedLock(input, view).stall === 'unbounded';
   // Another member can fail at any time, so the limit also applies while writes do not need this one.
@@ -240,26 +249,14 @@ function memberTask(input: PlannerInput, backup: BackupRequest, set: ReplicaSetS
   };
 }
 
-function canSnapshotToMain(input: PlannerInput): boolean {
+export function canSnapshotToMain(input: PlannerInput): boolean {
   return (snapshotRefusal(input, input.desired.backup?.storage ?? '') ?? outdatedAgent(input)) === null;
 }
 
-function schedulesSnapshots({ desired: { backup } }: PlannerInput): boolean {
+export function schedulesSnapshots({ desired: { backup } }: PlannerInput): boolean {
   return (backup?.schedules ?? []).some(
     ({ type, storage = backup?.storage }) => type === 'snapshot' && storage === backup?.storage,
   );
-}
-
-/** The oplog may have to follow a snapshot, which PBM does not know as a base backup. */
-export function savesOplogOnly(input: PlannerInput): boolean {
-  const policy = input.desired.backup;
-  if (policy?.pitr !== true || isContinuous(input)) return false;
-  if (mainBackups(input).some(isSnapshot)) return true;
-  const requested = backupsOf(input).some(
-    (backup) =>
-      isSnapshot(backup) && isUnfinished(backup.status) && storageNameOf(input, backup) === policy.storage,
-  );
-  return (requested || schedulesSnapshots(input)) && canSnapshotToMain(input);
 }
 
 /**

@@ -1,0 +1,35 @@
+/** The archive's part of a member's goal, and the deletion of its old oplog. */
+import type { ArchiveGoal } from '../../../../../protocol/archive.ts';
+import type { BackupGoal } from '../../../../../protocol/backups.ts';
+import type { StepOf } from '../../../../plan/core/decisions.ts';
+import type { ArchiveTarget, MemberGoal } from '../../../../plan/protection/backup/types.ts';
+import type { Effect } from '../../../core/effect.ts';
+import type { Work } from '../../../core/work.ts';
+import { done } from '../../../core/work.ts';
+import { recordPruning } from '../catalog/retentionEvents.ts';
+import { repositoryOf } from '../snapshots/jobs.ts';
+import { storageHosts } from '../storage/storageHosts.ts';
+import { succeeded } from '../storage/storages.ts';
+
+export async function archiveGoalFields(
+  work: Work,
+  { archive, previousArchive }: MemberGoal,
+): Promise<Pick<BackupGoal, 'archive' | 'previousArchive'>> {
+  const goalOf = async ({ storage, interval }: ArchiveTarget): Promise<ArchiveGoal> => ({
+    ...(await repositoryOf(work, storage)),
+    intervalMillis: interval,
+  });
+  return {
+    ...(archive && { archive: await goalOf(archive) }),
+    ...(previousArchive && { previousArchive: await goalOf(previousArchive) }),
+  };
+}
+
+/** An attempt that runs out of time leaves less for the next one. */
+export async function pruneOplog(work: Work, step: StepOf<'pruneOplog'>): Promise<Effect> {
+  const { storages, desired, state } = work;
+  await recordPruning(work, work.object, state.backupPrefix, step.before);
+  const storage = await storages.resolve(desired.namespace, step.storage, state.backupPrefix);
+  succeeded(await storages.run({ ...step, storage }, storageHosts({ state })));
+  return done({});
+}

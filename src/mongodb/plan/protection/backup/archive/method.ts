@@ -1,0 +1,68 @@
+/** A recovery window: snapshots, and the oplog archive that continues them. */
+import type { Millis } from '../../../../../base/units.ts';
+import { HOUR } from '../../../../../base/units.ts';
+import { hasTakenOver } from '../../../core/activity/adoption.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import type { ProblemDraft } from '../../../core/problems.ts';
+import { primaryObstacle, takeoverObstacle } from '../agents.ts';
+import {
+  BASE_RETRY,
+  isSnapshot,
+  storageNameOf,
+  storageObstacle,
+  storageOf,
+  succeededStatus,
+  unfinishedBackups,
+  waitedFor,
+} from '../catalog/backups.ts';
+import type { BackupMethod } from '../method.ts';
+import { isContinuous, policyOf } from '../policy.ts';
+import { prefersSnapshots, SNAPSHOT_PATIENCE } from '../snapshots/snapshots.ts';
+import { backupState } from '../state.ts';
+import type { BackupRequest } from '../types.ts';
+import {
+  agentWithoutArchive,
+  archiveObstacle,
+  archiveTargets,
+  isArchiving,
+  reportedArchive,
+} from './archive.ts';
+import { archivedRangeEnd, archiveRange } from './archiveRange.ts';
+
+const LONGEST_RETRY: Millis = 4 * HOUR;
+
+/** The delay doubles with each attempt. */
+function nextBaseType(input: PlannerInput, storage: string): 'snapshot' | null {
+  const { base, idleSince } = backupState(input.state);
+  const delay = Math.min((2 ** (base?.attempts ?? 0) - 1) * BASE_RETRY, LONGEST_RETRY);
+  const isQueued = unfinishedBackups(input).some(
+    (backup) => isSnapshot(backup) && storageNameOf(input, backup) === storage,
+  );
+  return input.now >= idleSince + delay && !isQueued && prefersSnapshots(input) ? 'snapshot' : null;
+}
+
+/** The archive must begin before the snapshot that it is to continue. If it does not, a snapshot alone is better than none. */
+function archiveWait(input: PlannerInput, backup: BackupRequest): ProblemDraft | null {
+  const begun = reportedArchive(input, storageOf(input, policyOf(input)?.storage)?.location) !== undefined;
+  return begun || waitedFor(input, backup) > SNAPSHOT_PATIENCE ? null : archiveObstacle(input);
+}
+
+export const ARCHIVE: BackupMethod = {
+  mayRun: (input) => isContinuous(input) && hasTakenOver(input.state),
+  goal(input, view) {
+    const [archive, previousArchive] = archiveTargets(input, view);
+    return { ...(archive && { archive }), ...(previousArchive && { previousArchive }) };
+  },
+  followsGoal: (_, view, goal) => goal.archive !== undefined || !isArchiving(view),
+  agentObstacle: (input) => takeoverObstacle(input) ?? primaryObstacle(input) ?? agentWithoutArchive(input),
+  storageObstacle,
+  backupWait: archiveWait,
+  nextBaseType,
+  // Only a snapshot can be the base of the archive, so the attempts never end.
+  baseAttempts: Number.POSITIVE_INFINITY,
+  savesOplog: (input) => archiveObstacle(input) === null,
+  rangeEnd: archivedRangeEnd,
+  // An older agent does not list the archive.
+  listedRangeEnd: (folder, backup) =>
+    folder.archiveRanges === undefined ? {} : archiveRange(folder, succeededStatus(backup)),
+};

@@ -1,0 +1,71 @@
+/** Deletes the oplog that the recovery window no longer needs. */
+import { equalValues } from '../../../../../base/equal.ts';
+import type { Millis } from '../../../../../base/units.ts';
+import { MINUTE } from '../../../../../base/units.ts';
+import type { StepOf } from '../../../core/decisions.ts';
+import { refuse } from '../../../core/guard.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import { withViews } from '../../../core/planner.ts';
+import type { StepTable } from '../../../core/stepDefinition.ts';
+import { BACKGROUND_STEP } from '../../../core/stepDefinition.ts';
+import type { State } from '../../../core/types.ts';
+import { backupsOf, hasArchive, isEarlier, storageOf } from '../catalog/backups.ts';
+import { timeOf } from '../catalog/restorePoints.ts';
+import type { Safeguards } from '../catalog/retention.ts';
+import { safeguardsOf } from '../catalog/retention.ts';
+import { recoveryWindow } from '../catalog/window.ts';
+import { isContinuous } from '../policy.ts';
+import { backupState, withBackup } from '../state.ts';
+import type { BackupStep } from '../types.ts';
+
+/** The time from which the archive is kept. An older snapshot stays restorable, but loses its oplog. */
+export const archiveStart = (input: PlannerInput, { confirmed, held }: Safeguards): Millis =>
+  Math.min(
+    recoveryWindow(input, confirmed)?.start ?? 0,
+    ...held.flatMap((backup) =>
+      backup && hasArchive(backup) && !isEarlier(input, backup) ? timeOf(backup.status.restoreTo) : [],
+    ),
+  );
+
+/** The oplog chunks from before the archive stay as long as a backup that they continue. */
+export function archivePruning(input: PlannerInput): readonly BackupStep[] {
+  const { archive } = backupState(input.state);
+  if (archive === undefined || input.desired.backup === undefined) return [];
+  const before = archiveStart(input, safeguardsOf(input));
+  const chunkStarts = backupsOf(input).flatMap((backup) =>
+    backup.status.restorableUntil && !hasArchive(backup) && !isEarlier(input, backup)
+      ? timeOf(backup.status.startedAt) - MINUTE
+      : [],
+  );
+  const chunksBefore = isContinuous(input) ? Math.min(before, ...chunkStarts) : 0;
+  return Object.entries(archive.pruned).flatMap(([storage, pruned]) =>
+    storageOf(input, storage)?.problem === null &&
+    (before > pruned.before || (before === pruned.before && !pruned.done))
+      ? { kind: 'pruneOplog', storage, before, chunksBefore }
+      : [],
+  );
+}
+
+function withPruned(state: State, { storage, before }: StepOf<'pruneOplog'>, done: boolean): State {
+  const { archive } = backupState(state);
+  if (archive === undefined) return state;
+  return withBackup(state, {
+    archive: {
+      ...archive,
+      pruned: { ...archive.pruned, [storage]: { ...archive.pruned[storage], before, done } },
+    },
+  });
+}
+
+export const ARCHIVE_STEPS: StepTable<StepOf<'pruneOplog'>> = {
+  pruneOplog: {
+    ...BACKGROUND_STEP,
+    target: ({ storage }) => storage,
+    guard: (step, input) =>
+      archivePruning(withViews(input)).some((allowed) => equalValues(allowed, step))
+        ? null
+        : refuse('Stale', 'the oplog is still needed'),
+    onIntent: (state, step) => withPruned(state, step, false),
+    onSuccess: (state, step) => withPruned(state, step, true),
+  },
+};

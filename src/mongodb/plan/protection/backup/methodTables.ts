@@ -1,0 +1,48 @@
+/**
+ * What the methods add to the backup planner's state updates, steps, jobs and problems. This is apart from `methods.ts`, because these
+ * parts use the catalog, which itself asks the methods.
+ */
+import type { PlannerInput } from '../../core/planner.ts';
+import type { ProblemDraft } from '../../core/problems.ts';
+import type { State } from '../../core/types.ts';
+import { updateArchive } from './archive/continuous.ts';
+import { ARCHIVE } from './archive/method.ts';
+import { archiveProblems } from './archive/problems.ts';
+import { ARCHIVE_STEPS, archivePruning } from './archive/retention.ts';
+import type { BackupMethod } from './method.ts';
+import { methodFor } from './methods.ts';
+import { PBM_JOBS, pbmTasks } from './pbm/jobs.ts';
+import { PBM } from './pbm/method.ts';
+import { withPbmPreview } from './pbm/preview.ts';
+import { pbmProblems } from './pbm/problems.ts';
+import { PBM_STEPS, pbmSteps } from './pbm/steps.ts';
+import { PBM_UPDATES } from './pbm/update.ts';
+import { snapshotProblems } from './snapshots/problems.ts';
+import type { BackupStep, JobTask, QueuedBackup } from './types.ts';
+
+export const METHOD_UPDATES: readonly ((input: PlannerInput) => State)[] = [updateArchive, ...PBM_UPDATES];
+
+export const METHOD_STEPS = { ...ARCHIVE_STEPS, ...PBM_STEPS };
+
+export const methodSteps = (input: PlannerInput): readonly BackupStep[] => [
+  ...archivePruning(input),
+  ...pbmSteps(input),
+];
+
+/** A method's start is only expected while the database `isRunning` its backups. */
+export const methodProblems = (input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] =>
+  [snapshotProblems, archiveProblems, pbmProblems].flatMap((report) => report(input, isRunning));
+
+/** The jobs that can start, in order of precedence. */
+export function nextTasks(input: PlannerInput, queued: readonly QueuedBackup[]): readonly JobTask[] {
+  const queuedFor = (method: BackupMethod): readonly QueuedBackup[] =>
+    queued.filter(({ backup }) => methodFor(input, backup) === method);
+  const tasks = [...queuedFor(ARCHIVE).map(({ task }) => task), ...pbmTasks(input, queuedFor(PBM))];
+  return tasks.filter((task) => task !== null);
+}
+
+/** Only PBM lists its backups in the database, and needs jobs other than backups. */
+export const METHOD_JOBS = PBM_JOBS;
+
+/** Only PBM needs steps before and after the goals and the base backup. */
+export const withMethodPreview = withPbmPreview;

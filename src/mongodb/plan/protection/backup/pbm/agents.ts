@@ -1,0 +1,84 @@
+/** Where pbm-agent runs, and what it reports. */
+import type { PbmInventory } from '../../../../../protocol/pbm/contract.ts';
+import { viewsOfSet } from '../../../core/cluster.ts';
+import type { MemberView } from '../../../core/interpret.ts';
+import { primaryOf } from '../../../core/interpret.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import type { ProblemDraft } from '../../../core/problems.ts';
+import { backupLeader, starting } from '../agents.ts';
+import { storageOf } from '../catalog/backups.ts';
+import { mountObstacle } from '../mounts.ts';
+import { isContinuous, policyOf } from '../policy.ts';
+import { backedUpSets, backupState } from '../state.ts';
+import type { MemberGoal } from '../types.ts';
+import { mayUsePbm } from './existingPbm.ts';
+
+/** The members' goals include PBM. */
+export const usesPbm = (input: PlannerInput): boolean =>
+  backupState(input.state).withoutPbm === undefined && (!isContinuous(input) || mayUsePbm(input));
+
+/** The contents of PBM's collections; null while they cannot be read. */
+export const inventoryOf = (input: PlannerInput): PbmInventory | null =>
+  backupLeader(input)?.facts?.backup?.inventory ?? null;
+
+/** PBM's inventory, if it describes the database's own folder on this storage. */
+export function inventoryOn(input: PlannerInput, storage: string | undefined): PbmInventory | null {
+  const { applied, job } = backupState(input.state);
+  const inventory = inventoryOf(input);
+  const current = applied !== null && applied.config.storage === storage && job?.task.kind !== 'configure';
+  return current && inventory?.storage === storageOf(input, storage)?.location ? inventory : null;
+}
+
+/** Its agent keeps pbm-agent stopped, because the host does not see the storage that PBM is configured for. */
+const lacksPbmStorage = ({ state }: PlannerInput, { facts }: MemberView): boolean =>
+  backupState(state).storageMarkers?.some(
+    ({ path, main }) => main && facts?.backup?.unmounted?.includes(path),
+  ) === true;
+
+export function followsPbmGoal(input: PlannerInput, view: MemberView, { run, pbm }: MemberGoal): boolean {
+  const shouldRun = run && pbm && !lacksPbmStorage(input, view);
+  return view.facts?.backup?.agent === (shouldRun ? 'running' : 'stopped');
+}
+
+function primaryAgentObstacle(
+  input: PlannerInput,
+  primary: MemberView,
+  hasGoal: boolean,
+): ProblemDraft | null {
+  const { member, facts } = primary;
+  const unmounted = mountObstacle(input, policyOf(input)?.storage ?? '', [primary]);
+  if (unmounted !== null)
+    return {
+      ...unmounted,
+      message: `${unmounted.message}; backups wait, because ${member.name} there is the primary`,
+    };
+  if (hasGoal) return null;
+  if (input.observed.backup?.unsupportedHosts.includes(member.host ?? ''))
+    return {
+      code: 'AgentUnsupported',
+      message: `the agent on ${member.host} cannot run backups: it needs an upgrade, or runs the simulator`,
+    };
+  const detail = facts?.backup?.message ? `: ${facts.backup.message}` : '';
+  return facts?.backup?.agent === 'failed'
+    ? { code: 'AgentFailed', message: `pbm-agent of ${member.name} failed${detail}` }
+    : starting(`pbm-agent of ${member.name} is starting${detail}`);
+}
+
+/** Why PBM cannot run a job. A secondary without pbm-agent is no obstacle. */
+export function pbmAgentObstacle(
+  input: PlannerInput,
+  hasGoal: (view: MemberView) => boolean,
+): ProblemDraft | null {
+  const [obstacle] = backedUpSets(input)
+    .flatMap(({ name }) => primaryOf(viewsOfSet(input, name)) ?? [])
+    .flatMap((primary) => primaryAgentObstacle(input, primary, hasGoal(primary)) ?? []);
+  return obstacle ?? (inventoryOf(input) === null ? starting('PBM has not reported its state') : null);
+}
+
+/** PBM may choose any member on which pbm-agent runs. */
+export const pbmMountObstacle = (input: PlannerInput, storage: string): ProblemDraft | null =>
+  mountObstacle(
+    input,
+    storage,
+    input.all.filter(({ facts }) => facts?.backup?.agent === 'running'),
+  );

@@ -1,0 +1,140 @@
+/** Updates PBM's part of `state.backup` from an observation. */
+import type { Millis } from '../../../../../base/units.ts';
+import { MINUTE } from '../../../../../base/units.ts';
+import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
+import { ownsPbm } from '../../../core/activity/adoption.ts';
+import { isTakingSnapshot } from '../../../core/activity/backup.ts';
+import { restoreStopsBackups } from '../../../core/activity/restore.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import type { State } from '../../../core/types.ts';
+import { backupLeader } from '../agents.ts';
+import {
+  backupsOf,
+  baseBackups,
+  isSnapshot,
+  succeededStatus,
+  unfinishedBackups,
+  wasChecked,
+  withResult,
+} from '../catalog/backups.ts';
+import { isContinuous, policyOf } from '../policy.ts';
+import { backupState, withBackup } from '../state.ts';
+import { inventoryOf, inventoryOn } from './agents.ts';
+import { bypassesPbm, pbmStorageRefusal } from './config.ts';
+
+/** PBM keeps showing an old slicing error, so one counts only when slicing has had this long to start. */
+export const SLICING_START: Millis = 3 * MINUTE;
+
+/** Records the first failure of a pbm-agent during a job. PBM itself only notices a missing heartbeat, and much later. */
+function recordAgentFailure({ state, all }: PlannerInput): State {
+  const { job } = backupState(state);
+  const failed = all.find(({ facts }) => facts?.backup?.agent === 'failed');
+  if (job === null || failed === undefined || isTakingSnapshot(state)) return state;
+  return withBackup(state, {
+    job: { agentFailure: `${failed.member.name}: ${failed.facts?.backup?.message}`, ...job },
+  });
+}
+
+/** A pbm-agent that was given up on can still finish its backup. The next storage check confirms the files. */
+function recordLateSuccesses(input: PlannerInput): State {
+  const inventory = inventoryOf(input);
+  if (inventory === null || inventory.operations.length > 0) return input.state;
+  return backupsOf(input)
+    .filter(({ status }) => status.state === 'Failed')
+    .reduce((state, { uid, status }) => {
+      const listed = inventory.backups.find(({ name }) => name === status.pbmName);
+      return listed?.state === 'succeeded'
+        ? withResult(state, uid, { ...status, ...succeededStatus(listed) }, input.now)
+        : state;
+    }, input.state);
+}
+
+/** A gap in the saved oplog needs a new base backup. */
+function followOplogGap(input: PlannerInput): State {
+  const { state, now } = input;
+  const { applied, job, base } = backupState(state);
+  const { running, needsBase } = inventoryOf(input)?.pitr ?? {};
+  if (base === null || isContinuous(input) || running || !needsBase) return state;
+  if (applied?.config.pitr.enabled !== true || job !== null || now - applied.at < SLICING_START) return state;
+  const hasCheckedBase = baseBackups(input).some((backup) => wasChecked(input, backup));
+  return hasCheckedBase ? withBackup(state, { base: { ...base, since: now } }) : state;
+}
+
+/**
+ * The backups that only PBM knows, as after an undetected rollback of the store. Oldest first; null while that cannot be told.
+ * Earlier backups without an object were removed from the catalog on purpose.
+ */
+export function unknownBackups(input: PlannerInput): readonly BackupInfo[] | null {
+  const { job, idleSince, cataloguedUntil = idleSince } = backupState(input.state);
+  const inventory = inventoryOn(input, input.desired.backup?.storage);
+  if (inventory === null || job !== null || unfinishedBackups(input).length > 0) return null;
+  if (inventory.operations.some(({ stale }) => !stale)) return null;
+  const known = new Set(backupsOf(input).map(({ status }) => status.pbmName));
+  return inventory.backups
+    .filter(
+      ({ name, state, startedAt }) =>
+        state === 'succeeded' && startedAt > cataloguedUntil && !known.has(name),
+    )
+    .reverse();
+}
+
+function updateCatalogued(input: PlannerInput): State {
+  const { idleSince, cataloguedUntil = idleSince } = backupState(input.state);
+  const listed =
+    unknownBackups(input)?.length === 0 ? inventoryOn(input, input.desired.backup?.storage)?.backups : [];
+  const newest = listed?.find(({ state }) => state === 'succeeded')?.startedAt ?? 0;
+  return withBackup(input.state, { cataloguedUntil: Math.max(cataloguedUntil, newest) });
+}
+
+/** In these states PBM's config or the storage can change unnoticed, so both are set and read again afterwards. */
+function releaseConfig(input: PlannerInput): State {
+  const { state } = input;
+  const released =
+    restoreStopsBackups(state) ||
+    state.suspended ||
+    policyOf(input) === undefined ||
+    backupsOf(input).some((backup) => bypassesPbm(input, backup));
+  return released ? withBackup(state, { applied: null, profiles: {} }) : state;
+}
+
+function requestsPbm(input: PlannerInput): boolean {
+  const { source } = input.state.restore?.active ?? {};
+  if (source != null && source.snapshot === undefined) return true;
+  if (pbmStorageRefusal(input) !== null) return false;
+  return (
+    input.desired.backup?.schedules.some(({ type }) => type !== 'snapshot') === true ||
+    !unfinishedBackups(input).every(isSnapshot)
+  );
+}
+
+/** Decides whether a database with a recovery window needs PBM. PBM saves the oplog until the archive has a base snapshot. */
+function updatePbmUse(input: PlannerInput): State {
+  const { state, desired } = input;
+  const { withoutPbm, ...backup } = backupState(state);
+  if (withoutPbm === undefined && !isContinuous(input)) return state;
+  if (requestsPbm(input) || (desired.backup !== undefined && !isContinuous(input)))
+    return withoutPbm === undefined ? state : { ...state, backup };
+  if (withoutPbm !== undefined) return state;
+  if (!ownsPbm(state) || Object.values(backup.goals).every((goal) => goal.withoutPbm))
+    return withBackup(state, { withoutPbm: 'clean' });
+  const slicing = backup.applied?.config.pitr.enabled === true || inventoryOf(input)?.pitr.running === true;
+  const works =
+    pbmStorageRefusal(input) === null &&
+    (input.all.some(({ facts }) => facts?.backup?.agent === 'running') || backupLeader(input) === null);
+  if (
+    backup.job !== null ||
+    restoreStopsBackups(state) ||
+    (slicing && (works || baseBackups(input).length === 0))
+  )
+    return state;
+  return withBackup(state, { withoutPbm: 'hasKeys', applied: null, profiles: {} });
+}
+
+export const PBM_UPDATES = [
+  updateCatalogued,
+  recordAgentFailure,
+  recordLateSuccesses,
+  releaseConfig,
+  followOplogGap,
+  updatePbmUse,
+];
