@@ -3,7 +3,7 @@ import { recoveryOf } from '../../plan/core/agentJob.ts';
 import { views } from '../../plan/core/interpret.ts';
 import { memberHost } from '../../plan/core/topology.ts';
 import { backupsOf } from '../../plan/protection/backup/catalog/backups.ts';
-import { sourceOf } from '../../plan/protection/restore/source.ts';
+import { filesNameOf, sourceOf } from '../../plan/protection/restore/source.ts';
 import type { SeedingStep } from '../../plan/seeding/types.ts';
 import { command, outcomeOf, run } from '../core/commands.ts';
 import type { Effect } from '../core/effect.ts';
@@ -25,7 +25,7 @@ async function download(work: Work, name: string, requestId: string): Promise<Ef
   return startRecovery(work, name, requestId, async () => ({
     kind: 'seed',
     source: await recoverySource(work, source, set),
-    name: source.pbmName,
+    name: filesNameOf(source),
     directory: target.seed?.directory ?? 0,
     self: memberHost(target) ?? '',
     peers: peers.flatMap((peer) => memberHost(peer) ?? []),

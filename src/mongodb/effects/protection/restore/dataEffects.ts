@@ -1,19 +1,17 @@
 /** Effects that start members on their data directories and make that data usable. */
 
 import { lacks } from '../../../../protocol/features.ts';
-import type { MemberCommand } from '../../../../protocol/goalConfig.ts';
-import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import { formatConfigHash, parseConfigHash } from '../../../plan/core/configHash.ts';
 import { configServerList } from '../../../plan/core/configInputs.ts';
 import { isRouter } from '../../../plan/core/topology.ts';
 import type { MemberState, State } from '../../../plan/core/types.ts';
 import type { DataStep } from '../../../plan/protection/restore/types.ts';
-import { systemUsers } from '../../changes/users/systemUsers.ts';
 import { command, commandAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { type MemberSettings, publish } from '../../core/memberConfigs.ts';
-import { managedRoles } from '../../core/systemUsers.ts';
-import { done, type EffectTable, member, type Work } from '../../core/work.ts';
+import { done, type EffectTable, member } from '../../core/work.ts';
+import { clearMethodSettings } from '../methods.ts';
+import { reopen, resetSystemUsers } from './access.ts';
 import { recreateRestore } from './keptEffects.ts';
 import { PREPARATION_EFFECTS } from './snapshots/preparationEffects.ts';
 
@@ -45,7 +43,7 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
       commandAs(work, via, 'backup', (as) => ({ kind: 'setWriteBlock', as, blocked: false }));
     const steps = [
       () => reopen(work, via),
-      () => command(work, via, { kind: 'clearPbmConfig' }),
+      () => clearMethodSettings(work, via),
       () => resetSystemUsers(work, via),
       ...(isBlocked ? [unblock] : []),
     ];
@@ -75,26 +73,4 @@ function currentSettings(state: State, target: MemberState): MemberSettings | un
     limits: { memoryBytes, cpus },
     hash: formatConfigHash({ ...hashed, configServers }),
   };
-}
-
-/** Also for shards and config servers: a process that restarts first can still see another replica set's previous primary. */
-export function reopen(work: Work, via: string): Promise<Effect> {
-  const { replicaSet } = member(work, via);
-  const { reopening, epoch = 0 } = work.state.restore ?? {};
-  const remove = reopening?.find(({ name }) => name === replicaSet)?.gone ?? [];
-  return command(work, via, { kind: 'reopenReplicaSet', remove, epoch });
-}
-
-export const setUsers = (
-  work: Work,
-  via: string,
-  change: Partial<Extract<MemberCommand, { kind: 'resetUsers' }>>,
-): Promise<Effect> => command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
-
-export async function resetSystemUsers(work: Work, via: string): Promise<Effect> {
-  const { state, desired } = work;
-  const users = await systemUsers(work);
-  const effect = await setUsers(work, via, { roles: managedRoles(desired, systemPrefix(state)), users });
-  // The users are set even if a declared role is invalid, which the user planner reports.
-  return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done({}) : effect;
 }

@@ -8,8 +8,8 @@ import type { ObjectKey, ObjectMetadata, StoredObject } from '../../../../engine
 import { type DataSource, parseDuration } from '../../../../model/index.ts';
 import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/backup.ts';
 import type { Plan } from '../../../plan/core/decisions.ts';
-import { views } from '../../../plan/core/interpret.ts';
 import type { PlannerInput } from '../../../plan/core/planner.ts';
+import { withViews } from '../../../plan/core/planner.ts';
 import type { Observed } from '../../../plan/core/types.ts';
 import { adviceAfter } from '../../../plan/protection/backup/catalog/failedRestores.ts';
 import { collectionStatus } from '../../../plan/protection/collectionRestore/status.ts';
@@ -141,7 +141,7 @@ export const restoreStatuses = (
   }),
   ...openRestores(cluster, objects).map((object) => {
     const { uid, generation } = object.metadata;
-    const scene = { ...input, all: views(input.state, input.observed) };
+    const scene = withViews(input);
     const copy = input.observed.collectionRestores?.find((request) => request.uid === uid);
     const status = copy ? collectionStatus(scene, copy) : restoreStatus(uid, scene, input.plan);
     const {

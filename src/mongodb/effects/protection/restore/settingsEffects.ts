@@ -8,7 +8,6 @@ import type { PlannerInput } from '../../../plan/core/planner.ts';
 import { everyMember } from '../../../plan/core/state.ts';
 import { groupsOf, memberHost } from '../../../plan/core/topology.ts';
 import { absentRows, participants } from '../../../plan/protection/restore/members.ts';
-import { hasDataFiles } from '../../../plan/protection/restore/procedures.ts';
 import {
   foreignSystemUsers,
   reportedConcerns,
@@ -16,13 +15,13 @@ import {
   wantedConfig,
   writeCapacity,
 } from '../../../plan/protection/restore/settings.ts';
-import { sourceSetOf } from '../../../plan/protection/restore/source.ts';
+import { hasDataFiles, sourceSetOf } from '../../../plan/protection/restore/source.ts';
 import { jobId } from '../../../plan/protection/restore/stages.ts';
 import type { ActiveRestore, RestoreSource } from '../../../plan/protection/restore/types.ts';
 import { command, outcomeOf, run, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { done, member, ref, type Work } from '../../core/work.ts';
-import { setUsers } from './dataEffects.ts';
+import { setUsers } from './access.ts';
 
 export const CHECK_FAILED = 'RestoreCheckFailed';
 

@@ -10,11 +10,11 @@ import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { agentProblems, collationProblems, type RestoreProblem, restoreProblems } from '../restore/checks.ts';
+import { agentProblems, collationProblems, restoreProblems } from '../restore/checks.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { availableMemory, hasMemory, memoryRemedy, memoryShortage } from '../restore/snapshots/jobMemory.ts';
 import { filesBytesOf } from '../restore/source.ts';
-import type { RestoreSource } from '../restore/types.ts';
+import type { RestoreProblem, RestoreSource } from '../restore/types.ts';
 import type { CollectionRequest } from './types.ts';
 
 /** The temporary mongod's journal, and what the member needs in the meantime. */

@@ -10,10 +10,10 @@ import { advanceQueue } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { describeSource } from '../restore/checks.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { DELETED } from '../restore/queue.ts';
 import { withMemoryRemedy } from '../restore/snapshots/jobMemory.ts';
+import { describeSource } from '../restore/source.ts';
 import type { RestoreOutcome } from '../restore/types.ts';
 import {
   chooseMember,

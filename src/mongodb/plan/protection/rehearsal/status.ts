@@ -9,7 +9,7 @@ import type { RecoveryStage } from '../../../../protocol/recovery.ts';
 import { recoveryOf } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
-import { formatTime } from '../restore/checks.ts';
+import { formatTime } from '../restore/source.ts';
 import { setUp } from './checks.ts';
 import { requestIdOf, viewOf } from './progress.ts';
 import type { EndedRehearsal, RehearsalRequest } from './types.ts';

@@ -10,8 +10,8 @@ import { desiredFrom } from '../../spec/desired.ts';
 import { cloneShape } from '../backup/catalog/selection.ts';
 import { withFileLayout } from '../backup/fileLayout.ts';
 import { acceptRestore } from './accept.ts';
-import { replicaSetMapping, restoreProblems } from './checks.ts';
-import { sourceOf } from './source.ts';
+import { restoreProblems } from './checks.ts';
+import { replicaSetMapping, sourceOf } from './source.ts';
 import type { RestoreSource } from './types.ts';
 
 const target = (spec: object): Desired =>

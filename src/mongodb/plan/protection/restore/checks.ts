@@ -1,12 +1,8 @@
-/** Whether a backup fits a database. PBM checks little of this, and only after the old data has been dropped. */
+/** Whether a backup fits a database. A restore would notice little of this itself, and only after it has dropped the old data. */
 
-import { formatPoint, formatPosition, timestampOf } from '../../../../base/oplogPosition.ts';
-import { periodAround } from '../../../../base/uncertainTimes.ts';
+import { formatPosition, timestampOf } from '../../../../base/oplogPosition.ts';
 import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
-import { distributionOf, seriesOf } from '../../../../model/index.ts';
-import { shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import { conflictsWith, describeConflict } from '../../../../model/mongodb/collation.ts';
-import { compareSeries, upgradeStep } from '../../../../model/mongodb/series.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { icuOf } from '../../core/collation.ts';
 import type { MemberView } from '../../core/interpret.ts';
@@ -15,54 +11,33 @@ import { groupsOf, isRouter } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { precedes, uncertainTimeProblem } from '../backup/catalog/restorePoints.ts';
 import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
-import { physicalReplayProblem } from '../backup/pbm/ranges.ts';
-import { startOf } from './source.ts';
-import type { RestoreRequest, RestoreSource } from './types.ts';
+import { restoreMethodOf } from './methods.ts';
+import { formatTime, selects, startOf } from './source.ts';
+import type { RestoreProblem, RestoreRequest, RestoreSource } from './types.ts';
 
 type Request = Pick<RestoreRequest, 'source' | 'time' | 'increment' | 'namespaces' | 'skipChecks'>;
-
-export interface RestoreProblem {
-  readonly field:
-    | 'undo'
-    | 'previousData'
-    | 'pauseExpiry'
-    | 'backup'
-    | 'pointInTime'
-    | 'oplogPosition'
-    | 'namespaces';
-  readonly message: string;
-}
-
-export const formatTime = (time: Millis): string => new Date(time).toISOString().replace('.000Z', 'Z');
-
-export function describeSource(
-  source: RestoreSource,
-  { time, increment }: Pick<Request, 'time' | 'increment'>,
-): string {
-  const backup = `backup ${source.name} of ${source.database}`;
-  if (time === null) return `${backup} as of ${formatTime(source.restoreTo)}`;
-  return increment !== undefined && periodAround(source.uncertain ?? [], time)
-    ? `${backup} before position ${time / SECOND}:${increment}`
-    : `${backup} as of ${formatPoint({ time, increment })}`;
-}
 
 /** Checked at admission, and again until the restore begins. */
 export function restoreProblems(request: Request, desired: Desired, state: State): readonly RestoreProblem[] {
   const { source, time, increment } = request;
   if (source === null) return [];
   if ('unavailable' in source) return [{ field: 'backup', message: source.unavailable }];
+  const method = restoreMethodOf(source);
   const found = [
     ['backup', topologyProblem(source, desired) ?? layoutProblem(source, desired)],
-    ['backup', versionProblem(source, desired, state)],
+    ['backup', method.versionProblem(source, desired, state)],
     increment === undefined
       ? ([
           'pointInTime',
           time === null || request.skipChecks
             ? null
-            : (replayProblem(source) ?? clockProblem(source, time) ?? timeProblem(source, time)),
+            : (method.replayProblem?.(source) ?? clockProblem(source, time) ?? timeProblem(source, time)),
         ] as const)
       : (['oplogPosition', positionProblem(source, request)] as const),
-    ['namespaces', selectionProblem(request, source, desired)],
+    [
+      'namespaces',
+      request.namespaces.length === 0 ? null : method.selectionProblem(request, source, desired),
+    ],
   ] as const;
   return found.flatMap(([field, message]) => (message === null ? [] : { field, message }));
 }
@@ -91,42 +66,6 @@ function layoutProblem(source: RestoreSource, desired: Desired): string | null {
       return `${source.snapshot ? 'snapshot' : 'physical backup'} ${source.name} needs ${changes.join(' and ')} on ${name}; clone it into a new database with that additionalMongodConfig`;
   }
   return null;
-}
-
-function versionProblem(
-  source: RestoreSource,
-  { name, version, sharded }: Desired,
-  state: State,
-): string | null {
-  const versions = state.members.map((member) => member.deployedVersion ?? version);
-  if (source.snapshot) {
-    const series = sharded && versions.map((each) => shardedSnapshotProblem(each)).find(Boolean);
-    if (series) return `${series}; clone it into a database with version "${seriesOf(source.version)}"`;
-    // A snapshot brings its own FCV. Its files were not shut down cleanly, which a downgrade would need.
-    const other = versions.find(
-      (v) => compareSeries(v, source.version) < 0 || !['same', 'next'].includes(upgradeStep(source.fcv, v)),
-    );
-    return other === undefined
-      ? null
-      : `snapshot ${source.name} is of MongoDB ${source.version} with feature compatibility version ${source.fcv}, which ${other} of ${name} cannot open; clone it into a database with version "${seriesOf(source.version)}"`;
-  }
-  if (source.physical) {
-    const percona = distributionOf(source.version) !== 'community';
-    const other = versions.find(
-      (v) => (percona && distributionOf(v) !== 'percona') || seriesOf(v) !== seriesOf(source.version),
-    );
-    return other === undefined
-      ? null
-      : `physical backup ${source.name} needs ${percona ? 'Percona Server for ' : ''}MongoDB ${seriesOf(source.version)}, and ${name} runs ${other}`;
-  }
-  // A new shard reports an older value until shortly after it has been added.
-  const other = state.replicaSets
-    .filter((set) => set.role !== 'shardServer')
-    .map((set) => set.fcv ?? seriesOf(version))
-    .find((fcv) => fcv !== source.fcv);
-  return other === undefined
-    ? null
-    : `backup ${source.name} has feature compatibility version ${source.fcv}, and ${name} has ${other}; clone it into a database with version "${source.fcv}"`;
 }
 
 function clockProblem({ uncertain = [], latest }: RestoreSource, time: Millis): string | null {
@@ -199,55 +138,4 @@ export function collationProblems(
       message: `${conflict}; clone backup ${source.name} into a database with version ${source.version}, on hosts whose build has ICU ${use.icu}`,
     },
   ];
-}
-
-function replayProblem({ physical, settings }: RestoreSource): string | null {
-  const problem = physical ? physicalReplayProblem(settings) : null;
-  return problem && `${problem}; omit pointInTime, or choose a snapshot or a logical backup`;
-}
-
-const SYSTEM_DATABASES: ReadonlySet<string> = new Set(['admin', 'config', 'local']);
-
-function selectionProblem(
-  { namespaces, time }: Request,
-  source: RestoreSource,
-  desired: Desired,
-): string | null {
-  if (namespaces.length === 0) return null;
-  if (source.snapshot)
-    return 'a snapshot replaces all data; omit namespaces, or get one collection back under a new name with restoreAs (--as)';
-  if (source.physical) return 'a physical backup can only be restored in full; omit namespaces';
-  // PBM does not replay the chunk metadata of selected collections.
-  if (time !== null && desired.sharded !== null)
-    return 'cannot be combined with pointInTime on a sharded cluster; clone the database to that time and copy the collections';
-  return namespaces.map((name) => namespaceProblem(name, namespaces)).find((text) => text !== null) ?? null;
-}
-
-function namespaceProblem(name: string, all: readonly string[]): string | null {
-  // PBM splits its list at commas and trims the names.
-  const [, db, collection] = /^([^.,*\s]+)\.(\*|[^,*\0]*[^,*\0\s])$/.exec(name) ?? [];
-  if (db === undefined || collection === undefined)
-    return `${JSON.stringify(name)} must be "db.collection" or "db.*", without commas`;
-  if (SYSTEM_DATABASES.has(db) || collection.startsWith('system.'))
-    return `${name} is a system namespace; only a full restore includes it`;
-  return collection !== '*' && all.includes(`${db}.*`)
-    ? `${name} is already part of ${db}.*; remove one of them`
-    : null;
-}
-
-/** Whether a restore of `selection` includes the namespace. An empty selection includes all. */
-export const selects = (selection: readonly string[], namespace: string): boolean =>
-  selection.length === 0 ||
-  selection.includes(namespace) ||
-  selection.includes(`${namespace.split('.')[0]}.*`);
-
-/** Target replica set name to source name, for those that differ. */
-export function replicaSetMapping(source: RestoreSource, desired: Desired): Readonly<Record<string, string>> {
-  const pairs = source.replicaSets.flatMap(({ name, shardIndex }) => {
-    const target = groupsOf(desired).find(
-      (group) => group.role !== 'router' && group.shardIndex === shardIndex,
-    );
-    return target === undefined || target.name === name ? [] : [[target.name, name]];
-  });
-  return Object.fromEntries(pairs);
 }

@@ -6,7 +6,7 @@ import { ENCRYPTION } from '../../../../model/mongodb/serverOptions.ts';
 import { type Loose, listAt, mapAt, valueAt } from '../../../../model/schema/paths.ts';
 import { cloneShape } from '../backup/catalog/selection.ts';
 import { lostEncryption, withEncryption, withFileLayout, withOptions } from '../backup/fileLayout.ts';
-import type { RestoreProblem } from './checks.ts';
+import type { RestoreProblem } from './types.ts';
 
 interface Source {
   readonly type: string | undefined;

@@ -3,7 +3,7 @@ import { SYSTEM_USERNAMES } from '../../../../model/kinds/user.ts';
 import { systemPrefix } from '../../core/activity/adoption.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { State } from '../../core/types.ts';
-import { formatTime, selects } from './checks.ts';
+import { formatTime, selects } from './source.ts';
 import type { AcceptedRestore } from './types.ts';
 
 type Request = Pick<AcceptedRestore, 'source' | 'time' | 'namespaces' | 'pauseExpiry' | 'undo'>;

@@ -9,16 +9,7 @@ import { UNCONFIRMED } from '../../core/limits.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { updateFacts, withStarted } from '../../core/prediction/model.ts';
 import { memberOf, pendingOf, withMember, withoutRetry } from '../../core/state.ts';
-import {
-  alwaysAllowed,
-  memberTarget,
-  NO_CONFLICTS,
-  NO_STATE_UPDATES,
-  noImpact,
-  notDisruptive,
-  type StepTable,
-  unchanged,
-} from '../../core/stepDefinition.ts';
+import { BACKGROUND_STEP, memberTarget, type StepTable } from '../../core/stepDefinition.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { unwantedDirectories } from './kept.ts';
@@ -141,13 +132,6 @@ export const withUsersReset = (state: State, replicaSet: string): State => ({
   replicaSets: state.replicaSets.map(({ reconfigured: _, ...set }) => set),
 });
 
-const COMMON = {
-  conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
-  ...NO_STATE_UPDATES,
-  describe: noImpact,
-};
-
 /** The config may differ from the goal, so no other step may use its version. */
 const withVersionReserved = (state: State, step: { readonly configVersion: number }): State => ({
   ...state,
@@ -158,7 +142,7 @@ export const DATA_STEPS: StepTable<DataStep> = {
   ...PREPARATION_STEPS,
   // The restore holds the member's lock, or the member runs on data that is no longer the database's.
   startMember: {
-    ...COMMON,
+    ...BACKGROUND_STEP,
     target: memberTarget,
     guard: guardMemberIdle,
     onIntent: withVersionReserved,
@@ -173,7 +157,7 @@ export const DATA_STEPS: StepTable<DataStep> = {
     },
   },
   stopMember: {
-    ...COMMON,
+    ...BACKGROUND_STEP,
     target: memberTarget,
     guard: (step, input) =>
       input.state.clusterAuth?.stopping === undefined
@@ -187,9 +171,8 @@ export const DATA_STEPS: StepTable<DataStep> = {
       updateFacts(model, member, () => ({ configVersion, process: { kind: 'absent' }, database: null })),
   },
   reopenSet: {
-    ...COMMON,
+    ...BACKGROUND_STEP,
     target: reopenTarget,
-    guard: alwaysAllowed,
     onSuccess: (state, { replicaSet, primary }) => {
       const others = (state.restore?.reopening ?? []).filter(({ name }) => name !== replicaSet);
       if (!primary) return withRestore(state, { reopening: [...others, { name: replicaSet, gone: [] }] });
@@ -198,10 +181,9 @@ export const DATA_STEPS: StepTable<DataStep> = {
         reopening: others.length === 0 ? undefined : others,
       });
     },
-    predict: unchanged,
   },
   setExpiry: {
-    ...COMMON,
+    ...BACKGROUND_STEP,
     target: memberTarget,
     guard: ({ expiry }, { state }) =>
       state.restore?.expiry?.at === expiry.at ? null : refuse('Stale', 'expiry was paused or resumed since'),
@@ -209,20 +191,17 @@ export const DATA_STEPS: StepTable<DataStep> = {
       updateFacts(model, member, () => ({ expiry: { ...expiry, applied: true } })),
   },
   recreateRestore: {
-    ...COMMON,
+    ...BACKGROUND_STEP,
     target: ({ name }) => name,
-    guard: alwaysAllowed,
     onSuccess: (state, { uid }) =>
       withKept(state, (kept) =>
         kept.uid === uid && kept.recovered ? { ...kept, recovered: 'recreated' } : kept,
       ),
-    predict: unchanged,
   },
   discardData: {
-    ...COMMON,
+    ...BACKGROUND_STEP,
     target: memberTarget,
     guard: (_, { state }) =>
       state.restore?.active === undefined ? null : refuse('Stale', 'a restore has begun'),
-    predict: unchanged,
   },
 };

@@ -44,7 +44,7 @@ function withInterrupted(state: State, interrupted: InterruptedRestore): State {
       namespaces: hold === undefined ? (restore?.namespaces ?? []) : [],
       ...(restore && { restore: restore.name }),
       ...(restore?.balancer && { balancer: restore.balancer }),
-      // PBM may still be replacing the data files.
+      // A physical restore may still be replacing the data files.
       ...(restore?.source?.physical && { physical: true }),
     },
   });
@@ -125,7 +125,7 @@ function hasRaisedTerm(input: PlannerInput, replicaSet: string): boolean {
 const wasBackedUp = (input: PlannerInput): boolean =>
   reportedJobs(input).some(({ backup }) => backup !== undefined);
 
-/** PBM's last restore job on the current data. */
+/** The last job that loaded a backup into the current data. */
 const lastLoad = (input: PlannerInput): BackupJobReport | undefined =>
   reportedJobs(input).findLast(({ id }) => id.startsWith('restoreData-'));
 
@@ -138,7 +138,7 @@ function isFinished(input: PlannerInput, { restore, isClone, generation }: Inter
   const load = lastLoad(input);
   if (load?.state !== 'succeeded') return false;
   if (restore !== undefined) return hasSwitched || (!restore.switches && load.id.includes(restore.uid));
-  // The routers stay down until the restore has continued after PBM's job.
+  // The routers stay down until the restore has continued after that job.
   return (hasSwitched || isClone) && (desired.sharded === null || workingRouter(all) !== null);
 }
 
@@ -148,7 +148,7 @@ function isUnchanged(input: PlannerInput, { restore, isClone, generation }: Inte
   const reportsAll = members.length > 0 && members.length === currentMembers(input).length;
   if (generationOf(input.state) !== generation || !reportsAll) return false;
   if (!isClone) return restore === undefined || restore.switches === true;
-  // PBM fills a new clone in its first directory, and only these jobs precede that.
+  // A logical or physical restore fills a new clone in its first directory, and only these jobs precede that.
   return (
     members.every(({ facts }) => facts?.data?.epoch === 0) &&
     reportedJobs(input).every(({ id }) => id.startsWith('stopPitr-') || id.startsWith('attachStorage-'))
@@ -183,7 +183,7 @@ function cleanUp(input: PlannerInput, restore: ActiveRestore, outcome: RestoreOu
 function unopenedSets(input: PlannerInput, interrupted: InterruptedRestore): RestoreState['reopening'] {
   const { restore, isClone, generation } = interrupted;
   const hasExistingData = generationOf(input.state) !== generation && runsOnExistingData(input);
-  // The cleanup of a known restore opens the data that PBM has loaded.
+  // The cleanup of a known restore opens the data that its job has loaded.
   const isLoaded = restore === undefined && !hasExistingData && input.desired.sharded === null;
   if (wasBackedUp(input) || !(hasExistingData || isLoaded)) return undefined;
   const sets = input.state.replicaSets
@@ -224,7 +224,7 @@ export function resolveInterrupted(input: PlannerInput): State {
 /** AcceptDataLoss, while the outcome of a restore is unknown. */
 export const ACCEPT_INTERRUPTED: OperationRule = {
   refuse: () => null,
-  waitFor: (input) => (lastLoad(input)?.state === 'running' ? 'PBM is still restoring the data' : null),
+  waitFor: (input) => (lastLoad(input)?.state === 'running' ? 'a job is still restoring the data' : null),
   begin: ({ state }) => {
     const { interrupted } = state.restore ?? {};
     return {

@@ -14,7 +14,7 @@ import { sourceOf } from './source.ts';
 import { keptBy, withKept, withRestore } from './state.ts';
 import type { ActiveRestore, KeptData, KeptDirectories } from './types.ts';
 
-/** PBM's restores roll back with PBM. */
+/** A rollback uses the method of its restore, so only a snapshot's safety backup can be a snapshot. */
 export const safetyType = (
   input: Pick<PlannerInput, 'desired'>,
   { source }: Pick<ActiveRestore, 'source'>,
@@ -139,4 +139,12 @@ export function unwantedDirectories(input: PlannerInput, view: MemberView): read
       keepAllUntil <= input.now
     );
   });
+}
+
+export const NO_POLICY = 'a safety backup needs spec.backup';
+
+/** A restore in place waits for a primary in any case. */
+export function whyNoBackup(input: PlannerInput, switches: boolean): string | null {
+  if (damageOf(input.state) !== undefined) return 'no safety backup is taken after a failed restore';
+  return switches && !hasPrimaries(input) && !awaitsResume(input) ? 'a safety backup needs a primary' : null;
 }

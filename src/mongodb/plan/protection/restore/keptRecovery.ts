@@ -7,8 +7,8 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { formatTime } from './checks.ts';
 import { keptMember } from './members.ts';
+import { formatTime } from './source.ts';
 import { keptBy, withKept, withRestore } from './state.ts';
 import type { DataStep, KeptData } from './types.ts';
 

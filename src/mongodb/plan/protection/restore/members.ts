@@ -15,7 +15,6 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import { configRow, isRouter, memberHost, wantedMember } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { wantedConfig } from './settings.ts';
 import { keptBy, keptFor, withActive, withRestore } from './state.ts';
 import type { ActiveRestore, KeptDirectories } from './types.ts';
 
@@ -117,7 +116,7 @@ export function switchPending(input: PlannerInput, restore: ActiveRestore): stri
   return late === undefined ? null : notStarted(input, late);
 }
 
-/** Waiting is pointless, because the PBM job or a whole replica set is on hosts that were declared lost. */
+/** Waiting is pointless, because the stage's job or a whole replica set is on hosts that were declared lost. */
 export function awaitsLostHosts(input: PlannerInput, restore: ActiveRestore): boolean {
   const { members, replicaSets } = input.state;
   if (!restore.touched || (restore.stage === 'switchBack' && stillStarting(input, restore) !== undefined))
@@ -192,26 +191,7 @@ export function withoutFailedMembers(input: PlannerInput, restore: ActiveRestore
   return withRestore(withActive(input.state, { leftOut, warnings }), { reopening });
 }
 
-/** The member that initiates a replica set. */
-export function founderOf(input: PlannerInput, restore: ActiveRestore, set: string): MemberView | null {
-  const members = participants(input, restore).filter(({ member }) => member.replicaSet === set);
-  return (
-    members.find(({ member }) => wantedMember(input.state, input.desired, member)?.priority) ??
-    members[0] ??
-    null
-  );
-}
-
 const ELECTABLE = { votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} } as const;
-
-/** A priority takeover would fail PBM's restore, so the electable members are equal. */
-export const foundingConfig = (input: PlannerInput, restore: ActiveRestore, set: string): ReplSetConfig =>
-  newConfig(
-    input,
-    participants(input, restore).flatMap(({ member }) => (member.replicaSet === set ? member : [])),
-    wantedConfig(input, restore, set),
-    { seeded: false },
-  );
 
 /** Entries without votes for the other members of a replica set, whose tags its write concern modes may need. */
 export const absentRows = (

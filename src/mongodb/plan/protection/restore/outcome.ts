@@ -1,13 +1,14 @@
 /** State updates for the result of a restore: holds, the kept data's expiry, and the release of the locks. */
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { parseDirectory } from '../../core/backupDirectory.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { withNewHistory } from '../backup/catalog/histories.ts';
-import { describeSource, formatTime, selects } from './checks.ts';
 import { contentNotes } from './contents.ts';
+import { describeSource, formatTime, selects } from './source.ts';
 import { keptBy, keptFor, withActive, withExpiry, withRestore } from './state.ts';
 import type {
   ActiveRestore,
@@ -142,7 +143,7 @@ function withHistory(state: State, { source, namespaces, undo }: ActiveRestore, 
 }
 
 export function finish(before: State, restore: ActiveRestore, outcome: RestoreOutcome): State {
-  const { uid, startedAt, pbmName, touched, unverified, keepForMillis = 0 } = restore;
+  const { uid, startedAt, touched, unverified, keepForMillis = 0 } = restore;
   const succeeded = outcome.state === 'Succeeded';
   const state = succeeded ? withHistory(before, restore, outcome.at) : before;
   const until = Math.ceil((outcome.at + keepForMillis) / SECOND) * SECOND;
@@ -189,6 +190,6 @@ export function finish(before: State, restore: ActiveRestore, outcome: RestoreOu
     ...outcome,
     ...(unverified !== undefined && { state: 'Failed', cause: UNKNOWN }),
     message: [[summary, ...notes].join('; '), ...(restore.warnings ?? [])].join('; warning: '),
-    ...(pbmName === undefined ? {} : { pbmName }),
+    ...withStoredName(storedNameOf(restore)),
   });
 }

@@ -18,11 +18,11 @@ import { planDeploy, planProvisioning } from '../../lifecycle/provisioning/infra
 import { planOwnership } from '../../lifecycle/provisioning/ownership.ts';
 import { planBackupGoals } from '../backup/goals.ts';
 import { acceptRestore } from './accept.ts';
-import { describeSource } from './checks.ts';
 import { isUnreachable } from './members.ts';
 import { isPast } from './procedures.ts';
 import { queuedRestores, restoreObstacle } from './queue.ts';
 import { preparationProgress } from './snapshots/preparation.ts';
+import { describeSource } from './source.ts';
 import { openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import type { ActiveRestore, RestoreHold, StageStep, StageStepKind } from './types.ts';
 
@@ -32,7 +32,7 @@ export const planActiveRestore: Planner = (input) => {
   const hold = restore?.exclusive ? undefined : holdOf(input);
   const block =
     hold === undefined ? null : blocked(hold.reason, 'person', hold.message, ...holdAdvice(input));
-  if (restore === undefined) return block && verdict([block, ...pbmGoals(input)], false);
+  if (restore === undefined) return block && verdict([block, ...backupGoals(input)], false);
   const detail = `restore ${restore.name}: ${describeProgress(input, restore)}`;
   const kind = restore.stage as StageStepKind;
   const steps = openTasks(input, restore).flatMap(({ target, via }) =>
@@ -43,12 +43,12 @@ export const planActiveRestore: Planner = (input) => {
   const retries = input.state.retries.filter((r) => r.action === kind && r.nextTryAt > input.now);
   const until = Math.min(soon(input), ...retries.map((r) => r.nextTryAt));
   const own = steps.length > 0 ? act('Restoring', steps, detail) : wait('RestoreInProgress', until, detail);
-  const usesPbm = isPast(restore, restore.switches ? 'initiateSets' : 'verifySafetyBackup');
+  const loadsData = isPast(restore, restore.switches ? 'initiateSets' : 'verifySafetyBackup');
   return verdict(
     [
       block,
       own,
-      ...(usesPbm || restore.stage === 'saveArchive' ? pbmGoals(input) : []),
+      ...(loadsData || restore.stage === 'saveArchive' ? backupGoals(input) : []),
       ...runtimes(input, restore),
     ],
     restore.exclusive,
@@ -69,8 +69,8 @@ function holdAdvice({ state }: PlannerInput): Block['advice'] {
       ];
 }
 
-/** With its old settings, PBM on kept directories would append to the saved oplog of other data. */
-const pbmGoals = (input: PlannerInput): readonly Decision[] =>
+/** With the old settings in kept directories, a method would append to the saved oplog of other data. */
+const backupGoals = (input: PlannerInput): readonly Decision[] =>
   restoreStopsBackups(input.state) && input.state.restore?.reopening === undefined
     ? (planBackupGoals(input)?.decisions ?? [])
     : [];

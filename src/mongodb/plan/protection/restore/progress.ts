@@ -1,28 +1,29 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
 
 import { formatDuration, type Millis } from '../../../../base/units.ts';
+import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
-import { type MemberView, views } from '../../core/interpret.ts';
+import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { withViews } from '../../core/planner.ts';
 import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { backupLeader } from '../backup/agents.ts';
 import { resolveInterrupted } from './interrupted.ts';
-import { confirmKeptData, expireKeptData, safetySource, withKeptData } from './kept.ts';
+import { confirmKeptData, expireKeptData, safetySource } from './kept.ts';
 import { linkRestores } from './keptRecovery.ts';
 import {
   absenceNotes,
   awaitsLostHosts,
-  hasStarted,
   membersAreWorking,
   openingFailure,
-  participants,
   unopenedSet,
   withoutFailedMembers,
 } from './members.ts';
+import { wantsCheck } from './method.ts';
 import { switchMissedMembers } from './missedSwitch.ts';
 import {
   CLEANUP_LIMIT,
@@ -35,40 +36,26 @@ import {
 } from './outcome.ts';
 import {
   followsOutcome,
-  hasDataFiles,
   includesStage,
   isPast,
   type PlannedStage,
   remainingStages,
   stagesOf,
   unsavedOplogWarning,
-  wantsCheck,
 } from './procedures.ts';
 import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
-import { keptBalancer, keptSettings, settingsNotes } from './settings.ts';
-import {
-  preparationFailure,
-  preparationOf,
-  preparationPending,
-  preparationWarnings,
-  startPreparation,
-  unfinishedIndexesOf,
-} from './snapshots/preparation.ts';
+import { keptBalancer, settingsNotes } from './settings.ts';
+import { preparationFailure, preparationOf, preparationPending } from './snapshots/preparation.ts';
+import { hasDataFiles } from './source.ts';
 import { isCheckRunning, jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
-import { keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
-import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
+import { keptBy, recoveryUserOf, withActive, withRestore } from './state.ts';
+import { adoptNewerData, forgetLostVolumes } from './switch.ts';
 import { trackExpiry } from './ttlExpiry.ts';
 import type { ActiveRestore, RestoreFailure, RestoreOutcome, RestoreStage } from './types.ts';
 import { unprotectedWarning } from './unprotected.ts';
 
 export function trackRestores(before: State, desired: Desired, observed: Observed, now: Millis): State {
-  const inputOf = (state: State): PlannerInput => ({
-    state,
-    desired,
-    observed,
-    now,
-    all: views(state, observed),
-  });
+  const inputOf = (state: State): PlannerInput => withViews({ state, desired, observed, now });
   let next = trackExpiry(inputOf(adoptNewerData(inputOf(before))));
   if (next.restore === undefined && observed.restores === undefined && !desired.clone) return next;
   next = markClone(forgetReported(next, observed), desired);
@@ -150,7 +137,7 @@ const jobOn = ({ member }: MemberView, accepted: boolean): ActiveRestore['job'] 
   accepted,
 });
 
-/** If the store was rolled back to a copy, PBM may have run this restore already. The data must not be dropped again. */
+/** If the store was rolled back to a copy, the job of this restore may have run already. The data must not be dropped again. */
 function adoptStartedJob(input: PlannerInput, restore: ActiveRestore): State | null {
   if (
     restore.stage === 'restoreData'
@@ -179,15 +166,15 @@ function followDrop(state: State, { stage, left }: ActiveRestore): State | null 
 }
 
 function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
-  const { job, waitingSince, pbmName } = restore;
+  const { job, waitingSince } = restore;
   if (job === null) {
     const leader = backupLeader(input);
     return leader === null ? null : withActive(input.state, { job: jobOn(leader, false) });
   }
   const report = reportedJob(input, restore);
   if (report === undefined) return null;
-  if (report.name !== undefined && report.name !== pbmName && restore.failure === undefined)
-    return withActive(input.state, { pbmName: report.name });
+  if (report.name !== undefined && report.name !== storedNameOf(restore) && restore.failure === undefined)
+    return withActive(input.state, withStoredName(report.name));
   if (report.state !== 'running') return endJob(input, restore, report);
   return job.accepted && waitingSince === null
     ? null
@@ -199,7 +186,7 @@ const endJob = (input: PlannerInput, restore: ActiveRestore, report: BackupJobRe
     ? nextStage(input, report.settings ? { ...restore, clusterSettings: report.settings } : restore)
     : fail(input, restore, jobFailure(restore, report), report.state === 'unknown');
 
-/** The other jobs only prepare PBM. */
+/** The other jobs read no backup. */
 const jobFailure = ({ stage }: ActiveRestore, report: BackupJobReport): RestoreFailure => ({
   message: report.message,
   ...(stage === 'restoreData' && { cause: report.cause ?? UNKNOWN }),
@@ -226,7 +213,7 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
   const lost = awaitsLostHosts(input, restore);
   const overdue = now - waitingSince >= limit || lost;
   if (outcome === undefined) {
-    // A difference in the result may come from the backup, but also from the versions of MongoDB and PBM.
+    // A difference in the result may come from the backup, but also from the versions of the programs that restored it.
     if (refused)
       return fail(
         input,
@@ -275,15 +262,17 @@ function fail(
   const firstCause = failure === undefined ? cause : failure.cause;
   const own: RestoreOutcome = {
     state: unknown ? 'Unknown' : 'Failed',
-    message: unknown ? `lost track of PBM: ${message}` : problem,
+    message: unknown ? `lost track of ${STAGES[stage].job}: ${message}` : problem,
     ...(firstCause && { cause: firstCause }),
     at: input.now,
   };
   const rollingBack = touched && failure === undefined ? rollBack(input, restore, own) : null;
   if (rollingBack !== null) return rollingBack;
   const causes = failure === undefined ? own.message : `${failure.message}; the rollback ${own.message}`;
-  const stillRunning =
-    failure?.state === 'Unknown' && !isPast(restore, 'stopPbmAgents') && !isPast(restore, 'initiateSets');
+  const hasEndedJobs = stagesOf(restore).some(
+    (each) => STAGES[each.stage].endsEarlierJobs && isPast(restore, each.stage),
+  );
+  const stillRunning = failure?.state === 'Unknown' && !hasEndedJobs;
   const outcome: RestoreOutcome = {
     ...own,
     ...(stillRunning ? { state: 'Unknown' } : {}),
@@ -364,7 +353,7 @@ function nextStage(
   if (restore.stage === 'createRecoveryUser' && section === 'load')
     state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });
   if (section === 'cleanup' && stage !== 'revokeAccess') state = endExclusion(state);
-  return enter({ ...input, state }, restore, stage);
+  return STAGES[stage].enter?.({ ...input, state }, restore) ?? state;
 }
 
 /** How the restored data differs from the backup, and whether it went unchecked. */
@@ -377,48 +366,4 @@ function resultNotes(input: PlannerInput, restore: ActiveRestore): readonly stri
   const unchecked = wantsCheck(restore) && stage !== 'checkResult' && unverified === undefined;
   const why = "an agent needs an upgrade to restore the backup's settings and to check the result";
   return [...absent, ...settingsNotes(input, restore), ...(unchecked ? [why] : [])];
-}
-
-/** The state update with which a stage begins. */
-function enter(input: PlannerInput, restore: ActiveRestore, stage: RestoreStage): State {
-  const { state } = input;
-  switch (stage) {
-    case 'takeSafetyBackup':
-      return withKeptData(input, restore, { backup: safetyBackupOf(restore) });
-    case 'switchData':
-    case 'switchBack':
-      return switchData(input, restore);
-    case 'loadSnapshot': {
-      const started = participants(input, restore).filter((view) => hasStarted(input, view));
-      return startPreparation(input, restore, started);
-    }
-    case 'openSnapshot': {
-      const preparation = preparationOf(state, restore.uid);
-      const found = preparation === undefined ? [] : preparationWarnings(input, preparation);
-      const warnings = [...(state.restore?.active?.warnings ?? []), ...found];
-      const unfinishedIndexes = preparation === undefined ? [] : unfinishedIndexesOf(input, preparation);
-      return withActive(switchData(input, restore, preparation), {
-        warnings,
-        ...(unfinishedIndexes.length > 0 && { unfinishedIndexes }),
-      });
-    }
-    case 'initiateSets': {
-      const late = participants(input, restore).filter((view) => !hasStarted(input, view));
-      return withActive(state, { leftOut: late.map(({ member }) => member.name) });
-    }
-    // A restore in place makes its first change in one of these.
-    case 'suspendUsers':
-    case 'restoreData':
-      return restore.touched || awaitsClone(state) ? state : withActive(state, keptSettings(input, restore));
-    case 'stopRouters':
-      return withActive({ ...state, configVersion: state.configVersion + 1 }, { routersStopped: true });
-    // Writes are blocked, so applications can at most read.
-    case 'restoreSettings':
-    case 'checkResult':
-      return withRoutersStarted(state);
-    case 'releaseRecoveryUser':
-      return withRestore(state, { recoveryUser: undefined });
-    default:
-      return state;
-  }
 }

@@ -131,7 +131,7 @@ export function waitReason(input: PlannerInput, request: RestoreRequest): string
   return accepted.ok ? restoreObstacle(input, accepted.value) : (accepted.error[0]?.message ?? null);
 }
 
-/** A PBM job cannot finish without a primary or without its agent, and takes minutes to time out. */
+/** A backup job cannot finish without a primary or without its agent, and takes minutes to time out. */
 export function abandonBackup(input: PlannerInput): State {
   const { state, now } = input;
   const [request] = queuedRestores(input);

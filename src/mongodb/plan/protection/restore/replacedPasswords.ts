@@ -6,21 +6,20 @@ import { dataAccessUsers } from '../../changes/users/dataAccess.ts';
 import { systemPrefix } from '../../core/activity/adoption.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { returnTarget } from './members.ts';
-import { hasDataFiles } from './procedures.ts';
-import { restoredUntil } from './source.ts';
+import { filesNameOf, hasDataFiles, restoredUntil } from './source.ts';
 import { keptFor } from './state.ts';
 import type { ActiveRestore } from './types.ts';
 
-/** The earliest time whose users the members would serve. PBM names a logical backup after its start. */
+/** The earliest time whose users the members would serve. A logical backup is named after its start. */
 function timeOfUsers({ state, desired }: PlannerInput, restore: ActiveRestore): Millis {
   const { source, time, undo } = restore;
   if (source === null) return keptFor(state, undo)?.at ?? 0;
   if (source.database !== desired.name || source.namespace !== desired.namespace) return 0;
-  return hasDataFiles(restore) ? restoredUntil(source, time) : Date.parse(source.pbmName) || 0;
+  return hasDataFiles(restore) ? restoredUntil(source, time) : Date.parse(filesNameOf(source)) || 0;
 }
 
 function systemUsers({ state }: PlannerInput, restore: ActiveRestore, time: Millis): readonly string[] {
-  // Without a recovery user, PBM logs in as `backup`, and leaves that user as it is.
+  // Without a recovery user, a logical restore logs in as `backup`, and leaves that user as it is.
   const isSpared = restore.source !== null && !hasDataFiles(restore) && restore.time === null;
   return Object.entries(state.passwordsRotatedAt ?? {})
     .filter(([user, at]) => at > time && !(isSpared && user === 'backup'))

@@ -5,8 +5,9 @@
  */
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { formatConfigHash, parseConfigHash } from '../../core/configHash.ts';
-import { hasEnded, hasUnacknowledgedConfig, type MemberView, views } from '../../core/interpret.ts';
+import { hasEnded, hasUnacknowledgedConfig, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { withViews } from '../../core/planner.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { isUnreachable } from './members.ts';
 
@@ -42,7 +43,7 @@ const hasStopped = (state: State, view: MemberView): boolean =>
 export function trackStops(state: State, desired: Desired, observed: Observed, now: Millis): State {
   if (state.clusterAuth?.stopping === undefined) return state;
   const { stopping, ...clusterAuth } = state.clusterAuth;
-  const input = { state, desired, observed, now, all: views(state, observed) };
+  const input = withViews({ state, desired, observed, now });
   const absent = input.all.some((view) => !hasStopped(state, view) && isUnreachable(input, view));
   if (absent || state.retired?.length) return withKeyfileOnly(state);
   if (input.all.every((view) => !mayRun(view) || hasStopped(state, view))) return { ...state, clusterAuth };

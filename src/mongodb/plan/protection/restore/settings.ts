@@ -22,7 +22,7 @@ import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { type Group, groupsOf, memberHost, wantedMember } from '../../core/topology.ts';
 import type { DesiredMember } from '../../core/types.ts';
-import { replicaSetMapping } from './checks.ts';
+import { replicaSetMapping } from './source.ts';
 import type { ActiveRestore, BalancerSetting, RestoreSource } from './types.ts';
 
 export type SettingsInput = Pick<PlannerInput, 'state' | 'desired' | 'all'>;
@@ -123,7 +123,7 @@ function sourceSettings({ desired }: SettingsInput, { source, clusterSettings }:
   );
 }
 
-/** A restore with PBM keeps the default concerns that an existing database has set. */
+/** A logical or physical restore keeps the default concerns that an existing database has set. */
 function keptConcerns(input: SettingsInput, request: Request): ClusterSettings {
   const concerns = keptSettings(input, request).defaultConcerns;
   if (request.source?.snapshot !== undefined || awaitsClone(input.state)) return {};
@@ -264,7 +264,7 @@ export function savedBalancer(
   return { enabled, ...(autoMerge !== undefined && { autoMerge }) };
 }
 
-/** The state that the balancer gets after a snapshot, whose data may be from a moment at which Belay or PBM had stopped it. */
+/** The state that the balancer gets after a snapshot, whose data may be from a moment at which a rollout or a backup had stopped it. */
 export function keptBalancer(input: PlannerInput, request: Pick<Request, 'source'>): BalancerSetting {
   const saved = savedBalancer(input, request);
   if (saved !== undefined) return saved;

@@ -1,13 +1,19 @@
+/** The backup that a restore reads, and the part of it that the restore selects. */
 import { belay } from '../../../../base/commandLine.ts';
 import type { RestorePoint } from '../../../../base/oplogPosition.ts';
+import { formatPoint } from '../../../../base/oplogPosition.ts';
 import { periodAround } from '../../../../base/uncertainTimes.ts';
 import type { Bytes, Millis } from '../../../../base/units.ts';
+import { SECOND } from '../../../../base/units.ts';
+import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { ComponentKey } from '../../core/topology.ts';
+import { groupsOf } from '../../core/topology.ts';
+import type { Desired } from '../../core/types.ts';
 import { endPointOf, startPointOf, uncertainPeriodsOf } from '../backup/catalog/restorePoints.ts';
 import type { BackupRequest } from '../backup/types.ts';
-import type { RestoreRequest, RestoreSource } from './types.ts';
+import type { ActiveRestore, RestoreRequest, RestoreSource } from './types.ts';
 
 export type SourceSet = RestoreSource['replicaSets'][number];
 
@@ -60,12 +66,13 @@ export function sourceOf(
     return {
       unavailable: `${title} is ${status.state ?? 'Waiting'}; only a backup in state Succeeded can be restored`,
     };
-  const { source, storage, prefix, pbmName, restoreTo, restorableUntil, snapshot } = status;
+  const { source, storage, prefix, restoreTo, restorableUntil, snapshot } = status;
+  const storedName = storedNameOf(status);
   if (
     !source ||
     !storage ||
     prefix === undefined ||
-    !pbmName ||
+    !storedName ||
     !restoreTo ||
     (backup.spec.type === 'snapshot' && !snapshot)
   )
@@ -77,7 +84,7 @@ export function sourceOf(
   return {
     namespace,
     name,
-    pbmName,
+    ...withStoredName(storedName),
     physical: backup.spec.type === 'physical',
     ...(snapshot && { snapshot: { id: snapshot.id, filesBytes: snapshot.restoredBytes } }),
     ...(status.continuous && { continuous: true }),
@@ -111,3 +118,40 @@ export const cloneRestoreName = ({
   readonly name: string;
   readonly uid?: string | undefined;
 }): string => `${name}-clone-${uid.slice(0, 8)}`;
+
+export const formatTime = (time: Millis): string => new Date(time).toISOString().replace('.000Z', 'Z');
+
+export function describeSource(
+  source: RestoreSource,
+  { time, increment }: Pick<RestoreRequest, 'time' | 'increment'>,
+): string {
+  const backup = `backup ${source.name} of ${source.database}`;
+  if (time === null) return `${backup} as of ${formatTime(source.restoreTo)}`;
+  return increment !== undefined && periodAround(source.uncertain ?? [], time)
+    ? `${backup} before position ${time / SECOND}:${increment}`
+    : `${backup} as of ${formatPoint({ time, increment })}`;
+}
+
+/** Whether a restore of `selection` includes the namespace. An empty selection includes all. */
+export const selects = (selection: readonly string[], namespace: string): boolean =>
+  selection.length === 0 ||
+  selection.includes(namespace) ||
+  selection.includes(`${namespace.split('.')[0]}.*`);
+
+/** Target replica set name to source name, for those that differ. */
+export function replicaSetMapping(source: RestoreSource, desired: Desired): Readonly<Record<string, string>> {
+  const pairs = source.replicaSets.flatMap(({ name, shardIndex }) => {
+    const target = groupsOf(desired).find(
+      (group) => group.role !== 'router' && group.shardIndex === shardIndex,
+    );
+    return target === undefined || target.name === name ? [] : [[target.name, name]];
+  });
+  return Object.fromEntries(pairs);
+}
+
+/** The backup is a copy of the data files. They have the cluster's settings and unfinished migrations, and no write block. */
+export const hasDataFiles = ({ source }: ActiveRestore): boolean =>
+  source?.snapshot !== undefined || source?.physical === true;
+
+/** The name of the backup's files on its storage. */
+export const filesNameOf = (source: RestoreSource): string => storedNameOf(source) ?? '';

@@ -2,13 +2,13 @@
 
 import { withoutUndo } from '../../../../model/display/undo.ts';
 import type { Restore } from '../../../../model/kinds/backup.ts';
+import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { Phase } from '../../../../model/schema/meta.ts';
 import { UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
-import { formatTime } from './checks.ts';
 import { CLEANUP_LIMIT, describeUndo } from './outcome.ts';
 import { describeProgress, holdOf } from './planner.ts';
 import { queuedRestores, waitReason } from './queue.ts';
@@ -18,6 +18,7 @@ import {
   preparationOf,
   preparationProgress,
 } from './snapshots/preparation.ts';
+import { formatTime } from './source.ts';
 import { keptBy } from './state.ts';
 import type { ActiveRestore, EndedRestore, KeptData } from './types.ts';
 
@@ -34,8 +35,9 @@ const PHASES = {
 export function statusOf(
   state: keyof typeof PHASES,
   message: string,
-  { startedAt, pbmName, at, rolledBack, outageMillis, cause = UNRELATED }: Partial<EndedRestore>,
+  restore: Partial<EndedRestore>,
 ): Status {
+  const { startedAt, at, rolledBack, outageMillis, cause = UNRELATED } = restore;
   return {
     state,
     phase: PHASES[state],
@@ -44,7 +46,7 @@ export function statusOf(
     warnings: [],
     ...(state === 'Failed' && { cause }),
     ...(rolledBack ? { rolledBack } : {}),
-    ...(pbmName === undefined ? {} : { pbmName }),
+    ...withStoredName(storedNameOf(restore)),
     ...(startedAt === undefined ? {} : { startedAt: formatTime(startedAt) }),
     ...(outageMillis === undefined ? {} : { outageMillis }),
     ...(at === undefined ? {} : { finishedAt: formatTime(at) }),

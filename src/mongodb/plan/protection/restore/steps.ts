@@ -2,18 +2,15 @@ import { DAY, type Millis } from '../../../../base/units.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
-import { views } from '../../core/interpret.ts';
+import { withViews } from '../../core/planner.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import {
-  alwaysAllowed,
+  BACKGROUND_STEP,
   clusterTarget,
   NO_CONFLICTS,
   NO_STATE_UPDATES,
-  noImpact,
-  notDisruptive,
   type StepDefinition,
   type StepTable,
-  unchanged,
 } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
 import { DATA_STEPS, withUsersReset } from './dataSteps.ts';
@@ -44,23 +41,19 @@ const touch = (state: State): State => withActive(state, { touched: true });
 
 const block = (state: State): State => withActive(state, { blocked: true });
 
+/** It is not disruptive itself, because `beginRestore` has acquired the locks. */
 const TASK: StepDefinition<StageStep> = {
+  ...BACKGROUND_STEP,
   target: (step) => step.target,
   guard: (step, input) => {
     const restore = input.state.restore?.active;
-    const plannerInput = { ...input, all: views(input.state, input.observed) };
+    const plannerInput = withViews(input);
     const current = restore?.uid === step.restore && restore.stage === step.kind;
     return current && openTasks(plannerInput, restore).some(({ via }) => via?.member.name === step.via)
       ? null
       : refuse('Stale', `${step.via} can no longer run this step`);
   },
-  conflicts: NO_CONFLICTS,
-  // beginRestore has acquired the locks.
-  disruptions: notDisruptive,
-  ...NO_STATE_UPDATES,
   onSuccess: complete,
-  predict: unchanged,
-  describe: noImpact,
 };
 
 /** Its result is added to the active restore. */
@@ -90,19 +83,15 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
   ...DATA_STEPS,
   ...TERM_STEPS,
   queueClone: {
+    ...BACKGROUND_STEP,
     target: clusterTarget,
-    guard: alwaysAllowed,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state) => withRestore(state, { initialRestore: 'queued' }),
     predict: (model) => ({ ...model, state: previewRestored(model.state) }),
-    describe: noImpact,
   },
   beginRestore: {
     target: clusterTarget,
     guard: ({ request }, input) => {
-      const obstacle = restoreObstacle({ ...input, all: views(input.state, input.observed) }, request);
+      const obstacle = restoreObstacle(withViews(input), request);
       return obstacle === null ? null : refuse('OperationPending', obstacle);
     },
     conflicts: { ...NO_CONFLICTS, locksHeld: restoringMembers },

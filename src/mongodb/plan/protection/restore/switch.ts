@@ -1,7 +1,6 @@
 /**
  * Switches the whole database to another data generation, in one state update. Each generation has its own keyfile,
- * so a member that missed the switch cannot replicate with the others; for X.509, see `separation.ts`. Nothing here
- * depends on PBM.
+ * so a member that missed the switch cannot replicate with the others; for X.509, see `separation.ts`.
  */
 
 import { DAY } from '../../../../base/units.ts';

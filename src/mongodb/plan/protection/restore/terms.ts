@@ -18,18 +18,12 @@ import { guardPrimary } from '../../core/guard.ts';
 import { primaryOf, views } from '../../core/interpret.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
-import type { Model } from '../../core/prediction/model.ts';
 import { retryOf, withoutRetry } from '../../core/state.ts';
 import {
-  alwaysAllowed,
+  BACKGROUND_STEP,
   clusterTarget,
-  NO_CONFLICTS,
-  NO_STATE_UPDATES,
-  noImpact,
-  notDisruptive,
   replicaSetTarget,
   type StepTable,
-  unchanged,
 } from '../../core/stepDefinition.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import type { TermStep } from './types.ts';
@@ -147,23 +141,14 @@ export const planTerms: Planner = (input) => {
   return verdict(decisions, false);
 };
 
-const COMMON = {
-  conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
-  ...NO_STATE_UPDATES,
-  predict: unchanged<Model>,
-  describe: noImpact,
-};
-
 export const TERM_STEPS: StepTable<TermStep> = {
   findEarlierTerm: {
-    ...COMMON,
+    ...BACKGROUND_STEP,
     target: clusterTarget,
-    guard: alwaysAllowed,
     onSuccess: (state, _, { term = 0 }, { now }) => withSearchResult(state, term, now),
   },
   raiseTerm: {
-    ...COMMON,
+    ...BACKGROUND_STEP,
     target: replicaSetTarget,
     guard: guardPrimary,
     onSuccess: (state, { replicaSet }) => withoutRaise(state, replicaSet),

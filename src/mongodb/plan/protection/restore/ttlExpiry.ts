@@ -7,9 +7,8 @@ import type { OperationRule } from '../../core/operations/rule.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
 import type { State } from '../../core/types.ts';
-import type { RestoreProblem } from './checks.ts';
 import { withExpiry, withRestore } from './state.ts';
-import type { RestoreRequest } from './types.ts';
+import type { RestoreProblem, RestoreRequest } from './types.ts';
 
 type Input = Pick<PlannerInput, 'state' | 'desired' | 'all'>;
 

@@ -4,6 +4,7 @@ import type { RestorePoint } from '../../../../base/oplogPosition.ts';
 import type { Period } from '../../../../base/uncertainTimes.ts';
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { DataSource } from '../../../../model/index.ts';
+import type { StoredName } from '../../../../model/kinds/backup.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
@@ -12,12 +13,13 @@ import type { IndexName } from '../../../../protocol/recovery.ts';
 import type { AppliedUser } from '../../changes/users/types.ts';
 import type { JobRecord } from '../../core/jobRecord.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
+import type { PbmStage, PbmWaitStage } from './pbm/types.ts';
 
 /** The provenance of a finished Backup. It does not depend on the source database, which may be gone. */
-export interface RestoreSource {
+export interface RestoreSource extends StoredName {
   readonly namespace: string;
   readonly name: string;
-  readonly pbmName: string;
+
   readonly physical: boolean;
   /** restic's id of a snapshot, and the size of its files. */
   readonly snapshot?: { readonly id: string; readonly filesBytes: Bytes };
@@ -76,8 +78,8 @@ export interface RestoreRequest {
   readonly startWithinMillis?: Millis;
 }
 
-/** All are absent in a restore that Belay 0.2.0 began, which runs in place and keeps nothing. */
-export interface RestoreMethod {
+/** How a restore replaces the data, and keeps the previous data. All fields are absent in a restore that Belay 0.2.0 began, which runs in place and keeps nothing. */
+export interface RestoreStrategy {
   /** The members switch to other data directories. */
   readonly switches?: boolean;
   readonly keeps?: 'directories' | 'backup' | 'nothing';
@@ -95,7 +97,7 @@ export interface RestoreMethod {
 }
 
 /** A request that can begin. Without a source, it returns to directories that were set aside. */
-export interface AcceptedRestore extends RestoreRequest, RestoreMethod {
+export interface AcceptedRestore extends RestoreRequest, RestoreStrategy {
   readonly source: RestoreSource | null;
 }
 
@@ -180,45 +182,35 @@ export interface KeptData extends Pick<RestoreRequest, 'uid' | 'name' | 'namespa
   readonly expired?: true;
 }
 
+export interface RestoreProblem {
+  readonly field:
+    | 'undo'
+    | 'previousData'
+    | 'pauseExpiry'
+    | 'backup'
+    | 'pointInTime'
+    | 'oplogPosition'
+    | 'namespaces';
+  readonly message: string;
+}
+
 export type RestoreStage =
-  | 'verifyBackup'
+  | PbmStage
   | 'freezeWrites'
   | 'takeSafetyBackup'
   | 'verifySafetyBackup'
   | 'saveArchive'
-  | 'saveOplog'
   | 'switchData'
   | 'loadSnapshot'
   | 'openSnapshot'
   | 'switchBack'
-  | 'initiateSets'
-  | 'stopPbmAgents'
-  | 'createUsers'
-  | 'announceConfigPrimary'
-  | 'addShards'
-  | 'createRecoveryUser'
-  | 'startPbmAgents'
-  | 'stopPitr'
-  | 'attachStorage'
-  | 'suspendUsers'
-  | 'blockWrites'
-  | 'dropData'
   | 'stopRouters'
-  | 'dropShardData'
-  | 'restoreData'
-  | 'resetUsers'
-  | 'announcePrimary'
   | 'restoreSettings'
   | 'dropIndexes'
   | 'checkResult'
-  | 'revokeAccess'
   | 'unblockWrites'
-  | 'detachStorage'
   | 'resumeBalancer'
-  | 'releaseRecoveryUser'
-  | 'dropRecoveryUser'
-  | 'reapplyUsers'
-  | 'setDefaultConcerns';
+  | 'reapplyUsers';
 
 export interface BalancerSetting {
   readonly enabled: boolean;
@@ -239,7 +231,7 @@ export interface RestoreOutcome extends RestoreFailure {
 }
 
 /** The request is copied when the restore begins, so deleting an object cannot change it. */
-export interface ActiveRestore extends AcceptedRestore {
+export interface ActiveRestore extends AcceptedRestore, StoredName {
   readonly startedAt: Millis;
   /** The start of the first stage that affects clients. */
   readonly outageSince?: Millis;
@@ -252,7 +244,7 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly restarts?: number | undefined;
   /** By target, what this stage last had left to drop. */
   readonly left?: Readonly<Record<string, string>> | undefined;
-  /** This stage's PBM job. It is only ever sent to this service, and never again once accepted. */
+  /** This stage's job. It is only ever sent to this service, and never again once accepted. */
   readonly job: { readonly member: string; readonly serviceId: string; readonly accepted: boolean } | null;
   /** The restore holds every member's maintenance lock, and no other planner runs. */
   readonly exclusive: boolean;
@@ -266,7 +258,7 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly settings?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   /** The default read and write concerns before the restore. */
   readonly defaultConcerns?: Readonly<Record<string, unknown>> | undefined;
-  /** The replicated settings that the source had at the target time, as the PBM job reports them. */
+  /** The replicated settings that the source had at the target time, as the job reports them. */
   readonly clusterSettings?: ClusterSettings | undefined;
   /** Those that `restoreSettings` has given the database. */
   readonly restoredSettings?: ClusterSettings | undefined;
@@ -286,16 +278,15 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly location?: string;
   readonly balancer?: BalancerSetting;
   readonly routersStopped?: boolean;
-  readonly pbmName?: string;
+
   /** Set when the data is proven or cannot be repaired. The remaining stages clean up. */
   readonly outcome?: RestoreOutcome;
 }
 
-export interface EndedRestore extends RestoreOutcome {
+export interface EndedRestore extends RestoreOutcome, StoredName {
   readonly uid: string;
   readonly startedAt?: Millis;
   readonly outageMillis?: Millis;
-  readonly pbmName?: string;
 }
 
 /** The data cannot be trusted, however healthy the members are. */
@@ -308,7 +299,7 @@ export interface RestoreHold {
   readonly namespaces: readonly string[];
   /** The balancer stays off during a hold. This is its setting from before. */
   readonly balancer?: BalancerSetting;
-  /** PBM may still be replacing the data files. */
+  /** A physical restore may still be replacing the data files. */
   readonly physical?: boolean;
 }
 
@@ -371,9 +362,7 @@ export type StageStepKind = Exclude<
   | 'loadSnapshot'
   | 'openSnapshot'
   | 'switchBack'
-  | 'stopPbmAgents'
-  | 'startPbmAgents'
-  | 'releaseRecoveryUser'
+  | PbmWaitStage
   | 'reapplyUsers'
 >;
 

@@ -13,6 +13,7 @@ import {
   preparedDirectory,
 } from '../../../../plan/protection/restore/snapshots/preparation.ts';
 import {
+  filesNameOf,
   replayTargetOf,
   type SourceSet,
   sourceSetOf,
@@ -22,6 +23,9 @@ import type { PreparationStep, RestoreSource } from '../../../../plan/protection
 import { command } from '../../../core/commands.ts';
 import type { Effect } from '../../../core/effect.ts';
 import { type EffectTable, member as memberNamed, type Work } from '../../../core/work.ts';
+import { storageHosts } from '../../backup/storage/storageHosts.ts';
+import { succeeded } from '../../backup/storage/storages.ts';
+import { NOT_RESTORABLE, sourceStorageOf } from '../stage.ts';
 
 /** Recovery reads the snapshot's journal. Once it has ended, a member may use another compressor. */
 function journalOption({ settings }: RestoreSource, set: SourceSet): Readonly<Record<string, string>> {
@@ -98,3 +102,16 @@ export const PREPARATION_EFFECTS: EffectTable<PreparationStep> = {
   cancelPreparation: (work, { member, requestId }) =>
     command(work, member, { kind: 'cancelRecovery', requestId }),
 };
+
+/** A listing with the password finds the files that the snapshot's repository lacks. */
+export async function checkSnapshot(work: Work, source: RestoreSource): Promise<void> {
+  const { storages, state } = work;
+  const storage = await sourceStorageOf(work, source);
+  const snapshots = await storages.snapshotAccess(source.namespace, source.storage);
+  const { found } = succeeded(
+    await storages.run({ kind: 'list', storage, snapshots }, storageHosts({ state })),
+  );
+  const listed = found.flatMap(({ backups }) => backups).find(({ name }) => name === filesNameOf(source));
+  const problem = listed === undefined ? 'it is not on its storage' : listed.problem;
+  if (problem) throw new BelayError(NOT_RESTORABLE, `snapshot ${source.name}: ${problem}`);
+}

@@ -1,17 +1,33 @@
-/** Decides which members have the disk space and memory to prepare a snapshot's data, and what happens to the current data. */
+/** Checks the restore of a snapshot, decides which members have the disk space and memory to prepare its data, and orders its stages. */
 
 import { err, ok, type Result } from '../../../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
+import { seriesOf } from '../../../../../model/index.ts';
+import { shardedSnapshotProblem } from '../../../../../model/kinds/snapshotRules.ts';
+import { compareSeries, upgradeStep } from '../../../../../model/mongodb/series.ts';
 import { lacks } from '../../../../../protocol/features.ts';
 import { JOB_MEMORY } from '../../../../../protocol/recovery.ts';
 import { awaitsClone, damageOf } from '../../../core/activity/restore.ts';
 import { type MemberView, majority } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import type { Desired, State } from '../../../core/types.ts';
 import { agentWithoutArchive } from '../../backup/archive/archive.ts';
-import type { RestoreProblem } from '../checks.ts';
+import { NO_POLICY, whyNoBackup } from '../kept.ts';
 import { awaitsResume } from '../members.ts';
+import type { Condition, Procedure, RestoreMethod, Stages } from '../method.ts';
+import {
+  CHECK_RESULT,
+  canCheck,
+  hasCompleteData,
+  isSharded,
+  REAPPLY_USERS,
+  SAFETY_BACKUP,
+  UNBLOCK_WRITES,
+  when,
+} from '../method.ts';
+import { reportedBalancer } from '../settings.ts';
 import { filesBytesOf, sourceSetOf } from '../source.ts';
-import type { RestoreMethod, RestoreRequest, RestoreSource } from '../types.ts';
+import type { RestoreProblem, RestoreRequest, RestoreSource, RestoreStrategy } from '../types.ts';
 import {
   availableMemory,
   hasMemory,
@@ -116,14 +132,13 @@ export function replayNotes(input: PlannerInput, load: Load): readonly string[] 
   ];
 }
 
-/** `noBackup` says why no safety backup can be taken. */
-export function snapshotMethod(
+function strategy(
   input: PlannerInput,
   { uid, time, previousData, skipChecks }: RestoreRequest,
   source: RestoreSource,
-  noBackup: string | null,
-): Result<RestoreMethod, RestoreProblem> {
+): Result<RestoreStrategy, RestoreProblem> {
   const { state, all } = input;
+  const noBackup = input.desired.backup ? whyNoBackup(input, true) : NO_POLICY;
   const feature = input.desired.sharded === null ? 'recoveryJobs' : 'shardedSnapshots';
   const outdated = all.find(({ facts }) => lacks(facts, feature))?.member;
   if (outdated !== undefined)
@@ -182,4 +197,66 @@ export function snapshotMethod(
     field: 'previousData',
     message: `${shortage.problem}; ${shortage.remedy}, or let the restore delete the current data first, with ${noBackup === null ? 'a safety backup (--previous-data backup) or ' : ''}no way back (--previous-data discard)`,
   });
+}
+
+function versionProblem(
+  source: RestoreSource,
+  { name, version, sharded }: Desired,
+  state: State,
+): string | null {
+  const versions = state.members.map((member) => member.deployedVersion ?? version);
+  const clone = `clone it into a database with version "${seriesOf(source.version)}"`;
+  const series = sharded && versions.map((each) => shardedSnapshotProblem(each)).find(Boolean);
+  if (series) return `${series}; ${clone}`;
+  // A snapshot brings its own FCV. Its files were not shut down cleanly, which a downgrade would need.
+  const other = versions.find(
+    (v) => compareSeries(v, source.version) < 0 || !['same', 'next'].includes(upgradeStep(source.fcv, v)),
+  );
+  return other === undefined
+    ? null
+    : `snapshot ${source.name} is of MongoDB ${source.version} with feature compatibility version ${source.fcv}, which ${other} of ${name} cannot open; ${clone}`;
+}
+
+/** The AutoMerger follows the balancer unless it was set. */
+const hasOtherBalancer: Condition = ({ balancer }, input) => {
+  const now = reportedBalancer(input);
+  return (
+    now === undefined ||
+    now.enabled !== balancer?.enabled ||
+    (now.autoMerge ?? now.enabled) !== (balancer.autoMerge ?? balancer.enabled)
+  );
+};
+
+/** The members normally prepare and compare the data before the restore begins. `reopenSet` resets the users. */
+const snapshotProcedure = (saveOplog: Stages): Procedure => ({
+  load: [
+    ...SAFETY_BACKUP,
+    ...saveOplog,
+    ...when(isSharded, 'stopRouters'),
+    ...when(({ before }) => before !== 'prepare', 'switchData', 'loadSnapshot'),
+    'openSnapshot',
+  ],
+  access: [],
+  check: [
+    ...when(canCheck, 'restoreSettings'),
+    ...when(({ unfinishedIndexes = [] }) => unfinishedIndexes.length > 0, 'dropIndexes'),
+    ...CHECK_RESULT,
+  ],
+  cleanup: [
+    ...UNBLOCK_WRITES,
+    ...when(isSharded, ...when(hasCompleteData, ...when(hasOtherBalancer, 'resumeBalancer'))),
+    ...REAPPLY_USERS,
+  ],
+});
+
+/** `saveOplog` are the stages that save the last writes of the replaced data. */
+export function snapshotRestore(saveOplog: Stages): RestoreMethod {
+  const procedure = snapshotProcedure(saveOplog);
+  return {
+    versionProblem,
+    selectionProblem: () =>
+      'a snapshot replaces all data; omit namespaces, or get one collection back under a new name with restoreAs (--as)',
+    strategy,
+    procedure: () => procedure,
+  };
 }

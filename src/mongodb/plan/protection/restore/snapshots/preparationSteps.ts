@@ -3,8 +3,8 @@
 import type { RecoveryReport } from '../../../../../protocol/recovery.ts';
 import { recoveryOf, withAttempt } from '../../../core/agentJob.ts';
 import { refuse } from '../../../core/guard.ts';
-import { type MemberView, views } from '../../../core/interpret.ts';
-import { backingOff, type PlannerInput } from '../../../core/planner.ts';
+import type { MemberView } from '../../../core/interpret.ts';
+import { backingOff, type PlannerInput, withViews } from '../../../core/planner.ts';
 import { MEMBER_JOB, type StepTable } from '../../../core/stepDefinition.ts';
 import { keptMember } from '../members.ts';
 import { withRestore } from '../state.ts';
@@ -61,7 +61,7 @@ export const PREPARATION_STEPS: StepTable<PreparationStep> = {
   cancelPreparation: {
     ...MEMBER_JOB,
     guard: ({ member, requestId }, cluster) => {
-      const input = { ...cluster, all: views(cluster.state, cluster.observed) };
+      const input = withViews(cluster);
       const view = input.all.find((each) => each.member.name === member);
       const job = recoveryOf(view, requestId);
       return view && job && isUnwanted(input, view, job)

@@ -1,0 +1,135 @@
+/** The effects of the stages that only PBM's restores run. */
+import { SYSTEM_USERNAMES } from '../../../../../model/kinds/user.ts';
+import type { BackupJob } from '../../../../../protocol/backups.ts';
+import { supports } from '../../../../../protocol/features.ts';
+import { oldestVersion } from '../../../../plan/changes/users/users.ts';
+import { systemPrefix } from '../../../../plan/core/activity/adoption.ts';
+import { recoverySecret } from '../../../../plan/core/activity/restore.ts';
+import { findView, viewsOfSet } from '../../../../plan/core/cluster.ts';
+import { primaryOf } from '../../../../plan/core/interpret.ts';
+import { groupsOf, memberHost } from '../../../../plan/core/topology.ts';
+import { foundingConfig } from '../../../../plan/protection/restore/pbm/stages.ts';
+import type { PbmStage } from '../../../../plan/protection/restore/pbm/types.ts';
+import { replacedPasswords } from '../../../../plan/protection/restore/replacedPasswords.ts';
+import { filesNameOf, replicaSetMapping } from '../../../../plan/protection/restore/source.ts';
+import { jobId } from '../../../../plan/protection/restore/stages.ts';
+import { recoveryUserOf } from '../../../../plan/protection/restore/state.ts';
+import type { ActiveRestore, StageStep } from '../../../../plan/protection/restore/types.ts';
+import { invalidateRouterCaches } from '../../../changes/users/userCaches.ts';
+import { command, commandAs } from '../../../core/commands.ts';
+import { systemUser } from '../../../core/systemUsers.ts';
+import type { EffectTable, StepEffect, Work } from '../../../core/work.ts';
+import { member } from '../../../core/work.ts';
+import { reopen, resetSystemUsers, setUsers } from '../access.ts';
+import { restoreConfig } from '../settingsEffects.ts';
+import { inputOf, setWriteBlock, sourceStorageOf, stage } from '../stage.ts';
+import { backupOf, reportDamage, verifyBackup } from './verify.ts';
+
+const job = (
+  build: (work: Work, restore: ActiveRestore) => BackupJob | Promise<BackupJob>,
+): StepEffect<StageStep> =>
+  stage(async (work, via, restore) =>
+    command(work, via, {
+      kind: 'startBackupJob',
+      requestId: jobId(restore),
+      job: await build(work, restore),
+    }),
+  );
+
+const dropData = stage((work, via, { namespaces }) =>
+  commandAs(work, via, 'backup', (as) => ({ kind: 'dropData', as, namespaces })),
+);
+
+const suspendUsers = stage(async (work, via, restore) => {
+  const except = [
+    ...SYSTEM_USERNAMES.map((user) => systemPrefix(work.state) + user),
+    recoveryUserOf(restore),
+  ];
+  const effect = await commandAs(work, via, 'userAdmin', (as) => ({ kind: 'suspendUsers', as, except }));
+  if (!restore.routersStopped) await invalidateRouterCaches(work, via);
+  return effect;
+});
+
+export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage }>> = {
+  verifyBackup: stage((work, via, restore) => verifyBackup(work, via, restore).catch(reportDamage)),
+  saveOplog: job(() => ({ kind: 'setPitr', enabled: false, saveRest: true })),
+  initiateSets: stage((work, via, restore) =>
+    command(work, via, {
+      kind: 'initiate',
+      config: foundingConfig(inputOf(work), restore, member(work, via).replicaSet),
+    }),
+  ),
+  createUsers: stage(resetSystemUsers),
+  announceConfigPrimary: stage(reopen),
+  addShards: (work, step) =>
+    stage((_, via) => {
+      // addShard discovers the other members from the primary.
+      const primary = primaryOf(viewsOfSet(inputOf(work), step.target))?.member;
+      const shard = `${step.target}/${primary && memberHost(primary)}`;
+      return commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'addShard', as, shard }));
+    })(work, step),
+  createRecoveryUser: stage(async (work, via, restore) => {
+    const user = recoveryUserOf(restore);
+    const password = await work.credentials.ensurePassword(recoverySecret(work.state, user));
+    const backup = systemUser(
+      'backup',
+      oldestVersion(work.state, work.desired),
+      password,
+      systemPrefix(work.state),
+    );
+    return setUsers(work, via, { users: [{ ...backup, user }] });
+  }),
+  stopPitr: job(() => ({ kind: 'setPitr', enabled: false })),
+  // PBM reads the oplog only from its main storage, so a profile would not do.
+  attachStorage: job(async (work, restore) => ({
+    kind: 'configure',
+    storage: await sourceStorageOf(work, backupOf(restore)),
+    pitr: { enabled: false },
+    resync: true,
+    only: { backup: filesNameOf(backupOf(restore)), ...(restore.time !== null && { time: restore.time }) },
+  })),
+  suspendUsers,
+  blockWrites: setWriteBlock(true),
+  dropData,
+  dropShardData: dropData,
+  restoreData: job(async (work, restore) => {
+    const { time, namespaces } = restore;
+    const source = backupOf(restore);
+    const remap = replicaSetMapping(source, work.desired);
+    const limits = groupsOf(work.desired).flatMap(
+      ({ role, component }) => (role !== 'router' && component.memoryBytes) || [],
+    );
+    return {
+      kind: 'restore',
+      ...(limits.length > 0 && { memoryBytes: Math.min(...limits) }),
+      backup: filesNameOf(source),
+      ...(time === null ? {} : { time }),
+      ...(namespaces.length === 0 ? {} : { namespaces }),
+      ...(Object.keys(remap).length === 0 ? {} : { remap }),
+      ...(restore.skipChecks && restore.failure === undefined && { skipChecks: true }),
+      ...(source.physical
+        ? { physical: await sourceStorageOf(work, source) }
+        : replacedPasswords(inputOf(work), restore)),
+    };
+  }),
+  resetUsers: stage(resetSystemUsers),
+  announcePrimary: stage(async (work, via, restore) => {
+    // An agent of 0.3.0 leaves PBM's configuration, which cannot be changed while it lacks the mode of the default write concern.
+    const input = inputOf(work);
+    if (restore.source?.physical && supports(findView(input, via)?.facts, 'restoreChecks')) {
+      const configured = await restoreConfig(work, via, restore, input);
+      if (configured.outcome.kind !== 'done') return configured;
+    }
+    return reopen(work, via);
+  }),
+  revokeAccess: suspendUsers,
+  detachStorage: stage((work, via) => command(work, via, { kind: 'clearPbmConfig' })),
+  dropRecoveryUser: stage(async (work, via, restore) => {
+    const user = recoveryUserOf(restore);
+    const effect = await setUsers(work, via, { drop: [{ user, db: 'admin' }] });
+    return { ...effect, also: { secretPrefixesToDelete: [recoverySecret(work.state, user)] } };
+  }),
+  setDefaultConcerns: stage((work, via, { defaultConcerns: concerns = {} }) =>
+    commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'setDefaultConcerns', as, concerns })),
+  ),
+};

@@ -1,0 +1,27 @@
+/** The stages that only PBM's restores run. */
+
+/** These have no step. */
+export type PbmWaitStage = 'stopPbmAgents' | 'startPbmAgents' | 'releaseRecoveryUser';
+
+export type PbmStage =
+  | PbmWaitStage
+  | 'verifyBackup'
+  | 'saveOplog'
+  | 'initiateSets'
+  | 'createUsers'
+  | 'announceConfigPrimary'
+  | 'addShards'
+  | 'createRecoveryUser'
+  | 'stopPitr'
+  | 'attachStorage'
+  | 'suspendUsers'
+  | 'blockWrites'
+  | 'dropData'
+  | 'dropShardData'
+  | 'restoreData'
+  | 'resetUsers'
+  | 'announcePrimary'
+  | 'revokeAccess'
+  | 'detachStorage'
+  | 'dropRecoveryUser'
+  | 'setDefaultConcerns';

@@ -1,0 +1,59 @@
+/** What the stages of a snapshot's restore do. */
+import { MINUTE } from '../../../../../base/units.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
+import type { State } from '../../../core/types.ts';
+import { hasStarted, openingPending, participants } from '../members.ts';
+import type { Stage } from '../stage.ts';
+import { onEndpoint } from '../stage.ts';
+import { withActive } from '../state.ts';
+import { switchData } from '../switch.ts';
+import type { ActiveRestore } from '../types.ts';
+import {
+  preparationOf,
+  preparationPending,
+  preparationWarnings,
+  startPreparation,
+  unfinishedIndexesOf,
+} from './preparation.ts';
+
+/** Switches the members to the prepared directories, and records what their preparation has found. */
+function switchToPrepared(input: PlannerInput, restore: ActiveRestore): State {
+  const { state } = input;
+  const preparation = preparationOf(state, restore.uid);
+  const found = preparation === undefined ? [] : preparationWarnings(input, preparation);
+  const warnings = [...(state.restore?.active?.warnings ?? []), ...found];
+  const unfinishedIndexes = preparation === undefined ? [] : unfinishedIndexesOf(input, preparation);
+  return withActive(switchData(input, restore, preparation), {
+    warnings,
+    ...(unfinishedIndexes.length > 0 && { unfinishedIndexes }),
+  });
+}
+
+export const SNAPSHOT_STAGES: Readonly<Record<'loadSnapshot' | 'openSnapshot' | 'dropIndexes', Stage>> = {
+  loadSnapshot: {
+    description: 'load the snapshot',
+    limit: 5 * MINUTE,
+    awaits: (input, { uid }) => preparationPending(input, preparationOf(input.state, uid)),
+    busy: ({ state }) => state.restore?.preparation?.members.some((m) => m.state === 'working') === true,
+    impact: () => 'the database stays unavailable',
+    enter: (input, restore) => {
+      const started = participants(input, restore).filter((view) => hasStarted(input, view));
+      return startPreparation(input, restore, started);
+    },
+  },
+  openSnapshot: {
+    description: 'restart the members on the prepared data',
+    limit: 5 * MINUTE,
+    awaits: openingPending,
+    impact: ({ keeps, before }) =>
+      before === 'prepare'
+        ? `all members restart; their data is ${keeps === 'directories' ? 'set aside' : 'deleted'}`
+        : 'all members restart',
+    enter: switchToPrepared,
+  },
+  dropIndexes: {
+    description: 'drop the indexes that only some shards had finished',
+    limit: 5 * MINUTE,
+    tasks: onEndpoint,
+  },
+};
