@@ -54,6 +54,11 @@ const forbidden = [
     from: product('^src/', '/pbm/', ...PBM_IMPORTERS.map((path) => `^src/${path}`)),
     to: { path: '^src/.*/pbm/' },
   },
+  {
+    name: 'catalog-knows-no-method',
+    from: product('^src/mongodb/.*/backup/catalog/'),
+    to: { path: '^src/mongodb/.*/backup/(snapshots|archive)/' },
+  },
   // Includes type-only imports, because of tsPreCompilationDeps.
   { name: 'no-cycles', from: { path: '^src/' }, to: { circular: true } },
   {

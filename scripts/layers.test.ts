@@ -56,6 +56,19 @@ test('the import check reports imports against the order of the planner, and no 
   ]);
 }, 60_000);
 
+test('the planner reaches PBM, and its catalog any method, only through the list of methods', () => {
+  expect(
+    violations('src/mongodb/plan/protection/backup/', {
+      'snapshots/snapshots.ts': '',
+      'pbm/method.ts': values('../snapshots/snapshots.ts'),
+      'methods.ts': values('./pbm/method.ts'),
+      'catalog/ranges.ts': values('../methods.ts'),
+      'catalog/schedules.ts': values('../snapshots/snapshots.ts'),
+      'queue.ts': types('./pbm/method.ts'),
+    }),
+  ).toEqual(['catalog/schedules.ts: catalog-knows-no-method', 'queue.ts: pbm-is-a-leaf']);
+});
+
 test('the HTTP layer may not import a feature, not even its types', () => {
   expect(
     violations('src/server/', {

@@ -166,7 +166,7 @@ export const PLANNER_LAYERS: Layers = [
   ['changes/keyfile/', 'keyfile rotation'],
   ['changes/clusterAuth/', 'the change between a keyfile and X.509'],
   ['changes/users/', 'system users, MongoDBUsers and password rotation'],
-  ['protection/backup/', 'PBM backups, snapshots, schedules and retention'],
+  ['protection/backup/', 'the catalog of backups, and the methods: snapshots, the oplog archive and PBM'],
   ['protection/restore/', 'restores, clones and undo'],
   ['protection/collectionRestore/', 'restoring one collection into a running database'],
   ['protection/rehearsal/', 'rehearsals of upgrades and index changes on a copy'],
@@ -349,7 +349,12 @@ export const PBM_IMPORTERS: readonly string[] = [
   'agent/features/backup/methods.ts',
   'server/objects/objects.ts',
   'cli/features/install/commands.ts',
-  'mongodb/',
+  'mongodb/plan/protection/backup/methods.ts',
+  'mongodb/plan/protection/backup/methodTables.ts',
+  'mongodb/plan/protection/backup/types.ts',
+  'mongodb/plan/protection/restore/methods.ts',
+  'mongodb/plan/protection/restore/types.ts',
+  'mongodb/effects/protection/methods.ts',
 ];
 
 /** Folders that must stay pure. Keep tsconfig.pure.json in step. */

@@ -6,7 +6,8 @@ import { RESTORE_EFFECTS } from './effects.ts';
 test('S10 a clone is queued once, and again after its pods have started empty', async () => {
   const api = await makeApi();
   onTestFinished(() => api.close());
-  const object = { metadata: { namespace: 'shop', name: 'copy' }, spec: { dataSource: { backup: 'b' } } };
+  const metadata = { namespace: 'shop', name: 'copy', creationTimestamp: '2026-01-01T00:00:00.000Z' };
+  const object = { metadata, spec: { dataSource: { backup: 'b' } } };
   for (const suffix of ['', '', '-mjk3a0zz']) {
     const state = { backupPrefix: `shop/copy-0b1c7e52${suffix}` };
     await RESTORE_EFFECTS.queueClone({ ...api.deps, object, state } as unknown as Work, {

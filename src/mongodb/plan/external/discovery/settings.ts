@@ -7,7 +7,7 @@ import { managedKey } from '../../../../model/mongodb/managedKeys.ts';
 import { CACHE_SIZE } from '../../../../model/mongodb/runtimeSettings.ts';
 import { ENGINE_CONFIG, OPLOG_SIZE, UNUSABLE_OPTIONS } from '../../../../model/mongodb/serverOptions.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
-import type { ExistingPbm } from '../../../../protocol/pbm/commands.ts';
+
 import { REPLACE_FIELD } from '../../core/activity/adoption.ts';
 import { warning, warnings } from './types.ts';
 
@@ -141,6 +141,8 @@ export const settingsFindings = (record: EffectiveSettings, members: NewMembers)
   ...cacheFindings(record, members),
   ...uncopiedFindings(record),
 ];
+
+type ExistingPbm = NonNullable<EffectiveSettings['pbm']>;
 
 /** The backup policy of a spec. */
 interface Policy {
