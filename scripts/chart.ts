@@ -6,6 +6,7 @@ import { operatorMongodbSpec, operatorUserSpec } from '../src/model/convert/mong
 import { backupObjectSchema, backupStorageSchema, restoreSchema } from '../src/model/kinds/backup.ts';
 import { healthSchema } from '../src/model/kinds/health.ts';
 import { roleSchema } from '../src/model/kinds/role.ts';
+import { statusProblemSchema } from '../src/model/kinds/statusProblem.ts';
 import { flatMongodbJsonSchema, jsonSchema } from '../src/model/reference/jsonSchema.ts';
 import {
   drillResourceSchema,
@@ -67,6 +68,15 @@ const RESOURCES: readonly Resource[] = [
         })
         .optional()
         .describe('Whether the database serves applications, whatever change is in progress.'),
+      problems: z
+        .array(
+          statusProblemSchema
+            .extend({ remedies: z.array(z.object({})).describe('What to do, safest first.') })
+            .omit({ details: true })
+            .partial(),
+        )
+        .optional()
+        .describe('Everything that is wrong with the database.'),
     }),
     native: flatMongodbJsonSchema(),
     columns: { Version: '.status.version', Type: '.spec.type' },

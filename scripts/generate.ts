@@ -12,6 +12,7 @@ import { chartFiles } from './chart.ts';
 import { cliReference } from './cliReference.ts';
 import { fieldReference } from './fieldReference.ts';
 import { MODULES, PLANNER_LAYERS } from './layers.ts';
+import { problemReference } from './problemReference.ts';
 
 const END = '<!-- /generated -->';
 
@@ -74,6 +75,7 @@ const FILES: Readonly<Record<string, () => string>> = {
   'docs/reference/cli.md': cliReference,
   'docs/reference/kinds.md': referenceMarkdown,
   'docs/reference/mongodb-com.md': fieldReference,
+  'docs/reference/problems.md': problemReference,
   'docs/reference/belay.schema.json': () => json(documentJsonSchema()),
   'docs/reference/openapi.json': () =>
     json(

@@ -59,9 +59,10 @@ export async function interfacesOf(executable: string): Promise<Interfaces> {
     ]),
     // test/docs.test.ts ties these tables to the source.
     codes: new Set(
-      matches('docs/{errors,reasons,tasks/troubleshooting}.md', /^\|[^|]+/gm).flatMap(
-        (cell) => cell.match(/(?<=`)[A-Z]\w+(?=`)/g) ?? [],
-      ),
+      [
+        ...matches('docs/{errors,reasons,tasks/troubleshooting}.md', /^\|[^|]+/gm),
+        ...matches('docs/reference/problems.md', /^\|.+/gm),
+      ].flatMap((cell) => cell.match(/(?<=`)[A-Z]\w+(?=`)/g) ?? []),
     ),
     grpc: new Set(read('src/**/*.proto').flatMap(protoLines)),
     chart: new Set([

@@ -11,6 +11,7 @@ const COPIED_FIELDS = [
   'newerVersion',
   'operation',
   'primary',
+  'problems',
   'shardRemoval',
   'windowOverride',
 ] as const satisfies readonly (keyof MongoDBStatus)[];

@@ -3,6 +3,7 @@ import { belay } from '../../base/commandLine.ts';
 import { formatCount } from '../../base/units.ts';
 import type { BlockStatus } from '../kinds/health.ts';
 import type { MongoDBStatus } from '../kinds/mongodbStatus.ts';
+import { type StatusProblem, warningText } from '../kinds/statusProblem.ts';
 import type { Condition } from '../schema/meta.ts';
 
 /** The labels and their severity. A label is a health state, Blocked, or else the phase. */
@@ -155,8 +156,17 @@ export function nextSteps(database: Database): readonly NextStep[] {
 export const nextStepText = ({ description, command, losesData }: NextStep, separator = ': '): string =>
   `${description}${losesData ? ' (can lose data)' : ''}${command === undefined ? '' : `${separator}${command}`}`;
 
-/** Whether a reader of the summary has already seen a condition's message. */
-export function isSummarized(summary: Summary, condition: Condition): boolean {
+/** Whether the summary already shows a problem's message. */
+export const isShown = (summary: Summary, problem: StatusProblem): boolean =>
+  summary.warnings.includes(warningText(problem)) || isRepeated(summary, problem.message);
+
+/** Whether the summary or the list of problems already shows a condition's message. */
+export function isSummarized(
+  { problems }: Partial<MongoDBStatus>,
+  summary: Summary,
+  condition: Condition,
+): boolean {
+  if (problems?.some(({ message }) => message === condition.message)) return true;
   if (condition.type === 'Blocked') return condition.status === 'True';
   if (summary.warnings.includes(condition.message)) return true;
   return summary.label !== 'Ready' && isRepeated(summary, condition.message);

@@ -18,8 +18,8 @@ type Row = readonly [AlertSeverity, category: string, rank: number, impact: stri
 
 // biome-ignore format: one row for each type
 const ALERTS = {
-  NotWritable: ['critical', 'Availability', 2, 'writes stopped', 'the database accepts writes again'],
   Degraded: ['warning', 'Availability', 1, 'redundancy reduced', 'every member is healthy again'],
+  NotWritable: ['critical', 'Availability', 2, 'writes stopped', 'the database accepts writes again'],
   ReplicationLag: ['warning', 'Availability', 1, 'secondary behind', 'no member lags by more than the threshold'],
   Blocked: ['warning', 'Availability', 0, 'changes blocked', 'reconciliation is no longer blocked'],
   BackupFailing: ['warning', 'Backup', 1, 'backup failed', 'backups are no longer failing'],

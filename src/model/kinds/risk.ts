@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { attempt } from '../../base/attempt.ts';
 import type { DeepReadonly } from '../schema/fields.ts';
+import { warningText } from './statusProblem.ts';
 
 /** On a MongoDB in the control plane: the risks that its operator last reported, as JSON. */
 export const RISKS_ANNOTATION = 'belay.dev/risks';
@@ -31,10 +32,8 @@ export function risksOf(
   return attempt(() => risksSchema.parse(JSON.parse(stored)), []);
 }
 
-const PREFIX = 'data is at risk: ';
-export const riskWarning = ({ message }: Risk): string => PREFIX + message;
-export const isRiskWarning = (warning: string): boolean => warning.startsWith(PREFIX);
+/** The codes of the problems that the operator finds. */
+export const RISK_CODES = ['DataAtRisk', 'Placement'] as const;
+export type RiskCode = (typeof RISK_CODES)[number];
 
-const PLACEMENT_PREFIX = 'placement: ';
-export const placementWarning = ({ message }: Risk): string => PLACEMENT_PREFIX + message;
-export const isPlacementWarning = (warning: string): boolean => warning.startsWith(PLACEMENT_PREFIX);
+export const riskWarning = (code: RiskCode, { message }: Risk): string => warningText({ code, message });

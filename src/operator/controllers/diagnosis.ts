@@ -5,6 +5,7 @@ import { hasStatus } from '../http.ts';
 import { adoptionStatus } from '../plan/adoption.ts';
 import type { Goal } from '../plan/automationConfig.ts';
 import { healthIn, unreadStatus } from '../plan/health.ts';
+import { otherWarnings } from '../plan/risks.ts';
 import { Halt, type Outcome, unlessEmpty } from '../plan/status.ts';
 import { reconnect } from './connect.ts';
 import type { Scope } from './scope.ts';
@@ -21,7 +22,7 @@ export function copyDiagnosis(scope: Scope, { belay }: Goal): void {
     otherObjects: unlessEmpty(belay?.otherObjects ?? []),
   };
   for (const [field, value] of Object.entries(fields)) scope.status[field] = withoutNulls(value ?? undefined);
-  scope.warnings.push(...(belay?.warnings ?? []));
+  scope.warnings.push(...otherWarnings(belay));
 }
 
 /** Keeps the copy current when a reconcile ends before it reads the project: for an invalid spec, or a sealed Vault. */

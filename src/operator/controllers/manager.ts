@@ -4,7 +4,6 @@ import { equalValues } from '../../base/equal.ts';
 import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { WorkQueue } from '../../engine/queue.ts';
-import { isPlacementWarning, isRiskWarning } from '../../model/kinds/risk.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { indexKeysOf, keyOf } from '../kubernetes/cache.ts';
 import { isUnknownField, KubeError } from '../kubernetes/client.ts';
@@ -13,6 +12,7 @@ import { Multimap } from '../multimap.ts';
 import { healthEvent, healthIn, otherObjectEvents, withOutage, withRemedy } from '../plan/health.ts';
 import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
 import { failingConditions, newlyFailing, reportedIn } from '../plan/reported.ts';
+import { otherWarnings } from '../plan/risks.ts';
 import type { Resource } from '../plan/shapes.ts';
 import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
 import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
@@ -231,8 +231,6 @@ async function announceWarnings(scope: Scope, previous: KubeObject['status']): P
   for (const { type, reason, message } of newlyFailing(before, now))
     await scope.event('Warning', reason, withRemedy(message, now.remedies, type));
   const known = [...before.warnings, ...failingConditions(now).map(({ message }) => message)];
-  const added = now.warnings.filter(
-    (warning) => !isRiskWarning(warning) && !isPlacementWarning(warning) && !known.includes(warning),
-  );
+  const added = otherWarnings(scope.resource.status).filter((warning) => !known.includes(warning));
   if (added.length > 0) await scope.event('Warning', 'SpecWarning', added.join('; '));
 }

@@ -1,5 +1,5 @@
 /** Reports where the members of a MongoDB run, if that endangers it. */
-import { isPlacementWarning, MAX_RISKS, placementWarning, type Risk } from '../../model/kinds/risk.ts';
+import { MAX_RISKS, type Risk, riskWarning } from '../../model/kinds/risk.ts';
 import { idOf } from '../plan/objects.ts';
 import {
   clusterNode,
@@ -41,12 +41,12 @@ export async function reportPlacement(scope: Scope): Promise<readonly Risk[]> {
     nodes: () => context.cache.related('Node', '').map(clusterNode),
   };
   const risks = placementRisks(placement).slice(0, MAX_RISKS);
-  // The control plane repeats the warnings, and still does for a moment after they have ended.
-  const others = scope.warnings.filter((warning) => !isPlacementWarning(warning));
-  scope.warnings.splice(0, Infinity, ...others, ...risks.map(placementWarning));
   status['remedies'] = unlessEmpty(withPlacementRemedies(remedies, deadNodeRemedies(placement), risks));
-  for (const risk of risks)
-    if (!before.includes(placementWarning(risk)))
+  for (const risk of risks) {
+    const warning = riskWarning('Placement', risk);
+    scope.warnings.push(warning);
+    if (!before.includes(warning))
       await scope.event('Warning', risk.reason, `${risk.message}: ${risk.remedies[0]?.command}`);
+  }
   return risks;
 }

@@ -1,6 +1,6 @@
 /** Finds the deletions that endanger a MongoDB, and reports them in its status, in Events and to the control plane. */
 import { equalValues } from '../../base/equal.ts';
-import { isRiskWarning, MAX_RISKS, type Risk, riskWarning } from '../../model/kinds/risk.ts';
+import { MAX_RISKS, type Risk, riskWarning } from '../../model/kinds/risk.ts';
 import { listAt, textAt } from '../../model/schema/paths.ts';
 import { ignoreNotFound, messageOf } from '../http.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
@@ -8,7 +8,8 @@ import type { Project } from '../opsmanager/project.ts';
 import { claimNames, claimRisk, type TerminatingClaim, terminatingClaims } from '../plan/claims.ts';
 import { idOf } from '../plan/objects.ts';
 import { operatorAt } from '../plan/ownership.ts';
-import { riskText, withRiskRemedies } from '../plan/risks.ts';
+import { reportedIn } from '../plan/reported.ts';
+import { riskText, withRiskProblems, withRiskRemedies } from '../plan/risks.ts';
 import type { Pod, Resource } from '../plan/shapes.ts';
 import { type Outcome, unlessEmpty } from '../plan/status.ts';
 import { serverOf } from '../plan/validate.ts';
@@ -45,7 +46,7 @@ export const withRisks =
       throw error;
     });
     const [risk] = await report(scope);
-    return { ...outcome, message: outcome.message ?? (risk && riskWarning(risk)) };
+    return { ...outcome, message: outcome.message ?? (risk && riskWarning('DataAtRisk', risk)) };
   };
 
 async function report(scope: Scope): Promise<readonly Risk[]> {
@@ -58,9 +59,7 @@ async function report(scope: Scope): Promise<readonly Risk[]> {
     ...((isOwnServer && context.release?.risks) || []),
   ].slice(0, MAX_RISKS);
   const before = resource.status?.risks ?? [];
-  // The control plane repeats the warnings, and still does for a moment after they have ended.
-  const warnings = scope.warnings.filter((warning) => !isRiskWarning(warning));
-  scope.warnings.splice(0, Infinity, ...risks.map(riskWarning), ...warnings);
+  scope.warnings.unshift(...risks.map((risk) => riskWarning('DataAtRisk', risk)));
   if (risks.length + before.length > 0) {
     const reasons = before.map((risk) => risk.reason);
     const others = listAt('remedies' in status ? status : resource.status, 'remedies').filter(
@@ -73,6 +72,13 @@ async function report(scope: Scope): Promise<readonly Risk[]> {
     if (!before.some((known) => known.object === risk.object))
       await scope.event('Warning', risk.reason, riskText(risk));
   const placement = await reportPlacement(scope);
+  const problems = withRiskProblems(
+    reportedIn({ ...resource.status, ...status }).problems,
+    { DataAtRisk: risks, Placement: placement },
+    reportedIn(resource.status).problems,
+    Date.now(),
+  );
+  status['problems'] = unlessEmpty(problems);
   const project = context.sessions.get(resource.metadata.uid)?.project;
   if (project !== undefined) await notify(scope, project, risks, placement);
   return risks;

@@ -45,6 +45,7 @@ export const goalSchema = z.object({
       phase: z.string().nullish(),
       health: reportedHealthSchema.nullish(),
       blocks: z.unknown().optional(),
+      problems: z.unknown().optional(),
       conditions: z.unknown().optional(),
       memberStates: z.unknown().optional(),
       remedies: z.unknown().optional(),

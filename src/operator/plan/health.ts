@@ -24,6 +24,7 @@ export function unreadStatus(status: object | undefined): Readonly<Record<string
       reason,
       message,
     })),
+    problems: undefined,
     primary: undefined,
     memberStates: undefined,
   };

@@ -1,4 +1,4 @@
-/** The conditions, warnings, members and remedies that the control plane reports for a MongoDB. */
+/** The problems, conditions, warnings, members and remedies that the control plane reports for a MongoDB. */
 import { z } from 'zod';
 import { isProblem } from '../../model/display/summary.ts';
 
@@ -16,6 +16,16 @@ type ReportedCondition = z.output<typeof conditionsSchema>[number];
 const statusSchema = z.object({
   conditions: conditionsSchema.catch([]),
   warnings: z.array(z.string()).catch([]),
+  problems: z
+    .array(
+      z.looseObject({
+        code: z.string(),
+        subject: z.string().optional(),
+        since: z.string(),
+        message: z.string(),
+      }),
+    )
+    .catch([]),
   memberStates: z
     .array(
       z.object({

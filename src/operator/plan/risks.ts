@@ -1,8 +1,45 @@
 /** How the risks of a MongoDB show in its status. */
-import { formatCount } from '../../base/units.ts';
-import type { Risk } from '../../model/kinds/risk.ts';
+import { formatCount, formatMoment, type Millis } from '../../base/units.ts';
+import { RISK_CODES, type Risk, type RiskCode } from '../../model/kinds/risk.ts';
+import { warningText } from '../../model/kinds/statusProblem.ts';
+import { isReleasedRiskWarning } from '../../model/released/problems.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { EVENT_MESSAGE_LIMIT } from './health.ts';
+import { type Reported, reportedIn } from './reported.ts';
 import type { ResourceStatus } from './shapes.ts';
+
+type Problems = Reported['problems'];
+
+const isRisk = ({ code }: Problems[number]): boolean => RISK_CODES.some((own) => own === code);
+
+/** The warnings of a status, without those for the operator's risks. */
+export function otherWarnings(status: Loose | undefined): readonly string[] {
+  const { problems, warnings } = reportedIn(status);
+  if (!Array.isArray(status?.['problems']))
+    return warnings.filter((warning) => !isReleasedRiskWarning(warning));
+  const risks = problems.filter(isRisk).map(warningText);
+  return warnings.filter((warning) => !risks.includes(warning));
+}
+
+/** Replaces the risks in `reported`, because the control plane still repeats them for a moment after they have ended. */
+export function withRiskProblems(
+  reported: Problems,
+  risks: Readonly<Record<RiskCode, readonly Risk[]>>,
+  before: Problems,
+  now: Millis,
+): Problems {
+  const problemsOf = (code: RiskCode): Problems =>
+    risks[code].map(({ reason, object: subject, message, remedies }) => {
+      const known = before.find((problem) => problem.code === code && problem.subject === subject);
+      const since = known?.since ?? formatMoment(now);
+      return { code, subject, since, message, remedies, details: { reason } };
+    });
+  return [
+    ...problemsOf('DataAtRisk'),
+    ...reported.filter((problem) => !isRisk(problem)),
+    ...problemsOf('Placement'),
+  ];
+}
 
 /** The remedies that keep data come first, and those that discard it last. */
 export function withRiskRemedies(risks: readonly Risk[], others: readonly unknown[]): readonly unknown[] {

@@ -1,7 +1,10 @@
 /** What notifications and metrics read about the oplog archive from a database's status. */
 
 import type { MongoDBStatus } from '../../model/index.ts';
+import type { AlertType } from '../../model/kinds/alertTypes.ts';
+import { problemInfo } from '../../model/kinds/problemTable.ts';
 import { endFields, knownEnd, type RangeEndCode } from '../../model/kinds/rangeEnd.ts';
+import { releasedArchiveAlerts } from '../../model/released/problems.ts';
 
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 
@@ -30,11 +33,12 @@ export function archiveGaps({
     .filter(({ endReason, endCode }) => endReason !== undefined && !EXPECTED_ENDS.has(endCode));
 }
 
-const reasonOf = ({ conditions }: Partial<MongoDBStatus>): string =>
-  conditions?.find(({ type }) => type === 'BackupReady')?.reason ?? '';
+/** The alerts that the problems in the status call for. */
+const alertsOf = (status: Partial<MongoDBStatus>): readonly AlertType[] =>
+  status.problems?.flatMap(({ code }) => problemInfo(code)?.alert ?? []) ?? releasedArchiveAlerts(status);
 
 export const isOplogRunningOut = (status: Partial<MongoDBStatus>): boolean =>
-  reasonOf(status) === 'ArchiveOplogRunningOut';
+  alertsOf(status).includes('ArchiveOplogRunningOut');
 
 export const isArchiveBehind = (status: Partial<MongoDBStatus>): boolean =>
-  status.backup?.archive?.problem !== undefined || isOplogRunningOut(status);
+  alertsOf(status).includes('ArchiveBehind') || isOplogRunningOut(status);

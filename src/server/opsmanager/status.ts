@@ -33,11 +33,7 @@ export interface ProjectObservation {
 }
 
 /** Why the goal is not reached. */
-interface Obstacle {
-  readonly reason: string;
-  readonly message: string;
-  readonly blocked: boolean;
-}
+type Obstacle = Pick<AutomationStatus['belay'], 'reason' | 'message' | 'blocked'>;
 
 export const RAISE_FCV = 'RaiseFCV';
 const REFUSED = 'Refused';

@@ -2,6 +2,7 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import {
   isProblem,
+  isShown,
   isSummarized,
   needsAttention,
   nextSteps,
@@ -18,6 +19,8 @@ import type { DatabaseProps } from './rights.ts';
 import { Findings, NextSteps } from './Status.tsx';
 import { Topology } from './Topology.tsx';
 
+const SEE_ABOVE = <span className="muted">see above</span>;
+
 function toneOf(condition: Condition): Tone {
   if (isProblem(condition)) return condition.type === 'Blocked' ? 'blocked' : 'bad';
   if (condition.status === 'True') return condition.type === 'Progressing' ? 'info' : 'good';
@@ -25,7 +28,7 @@ function toneOf(condition: Condition): Tone {
 }
 
 export function Overview({ database }: DatabaseProps): ReactNode {
-  const { conditions = [] } = database.status ?? {};
+  const { conditions = [], problems = [] } = database.status ?? {};
   const summary = summarize(database);
   const { label, message, details, warnings } = summary;
   const urgent = needsAttention(label);
@@ -46,6 +49,20 @@ export function Overview({ database }: DatabaseProps): ReactNode {
       {!urgent && warningList}
       <NextSteps steps={nextSteps(database)} />
       <Findings title="Details" tone={labelTone(label)} texts={details} />
+      {problems.length > 0 && (
+        <Card title="Problems">
+          <Table
+            rows={problems}
+            rowKey={({ code, subject, message }) => `${code} ${subject} ${message}`}
+            empty={null}
+            columns={{
+              Code: ({ code }) => <code>{code}</code>,
+              Details: (problem) => (isShown(summary, problem) ? SEE_ABOVE : problem.message),
+              Since: ({ since }) => <Ago time={since} />,
+            }}
+          />
+        </Card>
+      )}
       <Adoption database={database} />
       <Topology database={database} />
       {urgent && warningList}
@@ -61,7 +78,7 @@ export function Overview({ database }: DatabaseProps): ReactNode {
             Status: (condition) => <Pill tone={toneOf(condition)}>{condition.status}</Pill>,
             Reason: ({ reason }) => <code>{reason}</code>,
             Details: (condition) =>
-              isSummarized(summary, condition) ? <span className="muted">see above</span> : condition.message,
+              isSummarized({ problems }, summary, condition) ? SEE_ABOVE : condition.message,
             Since: ({ lastTransitionTime }) => <Ago time={lastTransitionTime} />,
           }}
         />

@@ -449,4 +449,19 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                   properties:
                     state: {description: "Down: writes fail or stall. Interrupted: the same, as planned. Unknown: too few members report. Degraded: writes work despite a fault. Inactive: not created yet, suspended or being deleted.", type: string}
+                problems:
+                  description: Everything that is wrong with the database.
+                  type: array
+                  items:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    properties:
+                      code: {description: Kind of the problem. More codes may be added., type: string}
+                      subject: {description: "Members, replica set, storage or other object concerned. Absent for the whole database.", type: string}
+                      since: {description: When the problem was first seen., type: string}
+                      message: {description: "The problem, for people.", type: string}
+                      remedies:
+                        description: What to do, safest first.
+                        type: array
+                        items: {type: object, x-kubernetes-preserve-unknown-fields: true, properties: {}}
               default: {observedGeneration: -1}

@@ -207,7 +207,6 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
           ? `until ${ago(archive.savedUntil, now)}; uploading: ${archive.members.join(', ') || 'no member'}`
           : 'nothing yet'),
     ],
-    ['Archive problem', archive?.problem?.message],
     [
       'Write stall',
       shown(backup.maxWriteStall, (limit) => `up to ${limit}, if writes need a snapshot's member`),

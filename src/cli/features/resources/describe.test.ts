@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { FILLING_DISK, pausedAndFailing, statusOf } from '../../../../test/support/plan/problems.ts';
 import { mongodbSpecSchema } from '../../../model/index.ts';
 import { describeText } from './describe.ts';
 
@@ -34,6 +35,15 @@ test.each([
     expect(text.includes('from 8.0 to 8.3 (irreversible):   belay raise-fcv cart -n shop')).toBe(shown);
   },
 );
+
+test('every problem is listed, and its message is shown once', async () => {
+  const status = statusOf(pausedAndFailing(), null, FILLING_DISK);
+  const text = await described('MongoDB', status);
+  for (const { code, message } of status.problems ?? []) {
+    expect(text).toContain(`\n  ${code} `);
+    expect(text.split(message), code).toHaveLength(2);
+  }
+});
 
 test('only a usable backup shows a restorable range', async () => {
   const status = {

@@ -4,6 +4,7 @@ import { usage } from '../../../base/error.ts';
 import { formatBytes, formatCount, formatLimit, formatList, SECOND } from '../../../base/units.ts';
 import {
   activityOf,
+  isShown,
   isSummarized,
   labelOf,
   labelText,
@@ -114,6 +115,7 @@ export async function describeText(
     ...backupFields(object, now).map(([label, value]) => pair(label, value)),
     ...(hasKind(object, 'Rehearsal') ? [...rehearsalLines(object), ''] : []),
     ...(await specLines(kind, object)),
+    ...(summary === null ? [] : problemLines(status, summary, now)),
     ...conditionLines(status, summary),
     ...(summary === null ? [] : [...setLines(status), ...memberLines(object, summary, now, memberLocks)]),
     ...hostLines(object),
@@ -248,6 +250,15 @@ async function specLines(kind: string, object: ApiObject): Promise<readonly stri
   return ['Spec', ...text.split('\n').map((line) => `  ${line}`)];
 }
 
+function problemLines({ problems = [] }: AnyStatus, summary: Summary, now: number): readonly string[] {
+  const rows = problems.map((problem) => [
+    `  ${problem.code}`,
+    `for ${age(problem.since, now)}`,
+    isShown(summary, problem) ? 'see above' : problem.message,
+  ]);
+  return rows.length === 0 ? [] : ['Problems', table(null, rows)];
+}
+
 function conditionLines(status: AnyStatus, summary: Summary | null): readonly string[] {
   const conditions = status.conditions ?? [];
   if (conditions.length === 0) return [];
@@ -259,7 +270,7 @@ function conditionLines(status: AnyStatus, summary: Summary | null): readonly st
         `  ${c.type}`,
         c.status,
         c.reason,
-        summary !== null && isSummarized(summary, c) ? 'see above' : c.message,
+        summary !== null && isSummarized(status, summary, c) ? 'see above' : c.message,
       ]),
     ),
   ];

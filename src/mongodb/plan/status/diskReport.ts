@@ -60,7 +60,7 @@ export function diskWarnings(input: PlannerInput, report: DiskReport | null): re
   }
   const when = first.days < 1 ? 'within a day' : `in about ${formatCount(Math.round(first.days), 'day')}`;
   const next = others.length === 0 ? '' : `, followed by ${formatList(others.map(({ name }) => name))}`;
-  const message = `${FILLING}${formatBytes(first.rate)} a day, the volume of ${first.name} will be full ${when}${next}`;
+  const message = `at its growth of ${formatBytes(first.rate)} a day, the volume of ${first.name} will be full ${when}${next}`;
   return [
     problem(
       'DiskFilling',
@@ -71,9 +71,6 @@ export function diskWarnings(input: PlannerInput, report: DiskReport | null): re
     ),
   ];
 }
-
-const FILLING = 'at its growth of ';
-export const isFillingWarning = (text: string): boolean => text.startsWith(FILLING);
 
 function explain(
   input: PlannerInput,

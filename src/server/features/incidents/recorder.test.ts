@@ -11,6 +11,7 @@ import {
 import { formatMoment, MINUTE, SECOND } from '../../../base/units.ts';
 import { acknowledgementOf, type StoredIncident } from '../../../engine/incidents.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
+import { problemsIn } from '../../../model/kinds/statusProblem.ts';
 import { eventsFor } from '../../../mongodb/plan/status/events.ts';
 import { recordKey } from '../../core/records.ts';
 import { SILENCE_KIND } from '../notifications/silences.ts';
@@ -38,6 +39,12 @@ async function lasting(millis: number, members: MemberConditions = {}, fields = 
   await fleet.clock.advance(millis);
   return at;
 }
+
+/** The fields of a status in which these members are not a block yet. */
+const notBlocked = (members: MemberConditions): object => ({
+  conditions: [],
+  problems: problemsIn(statusWith(members), 'Health'),
+});
 
 beforeEach(async () => {
   [fleet, last] = [new NotifiedFleet(), null];
@@ -116,7 +123,7 @@ test('an outage is one message and one resolution, with its cause and link', asy
 
 test('a generic webhook gets every type of an outage in one request', async () => {
   await fleet.addDestination();
-  await lasting(30 * SECOND, OUTAGE, { conditions: [] });
+  await lasting(30 * SECOND, OUTAGE, notBlocked(OUTAGE));
   await lasting(5 * MINUTE, OUTAGE);
   expect(messages()).toEqual(['Degraded, NotWritable, Blocked']);
   expect(new Set(fleet.alerts.map(({ incident }) => incident))).toEqual(new Set([(await only()).id]));
@@ -145,8 +152,8 @@ test.each([true, false])('every sent alert resolves after groupAlerts becomes %s
 
 test('a short outage does not hide the fault that preceded it', async () => {
   await fleet.addDestination();
-  await lasting(50 * SECOND, { 1: SILENT }, { conditions: [] });
-  await lasting(50 * SECOND, OUTAGE, { conditions: [] });
+  await lasting(50 * SECOND, { 1: SILENT }, notBlocked({ 1: SILENT }));
+  await lasting(50 * SECOND, OUTAGE, notBlocked(OUTAGE));
   await lasting(QUIET);
   expect(messages()).toEqual(['Degraded', 'Resolved Degraded']);
   await only();
@@ -208,7 +215,11 @@ test('planned interruptions do not add up, and do not move the end of an inciden
   await lasting(10 * SECOND, { 0: DOWN });
   const endedAt = await lasting(MINUTE);
   for (let i = 0; i < 8; i++) {
-    await lasting(40 * SECOND, { 0: RESTARTING, 1: RESTARTING }, { conditions: [] });
+    await lasting(
+      40 * SECOND,
+      { 0: RESTARTING, 1: RESTARTING },
+      notBlocked({ 0: RESTARTING, 1: RESTARTING }),
+    );
     await lasting(10 * SECOND, { 2: LOCKED });
   }
   expect(await only()).toMatchObject({ types: ['Degraded'], endedAt: near(endedAt), tracked: null });

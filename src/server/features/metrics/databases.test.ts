@@ -2,13 +2,14 @@ import { text } from 'node:stream/consumers';
 import { expect, test, vi } from 'vitest';
 import { hostFacts } from '../../../../test/support/channel/facts.ts';
 import { ManualClock } from '../../../../test/support/engine/clock.ts';
+import { FILLING_DISK, pausedAndFailing, statusOf } from '../../../../test/support/plan/problems.ts';
 import { MINUTE } from '../../../base/units.ts';
 import { protocolError } from '../../../channel/wire.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
 import { DatabaseMetrics } from './databases.ts';
 import { labels } from './exposition.ts';
 
-function fleet(count: number, fields: object = {}) {
+function fleet(count: number, fields: object = {}, planned?: object) {
   const member = {
     name: 'm',
     hostName: 'h',
@@ -27,7 +28,7 @@ function fleet(count: number, fields: object = {}) {
   };
   const databases = Array.from({ length: count }, (_, n) => ({
     metadata: { namespace: `team${n}`, name: 'db' },
-    status,
+    status: planned ?? status,
   }));
   const jobs = databases.map(({ metadata }) => ({
     metadata,
@@ -93,6 +94,26 @@ test('a suspended member has no series, and a configured delay is not lag', asyn
   expect(await fleet(1, { lagMillis: 62_000, secondaryDelaySecs: 60 }).values()).toMatchObject({
     member_replication_lag_seconds: 2,
   });
+});
+
+test('a paused database whose archive fails and whose disk is filling has a series for each problem', async () => {
+  const status = statusOf(pausedAndFailing(), null, FILLING_DISK);
+  const scraped = await text(fleet(1, {}, status).metrics.scrape(null));
+  const database = 'namespace="team0",database="db"';
+  for (const code of ['Paused', 'ArchiveUploadFailing', 'DiskFilling'])
+    expect(scraped).toContain(`belay_database_problems{${database},code="${code}",severity="warning"} 1`);
+  expect(scraped).toContain(`belay_archive_behind{${database}} 1`);
+});
+
+test.each([
+  ['ArchiveBehind', 1],
+  ['StorageUnavailable', 1],
+  ['LastBackupFailed', 0],
+])("for an earlier release's reason %s, belay_archive_behind is %i", async (reason, value) => {
+  const conditions = [{ type: 'BackupReady', status: 'False', reason }];
+  const status = { conditions, backup: { pitr: 'Starting', archive: {}, restorable: [] } };
+  const scraped = await text(fleet(1, {}, status).metrics.scrape(null));
+  expect(scraped).toContain(`belay_archive_behind{namespace="team0",database="db"} ${value}`);
 });
 
 test('a scoped scrape has no other namespace and no host series', async () => {

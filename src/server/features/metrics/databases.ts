@@ -7,18 +7,20 @@ import type { Agents } from '../../../channel/agents.ts';
 import type { Informer } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
+import { problemInfo } from '../../../model/kinds/problemTable.ts';
 import { selftestOf } from '../../../model/kinds/selftest.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
 import type { WatchedMetrics, Watcher } from '../external/watcher.ts';
 import { batches, labels, render } from './exposition.ts';
-import type { DatabaseRow, JobsRow, MemberRow } from './families.ts';
+import type { CountRow, DatabaseRow, JobsRow, MemberRow } from './families.ts';
 import {
   BACKUP_FAMILIES,
   DATABASE_FAMILIES,
   HOST_FAMILIES,
   MEMBER_FAMILIES,
+  PROBLEM_FAMILIES,
   RECOVERY_FAMILIES,
   RESTORE_FAMILIES,
   SERVER_FAMILIES,
@@ -68,6 +70,7 @@ export class DatabaseMetrics {
       visible('MongoDB').filter(({ spec }) => selftestOf(spec) === undefined),
     );
     yield* render(DATABASE_FAMILIES, databases);
+    yield* render(PROBLEM_FAMILIES, databases.flatMap(countByCode));
     const running = databases.flatMap(({ members }) =>
       members.filter(({ status }) => !NOT_RUNNING.has(status.stage)),
     );
@@ -162,6 +165,13 @@ export class DatabaseMetrics {
     return answer;
   }
 }
+
+/** Subjects are no label, so a database has at most one series for each code. */
+const countByCode = ({ labels: database, status: { problems = [] } }: DatabaseRow): readonly CountRow[] =>
+  [...Map.groupBy(problems, ({ code }) => code)].map(([code, { length }]) => ({
+    labels: `${database},${labels({ code, severity: problemInfo(code)?.severity ?? 'warning' })}`,
+    count: length,
+  }));
 
 async function countByState(
   jobs: readonly StoredObject<'Backup' | 'Restore'>[],

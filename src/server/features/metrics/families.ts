@@ -24,6 +24,10 @@ export interface DatabaseRow extends Labelled {
   readonly members: readonly MemberRow[];
 }
 
+export interface CountRow extends Labelled {
+  readonly count: number;
+}
+
 export interface JobsRow extends Labelled {
   count: number;
   bytes: number;
@@ -90,6 +94,14 @@ export const DATABASE_FAMILIES: readonly Family<DatabaseRow>[] = [
           ),
         ),
       ),
+  },
+];
+
+export const PROBLEM_FAMILIES: readonly Family<CountRow>[] = [
+  {
+    name: 'belay_database_problems',
+    help: 'Entries of status.problems by code',
+    value: ({ count }) => count,
   },
 ];
 

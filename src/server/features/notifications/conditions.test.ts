@@ -11,8 +11,12 @@ import {
 } from '../../../../test/support/plan/statuses.ts';
 import { DAY, formatMoment, HOUR, MINUTE } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
+import { ALERT_TYPES } from '../../../model/kinds/alertTypes.ts';
+import type { ProblemCode } from '../../../model/kinds/problemTable.ts';
 import type { Thresholds } from '../../../protocol/notifications.ts';
-import { databaseFindings, hostFindings, type Measured } from './conditions.ts';
+import { databaseFindings, serverFindings } from './conditions.ts';
+import type { Measured } from './measurements.ts';
+import { hostProblems } from './serverProblems.ts';
 import { limitsOf } from './settings.ts';
 
 const NOW = Date.parse('2026-03-10T12:00:00Z');
@@ -20,18 +24,15 @@ const ago = (millis: number): string => formatMoment(NOW - millis);
 const condition = (type: string, status: string, reason: string, message = 'details') => ({
   conditions: [{ type, status, reason, message, lastTransitionTime: ago(3 * DAY) }],
 });
+const problems = (...codes: readonly ProblemCode[]) => ({
+  problems: codes.map((code) => ({ code, since: ago(3 * DAY), message: code, remedies: [] })),
+});
 const backup = (cron: string) => ({ backup: { storage: 's3', schedules: [{ name: 'a', cron }], drill: {} } });
 const lastBackup = (age: number, more = {}) => ({
   backup: { lastSuccessful: { restoreTo: ago(age) }, ...more },
 });
 
-function found(
-  status: unknown,
-  spec = {},
-  annotations = {},
-  thresholds: Thresholds = {},
-  measured?: Measured,
-): readonly string[] {
+function stored(status: unknown, spec = {}, annotations = {}): StoredObject<'MongoDB'> {
   const metadata = {
     namespace: 'shop',
     name: 'orders',
@@ -40,52 +41,76 @@ function found(
     labels: {},
     deletionTimestamp: null,
   };
-  const object = {
-    kind: 'MongoDB',
-    metadata,
-    spec: specWith(spec),
-    status,
-  } as unknown as StoredObject<'MongoDB'>;
-  const findings = databaseFindings(object, NOW, limitsOf(thresholds), measured).found;
+  return { kind: 'MongoDB', metadata, spec: specWith(spec), status } as unknown as StoredObject<'MongoDB'>;
+}
+
+function found(
+  status: unknown,
+  spec = {},
+  annotations = {},
+  thresholds: Thresholds = {},
+  measured?: Measured,
+): readonly string[] {
+  const findings = databaseFindings(
+    stored(status, spec, annotations),
+    NOW,
+    limitsOf(thresholds),
+    measured,
+  ).found;
   for (const { remedies } of findings) expect(remedies.some(({ command }) => command)).toBe(true);
   return findings.map(({ type, after }) => `${type} ${after / MINUTE}`);
 }
 
-test.each([
-  ['Blocked', 'True', 'NoHost', ['Blocked 1']],
-  ['Blocked', 'False', 'NothingInTheWay', []],
-  ['BackupReady', 'False', 'LastBackupFailed', ['BackupFailing 0']],
-  ['BackupReady', 'False', 'StorageUnavailable', ['BackupFailing 5']],
-  ['BackupReady', 'False', 'Starting', ['BackupFailing 30']],
-  ['BackupReady', 'False', 'NotConfigured', []],
-  ['BackupReady', 'False', 'Restoring', []],
-  ['DataMissing', 'True', 'StartedEmpty', ['DataMissing 0']],
-  ['DiskSpace', 'False', 'Low', ['DiskSpaceLow 1']],
-  ['TLSCertificate', 'False', 'ExpiresSoon', ['CertificateExpiring 60']],
-  ['TLSCertificate', 'False', 'Expired', ['CertificateExpiring 1']],
-])('%s is %s because of %s', (type, status, reason, expected) => {
-  expect(found(statusWith({}, condition(type, status, reason)))).toEqual(expected);
+test.each<[ProblemCode[], string[]]>([
+  [['NoHosts'], ['Blocked 1']],
+  [['NoHosts', 'PortTaken'], ['Blocked 1']],
+  [['LastBackupFailed'], ['BackupFailing 0']],
+  [['StorageUnavailable'], ['BackupFailing 5']],
+  [['BackupsStarting'], ['BackupFailing 30']],
+  [['BackupsAwaitRestore'], []],
+  [['BackupsAwaitPrimary', 'StorageUnavailable'], []],
+  [['StartedEmpty'], ['DataMissing 0']],
+  [
+    ['DiskSpaceLow', 'DiskFilling'],
+    ['DiskSpaceLow 1', 'DiskFilling 1'],
+  ],
+  [['CertificateExpiring'], ['CertificateExpiring 60']],
+  [['CertificateExpired'], ['CertificateExpiring 1']],
+  [['NoBackup', 'OfALaterRelease' as ProblemCode], []],
+])('the problems %j give %j', (codes, expected) => {
+  expect(found(statusWith({}, problems(...codes)))).toEqual(expected);
 });
 
-test('a volume that will fill is a finding', () => {
-  const warnings = ['at its growth of 1 GiB a day, the volume of orders-0 will be full within a day'];
-  expect(found({ ...statusWith(), warnings })).toEqual(['DiskFilling 1']);
+// Open alerts store their causes, and would fire again for another one.
+test.each<[ProblemCode[], string]>([
+  [['NoHosts', 'PortTaken'], 'NoHosts'],
+  [['LastBackupFailed'], 'LastBackupFailed'],
+  [['StorageUnavailable', 'LastBackupFailed'], 'NotReady'],
+  [['ArchiveUploadFailing'], ''],
+  [['ArchiveOplogRunningOut', 'ArchiveUploadFailing'], ''],
+  [['ClockSkew'], ''],
+  [['StartedEmpty'], 'StartedEmpty'],
+  [['DiskSpaceLow'], 'Low'],
+  [['NoSpaceLeft', 'DiskSpaceLow'], 'DiskFull'],
+  [['DiskFilling'], 'Growth'],
+  [['CertificateExpiring'], 'ExpiresSoon'],
+])('the problems %j have the released cause "%s"', (codes, cause) => {
+  const status = statusWith({}, { ...archived(), ...problems(...codes) });
+  expect(databaseFindings(stored(status), NOW).found).toMatchObject([{ cause }]);
 });
 
 test('a risk that the operator reports is a finding, also for a suspended database', () => {
-  const remedies = [{ action: 'KeepVolume', description: 'keep it', command: 'kubectl', losesData: false }];
-  const risks = JSON.stringify([
-    { reason: 'ClaimTerminating', object: 'claim', message: 'deleted', remedies },
-  ]);
   for (const phase of ['Ready', 'Suspended'])
-    expect(found({ ...statusWith({}), phase }, {}, { 'belay.dev/risks': risks })).toEqual([
-      `DataAtRisk ${1 / 6}`,
-    ]);
+    expect(found(statusWith({}, { phase, ...problems('DataAtRisk') }))).toEqual([`DataAtRisk ${1 / 6}`]);
 });
 
-test.each(['{', '[1]'])('the unreadable risks %s are no finding', (risks) =>
-  expect(found(statusWith({}), {}, { 'belay.dev/risks': risks })).toEqual([]),
-);
+test("an earlier release's status resolves no alert, and a backup can still be overdue", () => {
+  const status = statusWith({}, { ...lastBackup(2 * DAY), problems: undefined });
+  expect(databaseFindings(stored(status, backup('0 2 * * *')), NOW)).toMatchObject({
+    found: [{ type: 'BackupOverdue' }],
+    undecided: expect.arrayContaining([...ALERT_TYPES]),
+  });
+});
 
 test('a planned restart is no finding, but a crash during one is', () => {
   expect(found(statusWith({ 1: RESTARTING }))).toEqual([]);
@@ -120,8 +145,8 @@ test('during maintenance, only a block that concerns the locked member is quiet'
   expect(statusWith({ 1: locked }).blocks).toMatchObject([{ reason: 'ProcessFailing' }]);
   expect(found(statusWith({ 1: locked }))).toEqual([]);
   expect(found(statusOf(situation({ 1: locked, 2: failing }, 5)))).toEqual(['Degraded 0', 'Blocked 1']);
-  const failed = condition('BackupReady', 'False', 'LastBackupFailed');
-  expect(found(statusWith({ 1: LOCKED }, failed))).toEqual(['BackupFailing 0']);
+  expect(found(statusWith({ 1: LOCKED }, problems('LastBackupFailed')))).toEqual(['BackupFailing 0']);
+  expect(found(statusWith({ 1: LOCKED }, problems('SnapshotWaiting')))).toEqual([]);
 });
 
 test('a backup is overdue by its own schedule', () => {
@@ -166,9 +191,11 @@ test('suspended and scratch databases have no findings', () => {
 });
 
 test("an agent's certificate is reported in its last week, and is undecided while unknown", () => {
-  expect(hostFindings('db1', NOW + 8 * DAY, NOW).found).toEqual([]);
-  expect(hostFindings('db1', NOW + 6 * DAY, NOW).found).toMatchObject([{ cause: 'ExpiresSoon' }]);
-  expect(hostFindings('db1', undefined, NOW).undecided).toEqual(['CertificateExpiring']);
+  expect(serverFindings(hostProblems('db1', NOW + 8 * DAY, NOW)).found).toEqual([]);
+  expect(serverFindings(hostProblems('db1', NOW + 6 * DAY, NOW)).found).toMatchObject([
+    { cause: 'ExpiresSoon' },
+  ]);
+  expect(serverFindings(hostProblems('db1', undefined, NOW)).undecided).toEqual(['CertificateExpiring']);
 });
 
 test.each([
@@ -188,8 +215,8 @@ test.each([
 
 test('the lag of a member that a snapshot has locked is not reported', () => {
   const status = statusWith({ 1: { lagMillis: 10 * MINUTE } });
-  const problems = [{ cause: 'Snapshot', members: ['orders-1'], expected: true, message: '' }];
-  expect(found({ ...status, health: { ...status.health, problems } })).toEqual([]);
+  const faults = [{ cause: 'Snapshot', members: ['orders-1'], expected: true, message: '' }];
+  expect(found({ ...status, health: { ...status.health, problems: faults }, problems: [] })).toEqual([]);
 });
 
 test.each([
@@ -222,16 +249,23 @@ const WINDOW = { backup: { storage: 's3', recoveryWindow: '14d' } };
 const archived = (more = {}, age = HOUR): object =>
   lastBackup(age, { archive: { members: [] }, restorable: [], ...more });
 
-test.each([
-  ['ArchiveBehind', 'UploadFailing', ['ArchiveBehind 1']],
-  ['StorageUnavailable', 'UploadFailing', ['BackupFailing 5', 'ArchiveBehind 1']],
-  ['Paused', 'UploadLate', [expect.stringContaining('BackupFailing'), 'ArchiveBehind 0.5']],
-  ['WaitingForBase', 'NoBase', [expect.stringContaining('BackupFailing'), 'ArchiveBehind 2']],
-  ['ArchiveOplogRunningOut', 'UploadFailing', ['ArchiveOplogRunningOut 0']],
-])('BackupReady is %s, and the archive has the problem %s', (reason, problem, expected) => {
-  const archive = { members: [], problem: { reason: problem, message: 'the cause' } };
-  const status = { ...condition('BackupReady', 'False', reason), ...archived({ pitr: 'Starting', archive }) };
-  expect(found(statusWith({}, status), WINDOW)).toEqual(expected);
+test.each<[ProblemCode[], string[]]>([
+  [['ArchiveUploadFailing'], ['ArchiveBehind 1']],
+  [
+    ['StorageUnavailable', 'ArchiveUploadFailing'],
+    ['BackupFailing 5', 'ArchiveBehind 1'],
+  ],
+  [
+    ['ArchiveUploadLate', 'LastBackupFailed'],
+    ['BackupFailing 0', 'ArchiveBehind 0.5'],
+  ],
+  [
+    ['WaitingForBase', 'ArchiveWithoutBase'],
+    ['BackupFailing 30', 'ArchiveBehind 2'],
+  ],
+  [['ArchiveOplogRunningOut', 'ArchiveUploadFailing'], ['ArchiveOplogRunningOut 0']],
+])('with a recovery window, the problems %j give %j', (codes, expected) => {
+  expect(found(statusWith({}, { ...archived(), ...problems(...codes) }), WINDOW)).toEqual(expected);
 });
 
 test.each([

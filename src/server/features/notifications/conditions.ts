@@ -1,44 +1,28 @@
-/** The problems worth a notification, read from the stored status and the agents' measurements. Pure. */
+/** Turns problems into findings, which the tracker times. The table of problems gives each its alert and delay. Pure. */
 
-import { belay } from '../../../base/commandLine.ts';
-import { remembered } from '../../../base/memo.ts';
-import { DAY, formatLimit, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import type { Millis } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { isProblem } from '../../../model/display/summary.ts';
-import type { Condition, MongoDBSpec, MongoDBStatus } from '../../../model/index.ts';
+import { urgentRemedies } from '../../../model/display/summary.ts';
 import { ALERT_TYPES, type AlertType } from '../../../model/kinds/alertTypes.ts';
-import { clockSkewText } from '../../../model/kinds/clockSkew.ts';
-import { type HealthProblem, isMemberProblem, isOutage, isWritable } from '../../../model/kinds/health.ts';
-import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
-import { risksOf } from '../../../model/kinds/risk.ts';
+import { isWritable } from '../../../model/kinds/health.ts';
+import { PROBLEMS, problemInfo } from '../../../model/kinds/problemTable.ts';
 import { selftestOf } from '../../../model/kinds/selftest.ts';
-import { isWatched } from '../../../model/kinds/watch.ts';
-import { kubectl } from '../../../model/remedies/kubectl.ts';
-import type { RemedyScope } from '../../../model/remedies/remedy.ts';
-import { parseDuration } from '../../../model/schema/quantity.ts';
-import { CERTIFICATE_RENEWAL, SPACE_WARNING } from '../../../mongodb/plan/core/limits.ts';
-import { backUpText, scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
-import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
-import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.ts';
+import { messagesOf, problemsIn, reasonOf, type StatusProblem } from '../../../model/kinds/statusProblem.ts';
+import { safestFirst } from '../../../model/remedies/remedy.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
-import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
-import { isFillingWarning } from '../../../mongodb/plan/status/diskReport.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { Alert, AlertRemedy } from '../../../protocol/notifications.ts';
-import { archiveGaps, isOplogRunningOut } from '../../core/archiveHealth.ts';
 import {
-  AGENT_CERTIFICATE_WARNING,
-  BACKUP_FAULT_AFTER,
-  BACKUP_NOT_READY_AFTER,
-  CERTIFICATE_AFTER,
-  FIRE_AFTER,
-  GAP_REPORTED_FOR,
-  OPLOG_FULL,
-  OVERDUE_AFTER,
-  RECOVERY_MARGIN,
-  RISK_AFTER,
-  RUNNING_OVERDUE_AFTER,
-} from './limits.ts';
+  backUp,
+  conditionOf,
+  type Database,
+  describe,
+  isRestoring,
+  remedy,
+  type ServerProblem,
+} from './database.ts';
+import type { Measured } from './measurements.ts';
+import { type CheckResults, databaseProblems } from './serverProblems.ts';
 import { DEFAULT_LIMITS, type Limits } from './settings.ts';
 import { detailsOf } from './text.ts';
 
@@ -66,27 +50,22 @@ export interface Findings {
 export const NOTHING: Findings = { found: [], undecided: [] };
 export const UNKNOWN: Findings = { found: [], undecided: ALERT_TYPES };
 
-/** Null if unknown. */
-export interface MemberMeasurement {
-  readonly oplogSeconds: number | null;
-  readonly oplogUsedRatio: number | null;
-  readonly diskFreeRatio: number | null;
-}
+/** An alert type in place of a finding is undecided. */
+type Results = readonly (Finding | AlertType)[];
 
-/** By member name. */
-export type Measured = ReadonlyMap<string, MemberMeasurement>;
+const collected = (results: Results): Findings => ({
+  found: results.filter((result) => typeof result !== 'string'),
+  undecided: results.filter((result) => typeof result === 'string'),
+});
 
-interface Database {
-  readonly object: StoredObject<'MongoDB'>;
-  readonly spec: MongoDBSpec;
-  readonly status: MongoDBStatus;
-  readonly now: Millis;
-  readonly limits: Limits;
-  readonly measured: Measured | undefined;
-}
+const typeOf = (result: Results[number]): AlertType => (typeof result === 'string' ? result : result.type);
 
-/** A type alone is undecided. */
-type Rule = (database: Database) => readonly (Finding | AlertType)[];
+const WHILE_SUSPENDED: readonly AlertType[] = [
+  'DataAtRisk',
+  'DataMissing',
+  'ArchiveBehind',
+  'ArchiveOplogRunningOut',
+];
 
 export function databaseFindings(
   object: StoredObject<'MongoDB'>,
@@ -98,485 +77,212 @@ export function databaseFindings(
   // A drill reports the failure of its scratch database as its own.
   if (status === null || isScratchDatabase(object.metadata.annotations)) return NOTHING;
   if (selftestOf(object.spec) !== undefined) return NOTHING;
-  const database = { object, spec: object.spec, status, now, limits, measured };
-  const rules: readonly Rule[] =
-    status.phase === 'Suspended'
-      ? [dataAtRisk, dataMissing, archiveBehind]
-      : status.phase === 'Deleting'
-        ? [blocked, () => UNKNOWN.undecided.filter((type) => type !== 'Blocked')]
-        : [
-            degraded,
-            notWritable,
-            blocked,
-            backupFailing,
-            backupOverdue,
-            archiveBehind,
-            rangeEnded,
-            clockSkew,
-            drills,
-            diskSpace,
-            diskFilling,
-            certificate,
-            dataAtRisk,
-            dataMissing,
-            replicationLag,
-            oplogWindow,
-          ];
-  const results = rules.flatMap((rule) => rule(database));
-  if (results.length === 0) return NOTHING;
-  return {
-    found: results.filter((result) => typeof result !== 'string'),
-    undecided: results.filter((result) => typeof result === 'string'),
-  };
+  const database = { object, status, now, limits, measured };
+  const results = [...fromStatus(database), ...databaseProblems(database).map(fromServer)];
+  if (status.phase === 'Suspended')
+    return collected(results.filter((result) => WHILE_SUSPENDED.includes(typeOf(result))));
+  if (status.phase === 'Deleting')
+    return collected([
+      ...results.filter((result) => typeOf(result) === 'Blocked'),
+      ...ALERT_TYPES.filter((type) => type !== 'Blocked'),
+    ]);
+  return collected(results);
 }
 
-const conditionOf = ({ status }: Database, type: string): Condition | undefined =>
-  status.conditions.find((condition) => condition.type === type);
+/** For a host or the control plane. */
+export const serverFindings = (results: CheckResults): Findings => collected(results.map(fromServer));
 
-const fromCondition = (type: AlertType, after: Millis, condition: Condition): Omit<Finding, 'remedies'> => ({
-  type,
-  after,
-  cause: condition.reason,
-  since: Date.parse(condition.lastTransitionTime),
-  message: condition.message,
-});
+/** An open alert stores its causes, and fires again for a new one. These alerts have only one. */
+const FIXED_CAUSES: Partial<Record<AlertType, string>> = {
+  ArchiveBehind: '',
+  ArchiveOplogRunningOut: '',
+  ClockSkew: '',
+  BackupOverdue: '',
+  DrillOverdue: '',
+  DiskFilling: 'Growth',
+};
 
-// ── remedies ───────────────────────────────────────────────────────────────────────────────────────────────────────
+function fromServer(problem: ServerProblem | AlertType): Finding | AlertType {
+  if (typeof problem === 'string') return problem;
+  const { code, subject = reasonOf(problem), message, remedies } = problem;
+  const { alert: type = 'Test', delay: after = 0 } = PROBLEMS[code];
+  return { type, cause: FIXED_CAUSES[type] ?? subject, after, message, remedies };
+}
 
-const desiredOf = ({ object, spec }: Database): ReturnType<typeof desiredFrom> =>
-  desiredFrom({ metadata: object.metadata, spec });
+function fromStatus(database: Database): Results {
+  const { problems } = database.status;
+  // The status of an earlier release has no list until the next reconcile.
+  if (problems === undefined) return ALERT_TYPES;
+  const byType = Map.groupBy(problems, ({ code }) => problemInfo(code)?.alert);
+  return ALERT_TYPES.flatMap((type) => (RULES[type] ?? summarized)(database, type, byType.get(type) ?? []));
+}
 
-const scope = (database: Database): RemedyScope => scopeOf(desiredOf(database));
+/** Decides on one alert type, given the problems that have it in the table. */
+type Rule = (database: Database, type: AlertType, problems: readonly StatusProblem[]) => Results;
 
-const remedy = (description: string, command: string | null): AlertRemedy => ({
-  description,
-  ...(command === null ? {} : { command }),
-  losesData: false,
-});
+const delayOf = ({ code }: StatusProblem): Millis => problemInfo(code)?.delay ?? 0;
 
-function describe(database: Database, description = 'see the conditions and events'): AlertRemedy {
-  const { namespace, name, kubernetesNamespace } = scope(database);
-  return remedy(
-    description,
-    kubernetesNamespace === undefined
-      ? belay(namespace, 'describe', 'mongodb', name)
-      : kubectl(kubernetesNamespace, 'describe', 'mongodb', name),
+/** Without duplicates, safest first, and with at least one command. */
+function alertRemedies(database: Database, remedies: StatusProblem['remedies']): readonly AlertRemedy[] {
+  const byText = new Map(remedies.map((one) => [`${one.description} ${one.command}`, one]));
+  const known = safestFirst([...byText.values()]).map((one) =>
+    remedy(one.description, one.command, one.losesData),
   );
-}
-
-/** The remedies for blocks and faults, or for one condition. */
-function statusRemedies(database: Database, condition?: string): readonly AlertRemedy[] {
-  const remedies = (database.status.remedies ?? []).filter(({ source }) => source === condition);
-  const known = remedies.map(({ description, command = null, losesData }) => ({
-    ...remedy(description, command),
-    losesData,
-  }));
   return known.some(({ command }) => command !== undefined) ? known : [...known, describe(database)];
 }
 
+/** The usual rule: one finding that names all the problems, with the cause and the delay of the first. */
+function summarized(
+  database: Database,
+  type: AlertType,
+  problems: readonly StatusProblem[],
+): readonly Finding[] {
+  const [first] = problems;
+  if (first === undefined) return [];
+  const cause = FIXED_CAUSES[type] ?? reasonOf(first);
+  const remedies = alertRemedies(
+    database,
+    problems.flatMap((problem) => problem.remedies),
+  );
+  return [{ type, cause, after: delayOf(first), message: messagesOf(problems), remedies }];
+}
+
+/** Like `summarized`, but the delay counts from when their condition changed, even if its reason has changed since. */
+function backdated(
+  database: Database,
+  type: AlertType,
+  problems: readonly StatusProblem[],
+): readonly Finding[] {
+  const [first] = problems;
+  if (first === undefined) return [];
+  const condition = conditionOf(database, problemInfo(first.code)?.source ?? '');
+  const since = Date.parse(condition?.lastTransitionTime ?? first.since);
+  return summarized(database, type, problems).map((finding) => ({ ...finding, since }));
+}
+
+const listed = ({ status }: Database): readonly StatusProblem[] => status.problems ?? [];
+
+const hasSilentMember = ({ status }: Database): boolean =>
+  status.members.some(({ health }) => health === 'unknown');
+
+const faultRemedies = (database: Database): readonly AlertRemedy[] =>
+  alertRemedies(database, urgentRemedies(database.status.remedies));
+
 // ── health ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The agent may restart the process before a minute has passed. */
-const CRASHES: readonly HealthProblem['cause'][] = [
-  'ProcessExited',
-  'OutOfMemory',
-  'DataDamaged',
-  'DiskFull',
-];
+/** The alerts of members and outages share the message of the status, which states the effect on applications. */
+const healthReport = (database: Database): Pick<Finding, 'message' | 'details' | 'remedies'> => ({
+  message: database.status.message ?? '',
+  details: detailsOf(database.status),
+  remedies: faultRemedies(database),
+});
 
-const degraded: Rule = (database) => {
-  const { health, members, message = '' } = database.status;
-  if (health === undefined || health.state === 'Inactive') return ['Degraded'];
-  const found = health.problems
-    .filter((problem) => !problem.expected && !isOutage(problem))
+/** Each faulty member is a cause. The alert lasts until every member is healthy. */
+const degraded: Rule = (database, type, problems) => {
+  const { health, members } = database.status;
+  if (health === undefined || health.state === 'Inactive') return [type];
+  if (health.problems.length === 0 && members.every((member) => member.health === 'healthy')) return [];
+  const found = problems
+    .filter(({ details }) => !details?.expected)
     .flatMap((problem) => {
-      const after = CRASHES.includes(problem.cause) ? 0 : database.limits.degradedFor;
-      const causes = isMemberProblem(problem)
-        ? problem.members
-        : [conditionOf(database, 'Ready')?.reason ?? problem.cause];
-      return causes.map(
-        (cause): Finding => ({
-          type: 'Degraded',
-          cause,
-          after,
-          cumulative: after > 0,
-          details: detailsOf(database.status),
-          message,
-          remedies: statusRemedies(database),
-        }),
-      );
+      const after = delayOf(problem) === 0 ? 0 : database.limits.degradedFor;
+      const { members: names = [] } = problem.details ?? {};
+      const causes = names.length > 0 ? names : [conditionOf(database, 'Ready')?.reason ?? reasonOf(problem)];
+      const report = healthReport(database);
+      return causes.map((cause) => ({ type, cause, after, cumulative: after > 0, ...report }));
     });
-  const recovered = health.problems.length === 0 && members.every((member) => member.health === 'healthy');
-  return recovered ? [] : [...found, 'Degraded'];
+  return [...found, type];
 };
 
 /** A maintenance lock or a restore explains an outage. A restart by Belay does not, once it has lasted a minute. */
-const notWritable: Rule = (database) => {
-  const { health, message = '' } = database.status;
-  if (health === undefined) return ['NotWritable'];
+const notWritable: Rule = (database, type, problems) => {
+  const { health } = database.status;
+  if (health === undefined) return [type];
   const restoring = isRestoring(database);
-  const found = health.problems
-    .filter(
-      (problem) => isOutage(problem) && !(problem.expected && (restoring || problem.lock !== undefined)),
-    )
-    .map(
-      ({ replicaSet: cause = 'routers', expected }): Finding => ({
-        type: 'NotWritable',
-        cause,
-        after: FIRE_AFTER,
-        cumulative: !expected,
-        details: detailsOf(database.status),
-        message,
-        remedies: statusRemedies(database),
-      }),
-    );
-  return isWritable(health) && !restoring ? [] : [...found, 'NotWritable'];
-};
-
-const blocked: Rule = (database) => {
-  const condition = conditionOf(database, 'Blocked');
-  const { health, blocks = [], members } = database.status;
-  // A member that does not report cannot show that its block has ended.
-  if (condition?.status !== 'True')
-    return members.some((member) => member.health === 'unknown') ? ['Blocked'] : [];
-  const locked = health?.problems.filter(({ lock }) => lock !== undefined) ?? [];
-  const isLocked = (name: string): boolean => locked.some((problem) => problem.members.includes(name));
-  const explained = blocks.every(({ replicaSet, members: names }) =>
-    replicaSet === undefined
-      ? names.length > 0 && names.every(isLocked)
-      : locked.some((problem) => problem.replicaSet === replicaSet),
-  );
-  if (blocks.length > 0 && explained) return ['Blocked'];
-  return [{ ...fromCondition('Blocked', FIRE_AFTER, condition), remedies: statusRemedies(database) }];
-};
-
-// ── replication ────────────────────────────────────────────────────────────────────────────────────────────────────
-
-const hasData = ({ role, arbiter, state, stage }: MemberStatus): boolean =>
-  role !== 'router' && !arbiter && state !== 'ARBITER' && stage !== 'planned' && stage !== 'removing';
-
-const isRestoring = ({ status }: Database): boolean =>
-  status.health?.problems.some(({ cause }) => cause === 'Restoring') === true;
-
-/** Null if it is unknown, or if a snapshot, a restart or a maintenance lock explains it. */
-function excessLag({ status }: Database, member: MemberStatus): Millis | null {
-  const { name, state, lagMillis, secondaryDelaySecs = 0, maintenance } = member;
-  if (state === 'PRIMARY') return 0;
-  const explained = status.health?.problems.some(
-    (problem) => problem.expected && isMemberProblem(problem) && problem.members.includes(name),
-  );
-  if (state !== 'SECONDARY' || lagMillis === undefined || maintenance || explained) return null;
-  return lagMillis - secondaryDelaySecs * SECOND;
-}
-
-const replicationLag: Rule = (database) => {
-  const { replicationLag: limit } = database.limits;
-  if (limit === null) return [];
-  if (isRestoring(database)) return ['ReplicationLag'];
-  const lags = database.status.members
-    .filter(hasData)
-    .map((member) => ({ member, lag: excessLag(database, member) }));
-  const behind = lags.filter(({ lag }) => lag !== null && lag > limit);
-  if (behind.length === 0)
-    return lags.some(({ lag }) => lag === null || lag * RECOVERY_MARGIN > limit) ? ['ReplicationLag'] : [];
-  const each = behind.map(({ member, lag }) => {
-    const beyond = member.secondaryDelaySecs ? ' beyond its delay' : '';
-    return `${member.name} lags by ${formatLimit(lag ?? 0)}${beyond}`;
+  if (isWritable(health) && !restoring) return [];
+  const found = problems.flatMap((problem) => {
+    const { replicaSet: cause = 'routers', expected, lock } = problem.details ?? {};
+    if (expected && (restoring || lock !== undefined)) return [];
+    return { type, cause, after: delayOf(problem), cumulative: !expected, ...healthReport(database) };
   });
-  const message = `${each.join(', ')}; the threshold is ${formatLimit(limit)}`;
-  const remedies = [describe(database, "check the member's disk, CPU and network, and the write load")];
-  return behind.map(({ member }) => ({
-    type: 'ReplicationLag',
-    cause: member.name,
-    after: FIRE_AFTER,
-    message,
-    remedies,
+  return [...found, type];
+};
+
+/** A maintenance lock explains the blocks of its members and their replica set. */
+const blocked: Rule = (database, type, problems) => {
+  // A member that does not report cannot show that its block has ended.
+  if (problems.length === 0) return hasSilentMember(database) ? [type] : [];
+  const locked = database.status.health?.problems.filter(({ lock }) => lock !== undefined) ?? [];
+  const isLocked = (name: string): boolean => locked.some(({ members }) => members.includes(name));
+  const isExplained = ({ details: { replicaSet, members = [] } = {} }: StatusProblem): boolean =>
+    replicaSet === undefined
+      ? members.length > 0 && members.every(isLocked)
+      : locked.some((fault) => fault.replicaSet === replicaSet);
+  if (problems.every(isExplained)) return [type];
+  return backdated(database, type, problems).map((finding) => ({
+    ...finding,
+    remedies: faultRemedies(database),
   }));
 };
 
-/** The time that the oplog covers once it is full: infinite until it nearly is, and null if unknown. */
-function fullWindow(measurement: MemberMeasurement | undefined): Millis | null {
-  const { oplogSeconds = null, oplogUsedRatio = null } = measurement ?? {};
-  if (oplogSeconds === null || oplogUsedRatio === null) return null;
-  if (oplogUsedRatio <= OPLOG_FULL) return Number.POSITIVE_INFINITY;
-  return (oplogSeconds * SECOND) / Math.min(1, oplogUsedRatio);
-}
+// ── backups ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const oplogWindow: Rule = (database) => {
-  const { object, status, limits, measured } = database;
-  const { oplogWindow: limit } = limits;
-  if (limit === null) return [];
-  if (isRestoring(database)) return ['OplogWindowShort'];
-  const windows = status.members
-    .filter(hasData)
-    .map((member) => ({ member, window: fullWindow(measured?.get(member.name)) }));
-  const short = windows.filter(({ window }) => window !== null && window < limit);
-  if (short.length === 0)
-    return windows.some(({ window }) => window === null || window < limit * RECOVERY_MARGIN)
-      ? ['OplogWindowShort']
-      : [];
-  const sets = [...Map.groupBy(short, ({ member }) => member.replicaSet ?? object.metadata.name)];
-  const each = sets.map(([name, members]) => {
-    const seconds = Math.min(...members.map(({ member }) => measured?.get(member.name)?.oplogSeconds ?? 0));
-    return `the oplog of ${name} covers only ${formatLimit(seconds * SECOND)}`;
-  });
-  const message = `${each.join(', ')}; a member that is down for longer needs an initial sync; the threshold is ${formatLimit(limit)}`;
-  const advice = isWatched(object)
-    ? 'enlarge the oplog of each member with replSetResizeOplog'
-    : 'raise replication.oplogSizeMB in additionalMongodConfig, which needs no restart';
-  const remedies = [remedy(advice, null), describe(database)];
-  return sets.map(([cause]) => ({ type: 'OplogWindowShort', cause, after: FIRE_AFTER, message, remedies }));
-};
-
-// ── backups and drills ─────────────────────────────────────────────────────────────────────────────────────────────
-
-const backUp = (database: Database): readonly AlertRemedy[] => [
-  describe(database, 'find the cause in the BackupReady condition and the events'),
-  remedy(
-    'then take a backup',
-    backUpText(
-      desiredOf(database),
-      database.status.backup?.lastSnapshot !== undefined ||
-        database.spec.backup?.schedules.some(({ type }) => type === 'snapshot'),
-    ),
-  ),
-];
-
-const backupFailing: Rule = (database) => {
-  const condition = conditionOf(database, 'BackupReady');
-  if (condition?.status !== 'False' || condition.reason === 'NotConfigured') return [];
-  const { reason } = condition;
+/** A restore, an outage or a maintenance lock can explain that no backups are taken. */
+const backupFailing: Rule = (database, type, problems) => {
+  const obstacles = problemsIn(database.status, 'BackupReady').flatMap(({ code }) => problemInfo(code) ?? []);
+  if (obstacles.length === 0) return [];
   const inMaintenance = database.status.members.some(({ maintenance }) => maintenance !== undefined);
-  if (
-    !isProblem(condition) ||
-    reason === 'NoPrimary' ||
-    reason.startsWith('Archive') ||
-    (inMaintenance && /^(Agent|Starting|Pitr|SnapshotWaiting)/.test(reason))
-  )
-    return ['BackupFailing'];
-  const after = reason.startsWith('LastBackup')
-    ? 0
-    : /^(Starting|WaitingForBase|PitrRangeEnded|Paused)$/.test(reason)
-      ? BACKUP_NOT_READY_AFTER
-      : BACKUP_FAULT_AFTER;
-  // One cause, so that a reason that keeps changing does not restart the timer.
-  const cause = after === 0 ? reason : 'NotReady';
-  return [{ type: 'BackupFailing', cause, after, message: condition.message, remedies: backUp(database) }];
+  const first = obstacles.find(({ alert }) => alert === undefined || alert === type);
+  if (first?.alert === undefined || (inMaintenance && first.needsMembers)) return [type];
+  return summarized(database, type, problems).map((finding) => ({
+    ...finding,
+    // The delayed problems are one cause, so that a reason that keeps changing does not restart the timer.
+    cause: finding.after === 0 ? finding.cause : 'NotReady',
+    remedies: backUp(database),
+  }));
 };
 
-/** How long each problem lasts before its alert. A late upload has already lasted for six intervals and a minute. */
-const ARCHIVE_ALERT_AFTER: Readonly<Record<string, Millis>> = {
-  LastUploadFailed: 0,
-  UploadLate: FIRE_AFTER / 2,
-  UploadFailing: FIRE_AFTER,
-  StorageFailing: 2 * FIRE_AFTER,
-  Starting: 2 * FIRE_AFTER,
-  NoBase: 2 * FIRE_AFTER,
-};
-
-const archiveBehind: Rule = (database) => {
-  const { status } = database;
-  const condition = conditionOf(database, 'BackupReady');
-  if (condition === undefined || status.backup?.archive === undefined) return [];
-  const finding = { cause: '', remedies: statusRemedies(database, condition.type) };
-  if (isOplogRunningOut(status))
-    return [
-      { ...finding, type: 'ArchiveOplogRunningOut', after: 0, message: condition.message },
-      'ArchiveBehind',
-    ];
-  const { problem } = status.backup.archive;
-  if (problem === undefined) return isRestoring(database) ? ['ArchiveBehind', 'ArchiveOplogRunningOut'] : [];
-  const message = problem.reason === 'NoBase' ? `${problem.message}: ${condition.message}` : problem.message;
-  return [{ ...finding, type: 'ArchiveBehind', after: ARCHIVE_ALERT_AFTER[problem.reason] ?? 0, message }];
-};
-
-/** Read from the ranges, because a new snapshot can end the condition within seconds. A segment can be lost at any age. */
-const rangeEnded: Rule = (database) => {
-  if (isRestoring(database)) return ['RestorableRangeEnded'];
-  return archiveGaps(database.status)
-    .filter(
-      ({ endCode, resumedAt }) =>
-        resumedAt === undefined ||
-        endCode === 'SegmentLost' ||
-        database.now < Date.parse(resumedAt) + GAP_REPORTED_FOR,
-    )
-    .map(({ to, resumedAt = 'the next snapshot', endReason }) => ({
-      type: 'RestorableRangeEnded',
-      cause: to,
-      after: 0,
-      message: `the times between ${to} and ${resumedAt} cannot be restored: ${endReason}`,
-      remedies: [describe(database, 'see the restorable ranges and the events')],
-    }));
-};
-
-const clockSkew: Rule = (database) => {
-  const { clockSkew: period, archive } = database.status.backup ?? {};
-  if (period === undefined) return [];
-  const message = clockSkewText(period, archive !== undefined);
-  const remedies = [describe(database, 'see the restorable ranges')];
-  return [{ type: 'ClockSkew', cause: '', after: 0, message, remedies }];
-};
-
-const rememberedRun = remembered(20_000, (text) => {
-  const [cron = '', minute] = text.split('|');
-  return nextCronRun(cron, Number(minute) * MINUTE);
-});
-const runAfter = (cron: string, time: string): Millis =>
-  rememberedRun(`${cron}|${Math.floor(Date.parse(time) / MINUTE)}`);
-
-const backupOverdue: Rule = (database) => {
-  const { object, spec, status, now } = database;
-  const { backup } = desiredBackup(spec, object.metadata.name);
-  const last = status.backup?.lastSuccessful?.restoreTo;
-  const from = last ?? conditionOf(database, 'BackupReady')?.lastTransitionTime;
-  if (backup === undefined || from === undefined) return [];
-  const [first] = backup.schedules
-    .map(({ name, cron }) => {
-      const own = status.backup?.schedules?.find((schedule) => schedule.name === name);
-      const { since = from, lastSuccessful = since } = own ?? {};
-      const due = Math.min(
-        runAfter(cron, from),
-        Math.max(runAfter(cron, since), runAfter(cron, lastSuccessful)),
-      );
-      return { name, due, good: own?.since === undefined ? last : own.lastSuccessful };
-    })
-    .sort((a, b) => a.due - b.due);
-  if (first === undefined || now < first.due + database.limits.backupOverdue) return [];
-  const { name, due, good } = first;
-  if (status.backup?.running !== undefined && now < due + RUNNING_OVERDUE_AFTER) return ['BackupOverdue'];
-  const message = `a backup was due at ${formatMoment(due)} for schedule ${name}; ${good === undefined ? 'it has no usable backup' : `its last good one has data as of ${good}`}`;
-  return [{ type: 'BackupOverdue', cause: '', after: FIRE_AFTER, message, remedies: backUp(database) }];
-};
-
-const drills: Rule = (database) => {
-  const { object, spec, status, now } = database;
-  const { lastFailed, lastProven, cron, next } = status.drills ?? {};
-  if (spec.backup?.enabled !== true) return [];
-  const remedies = (): readonly AlertRemedy[] => [
-    describe(database, 'find the cause in the events'),
-    remedy(
-      'then run a drill',
-      spec.kubernetes === undefined
-        ? belay(object.metadata.namespace, 'backup', 'drill', object.metadata.name)
-        : null,
-    ),
-  ];
-  if (lastFailed !== undefined) {
-    const message = `drill ${lastFailed.name} failed: ${lastFailed.message}`;
-    return [{ type: 'DrillFailed', cause: lastFailed.name, after: 0, message, remedies: remedies() }];
-  }
-  if (cron === undefined || next === undefined) return [];
-  const due = Math.min(Date.parse(next), lastProven === undefined ? now : runAfter(cron, lastProven.at));
-  const limit = parseDuration(spec.backup.drill?.timeLimit ?? '0s');
-  // A drill without a deadline has a day, or until the next one is due.
-  const end = limit.ok ? due + limit.value : Math.max(due + DAY, runAfter(cron, formatMoment(due)));
-  if (now < end + OVERDUE_AFTER) return [];
-  const message = `a restore drill was due at ${formatMoment(due)} and has not finished`;
-  return [{ type: 'DrillOverdue', cause: '', after: FIRE_AFTER, message, remedies: remedies() }];
+/** The obstacles of BackupReady have the underlying cause and its remedies. */
+const archive: Rule = (database, type, problems) => {
+  if (database.status.backup?.archive === undefined) return [];
+  const isRunningOut = listed(database).some(({ code }) => code === 'ArchiveOplogRunningOut');
+  if (type === 'ArchiveBehind' && isRunningOut) return [type];
+  if (problems.length === 0) return isRestoring(database) ? [type] : [];
+  return summarized(database, type, [...problems, ...problemsIn(database.status, 'BackupReady')]);
 };
 
 // ── disks and certificates ─────────────────────────────────────────────────────────────────────────────────────────
 
-const FREE_SPACE = 'free or add disk space, or move the member';
-
-/** For a threshold above that of the DiskSpace condition. */
-const earlyDiskWarning: Rule = (database) => {
-  const { status, limits, measured } = database;
-  if (limits.diskFreeRatio <= SPACE_WARNING) return [];
-  if (measured === undefined) return ['DiskSpaceLow'];
-  const disks = status.members.flatMap(({ name }) => {
-    const free = measured.get(name)?.diskFreeRatio ?? null;
-    return free === null ? [] : { name, free };
-  });
-  const low = disks.filter(({ free }) => free < limits.diskFreeRatio);
-  // One percentage point, because a margin in proportion could exceed the whole disk.
-  if (low.length === 0)
-    return disks.some(({ free }) => free < limits.diskFreeRatio + 0.01) ? ['DiskSpaceLow'] : [];
-  const each = low.map(({ name, free }) => `the volume of ${name} has ${Math.floor(free * 100)} % free`);
-  const message = `${each.join(', ')}; the threshold is ${Math.round(limits.diskFreeRatio * 100)} %`;
-  const remedies = [describe(database, FREE_SPACE)];
-  return [{ type: 'DiskSpaceLow', cause: 'BelowThreshold', after: FIRE_AFTER, message, remedies }];
-};
-
-const diskSpace: Rule = (database) => {
-  const condition = conditionOf(database, 'DiskSpace');
-  const { members, remedies = [] } = database.status;
-  if (condition?.status !== 'False')
-    return [
-      ...earlyDiskWarning(database),
-      ...(members.some(({ health }) => health === 'unknown') ? (['DiskSpaceLow'] as const) : []),
-    ];
-  const finding = fromCondition('DiskSpaceLow', FIRE_AFTER, condition);
-  return remedies.some(({ reason }) => reason === 'DiskFull')
-    ? [{ ...finding, cause: 'DiskFull', remedies: statusRemedies(database) }]
-    : [{ ...finding, remedies: [describe(database, FREE_SPACE)] }];
-};
-
-const diskFilling: Rule = (database) => {
-  const message = database.status.warnings?.find(isFillingWarning);
-  if (message === undefined) return [];
-  const remedies = [describe(database, 'see what releases the space')];
-  return [{ type: 'DiskFilling', cause: 'Growth', after: FIRE_AFTER, message, remedies }];
-};
-
-const dataAtRisk: Rule = ({ object }) => {
-  const risks = risksOf(object.metadata.annotations);
-  const message = risks.map((risk) => risk.message).join('; ');
-  const remedies = risks
-    .flatMap((risk) => risk.remedies.map(({ action: _, ...rest }) => rest))
-    .toSorted((a, b) => Number(a.losesData) - Number(b.losesData));
-  return risks.map(({ object: cause }) => ({
-    type: 'DataAtRisk',
-    cause,
-    after: RISK_AFTER,
-    message,
-    remedies,
-  }));
-};
-
-const dataMissing: Rule = (database) => {
-  const condition = conditionOf(database, 'DataMissing');
-  return condition === undefined
-    ? []
-    : [{ ...fromCondition('DataMissing', 0, condition), remedies: statusRemedies(database, condition.type) }];
-};
-
-const certificate: Rule = (database) => {
-  const condition = conditionOf(database, 'TLSCertificate');
-  if (condition?.status !== 'False') return condition?.status === 'Unknown' ? ['CertificateExpiring'] : [];
-  const after = condition.reason === 'Expired' ? FIRE_AFTER : CERTIFICATE_AFTER;
-  const advice =
-    desiredOf(database).suppliedCertificates === undefined
-      ? 'see what holds up the renewal'
-      : 'renew the certificate and update its Secret';
-  const rotates = database.status.remedies?.some(({ action }) => action === 'RotateCA');
-  const remedies = rotates ? statusRemedies(database, condition.type) : [describe(database, advice)];
-  return [{ ...fromCondition('CertificateExpiring', after, condition), remedies }];
-};
-
-function expiring(what: string, notAfter: Millis, now: Millis, advice: AlertRemedy): Findings {
-  const [cause, verb] = notAfter <= now ? ['Expired', 'expired'] : ['ExpiresSoon', 'expires'];
-  const message = `${what} ${verb} at ${formatMoment(notAfter)}`;
-  return {
-    found: [{ type: 'CertificateExpiring', cause, after: FIRE_AFTER, message, remedies: [advice] }],
-    undecided: [],
-  };
-}
-
-/** `notAfter` is undefined if the agent has not reported to this control plane. */
-export function hostFindings(name: string, notAfter: Millis | undefined, now: Millis): Findings {
-  if (notAfter === undefined) return { found: [], undecided: ['CertificateExpiring'] };
-  if (notAfter - now >= AGENT_CERTIFICATE_WARNING) return NOTHING;
-  const advice = "an agent renews its certificate while it is connected; read the agent's log";
-  return expiring(
-    "the agent's certificate",
-    notAfter,
-    now,
-    remedy(advice, belay(null, 'describe', 'host', name)),
+/** A full disk is a further cause. */
+const diskSpaceLow: Rule = (database, type, problems) => {
+  if (problems.length === 0) return hasSilentMember(database) ? [type] : [];
+  const isFull = listed(database).some((problem) => reasonOf(problem) === 'DiskFull');
+  return backdated(database, type, problems).map((finding) =>
+    isFull ? { ...finding, cause: 'DiskFull' } : finding,
   );
-}
+};
 
-export const controlPlaneFindings = (caNotAfter: Millis, now: Millis): Findings =>
-  caNotAfter - now >= CERTIFICATE_RENEWAL
-    ? NOTHING
-    : expiring('the control-plane CA', caNotAfter, now, remedy('rotate it', belay(null, 'rotate', 'ca')));
+/** Each deleted object is a cause. */
+const dataAtRisk: Rule = (database, type, problems) =>
+  summarized(database, type, problems).flatMap((finding) =>
+    problems.map(({ subject = '' }) => ({ ...finding, cause: subject })),
+  );
+
+const certificate: Rule = (database, type, problems) =>
+  problems.length === 0 && conditionOf(database, 'TLSCertificate')?.status === 'Unknown'
+    ? [type]
+    : backdated(database, type, problems);
+
+/** The alerts that need more than `summarized`. */
+const RULES: Partial<Record<AlertType, Rule>> = {
+  Degraded: degraded,
+  NotWritable: notWritable,
+  Blocked: blocked,
+  BackupFailing: backupFailing,
+  ArchiveBehind: archive,
+  ArchiveOplogRunningOut: archive,
+  DiskSpaceLow: diskSpaceLow,
+  CertificateExpiring: certificate,
+  DataAtRisk: dataAtRisk,
+  DataMissing: backdated,
+};

@@ -26,17 +26,11 @@ export const OPLOG_FULL = 0.8;
 /** A measurement must be better than its threshold by this factor to resolve an alert, so that it does not flap. */
 export const RECOVERY_MARGIN = 1.2;
 
-/** Outlasts the intended deletion of a claim together with its pod. */
-export const RISK_AFTER: Millis = 10 * SECOND;
-export const BACKUP_FAULT_AFTER: Millis = 5 * MINUTE;
-export const BACKUP_NOT_READY_AFTER: Millis = 30 * MINUTE;
 /** How long a gap in the restorable time is reported after the next range has begun. */
 export const GAP_REPORTED_FOR: Millis = HOUR;
 /** The time that a scheduled drill has to finish. */
 export const OVERDUE_AFTER: Millis = 2 * HOUR;
 export const RUNNING_OVERDUE_AFTER: Millis = DAY;
-/** Belay renews its own certificates within this time. */
-export const CERTIFICATE_AFTER: Millis = HOUR;
 export const AGENT_CERTIFICATE_WARNING: Millis = 7 * DAY;
 
 export const REQUEST_TIMEOUT: Millis = 10 * SECOND;

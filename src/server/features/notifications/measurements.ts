@@ -4,8 +4,17 @@ import type { Log } from '../../../base/log.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import type { DatabaseRow } from '../metrics/families.ts';
-import type { Measured, MemberMeasurement } from './conditions.ts';
 import { MEASURE_EVERY, MEASUREMENT_EXPIRY } from './limits.ts';
+
+/** Null if unknown. */
+export interface MemberMeasurement {
+  readonly oplogSeconds: number | null;
+  readonly oplogUsedRatio: number | null;
+  readonly diskFreeRatio: number | null;
+}
+
+/** By member name. */
+export type Measured = ReadonlyMap<string, MemberMeasurement>;
 
 /** One row for each database, in their order. */
 export type ReadRows = (databases: readonly StoredObject<'MongoDB'>[]) => Promise<readonly DatabaseRow[]>;

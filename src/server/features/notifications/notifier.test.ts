@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { NotifiedFleet } from '../../../../test/support/notifications.ts';
+import { FILLING_DISK, pausedAndFailing, statusOf } from '../../../../test/support/plan/problems.ts';
 import {
   EXITED as DOWN,
   LOCKED,
@@ -67,10 +68,14 @@ test('state backups that keep failing are reported', async () => {
 
 test('a block is reported although its reason keeps changing', async () => {
   await fleet.addDestination();
-  const lastTransitionTime = new Date(fleet.clock.now()).toISOString();
-  for (const reason of ['A', 'B', 'A']) {
-    const conditions = [{ type: 'Blocked', status: 'True', reason, message: reason, lastTransitionTime }];
-    await lasting(25 * SECOND, {}, { conditions });
+  const conditions = [
+    { type: 'Blocked', status: 'True', lastTransitionTime: new Date(fleet.clock.now()).toISOString() },
+  ];
+  for (const code of ['NoHosts', 'PortTaken', 'NoHosts']) {
+    const problems = [
+      { code, since: new Date(fleet.clock.now()).toISOString(), message: code, remedies: [] },
+    ];
+    await lasting(25 * SECOND, {}, { conditions, problems });
   }
   expect(sent()).toEqual(['firing Blocked']);
 });
@@ -105,12 +110,27 @@ test.each([
   ['the members are locked', { 0: LOCKED, 1: LOCKED }, {}],
   ['Belay restarts the members', { 0: RESTARTING, 1: RESTARTING }, {}],
   ['the database is being deleted', { 0: DOWN, 1: DOWN }, { phase: 'Deleting' }],
-  ['an earlier release wrote the status', {}, { health: undefined }],
+  ['an earlier release wrote the status', {}, { health: undefined, problems: undefined }],
 ])('S18 an outage is not resolved because %s', async (_, members, fields) => {
   await fleet.addDestination();
   await lasting(2 * MINUTE, { 0: DOWN, 1: DOWN });
   await lasting(5 * MINUTE, members, fields);
   expect(sent().filter((each) => /NotWritable|resolved Degraded/.test(each))).toEqual(['firing NotWritable']);
+});
+
+test('a paused database whose archive fails and whose disk is filling has all their alerts, across an upgrade', async () => {
+  const status = statusOf(pausedAndFailing(), null, FILLING_DISK);
+  const report = async (value: object, millis: number): Promise<void> => {
+    await fleet.report('shop/orders', value);
+    await fleet.clock.advance(millis);
+  };
+  await fleet.addDestination();
+  await report(status, 31 * MINUTE);
+  const alerts = ['firing ArchiveBehind', 'firing BackupFailing', 'firing Blocked', 'firing DiskFilling'];
+  expect(sent().toSorted()).toEqual(alerts);
+  await report({ ...status, problems: undefined }, 5 * MINUTE);
+  await report(status, 31 * MINUTE);
+  expect(sent().toSorted()).toEqual(alerts);
 });
 
 test('failures of many databases are grouped, and none is lost to the limit of the queue', async () => {

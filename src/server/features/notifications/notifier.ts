@@ -18,22 +18,14 @@ import { recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { batches } from '../metrics/exposition.ts';
 import { SCHEDULE_KEY } from '../state/schedule.ts';
-import {
-  controlPlaneFindings,
-  databaseFindings,
-  type Findings,
-  hostFindings,
-  type Measured,
-  NOTHING,
-  UNKNOWN,
-} from './conditions.ts';
+import { databaseFindings, type Findings, NOTHING, serverFindings, UNKNOWN } from './conditions.ts';
 import type { StoredDestination } from './destinations.ts';
 import { DESTINATION_KIND, deliver } from './destinations.ts';
 import { groupedTransitions, ungrouped } from './grouping.ts';
 import { beatTime, withBeatEnded, withBeatStarted, withheld } from './heartbeat.ts';
 import { withLinks, withoutAcknowledgedReminders } from './incidentLinks.ts';
 import { MAX_QUEUED, PACE, SWEEP_EVERY } from './limits.ts';
-import { Measurements, type ReadRows } from './measurements.ts';
+import { type Measured, Measurements, type ReadRows } from './measurements.ts';
 import {
   EMPTY_OUTBOX,
   type Outbox,
@@ -47,9 +39,9 @@ import {
   withTransitions,
 } from './outbox.ts';
 import type { Send } from './send.ts';
+import { controlPlaneProblems, hostProblems } from './serverProblems.ts';
 import { intervalOf, type Limits, limitsOf, reminderOf } from './settings.ts';
 import { isActive, SILENCE_KIND } from './silences.ts';
-import { withStateBackup } from './stateBackup.ts';
 import { type Subject, Tracker } from './tracker.ts';
 
 interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'clock' | 'log'> {
@@ -261,16 +253,12 @@ export class Notifier implements Reconciler {
     if (namespaces === undefined) {
       for (const { metadata, spec } of engine.informer.all('Host')) {
         const { name } = metadata;
-        const lost = spec.lost === true;
         const notAfter = agents.host(name)?.facts.identity?.notAfter;
-        tracker.observe(`Host//${name}`, lost ? NOTHING : hostFindings(name, notAfter, now), now);
+        const problems = spec.lost === true ? [] : hostProblems(name, notAfter, now);
+        tracker.observe(`Host//${name}`, serverFindings(problems), now);
       }
-      const own = controlPlaneFindings(ca.authority.notAfter, now);
-      tracker.observe(
-        'ControlPlane//belay',
-        withStateBackup(own, engine.informer.get(SCHEDULE_KEY), now),
-        now,
-      );
+      const own = controlPlaneProblems(ca.authority.notAfter, engine.informer.get(SCHEDULE_KEY), now);
+      tracker.observe('ControlPlane//belay', serverFindings(own), now);
     }
     tracker.retain((subject) => this.#covers(owned, subject));
     owned.sweepAt = now + SWEEP_EVERY;

@@ -5,6 +5,7 @@ import { DAY, formatCount, HOUR, type Millis } from '../../../base/units.ts';
 import { needsAttention, nextSteps, summarize } from '../../../model/display/summary.ts';
 import { AUTO_LIMIT, DEFAULT_LIMIT } from '../../../model/kinds/drill.ts';
 import { windowStorages } from '../../../model/kinds/recoveryWindow.ts';
+import { messagesOf, problemsIn, reasonOf } from '../../../model/kinds/statusProblem.ts';
 import { advisoriesFor } from '../../../model/mongodb/advisories.ts';
 import { chooseBuild } from '../../../model/mongodb/builds.ts';
 import { newestOfSeries } from '../../../model/mongodb/catalog.ts';
@@ -30,12 +31,15 @@ export type Check = (database: Database, installation: Installation) => readonly
 const MAX_RECOVERY_POINT_AGE: Millis = HOUR;
 /** Allows a monthly drill. */
 const MAX_DRILL_AGE: Millis = 35 * DAY;
-/** Reasons of BackupReady that end by themselves once backups are enabled. */
-const IN_PROGRESS = ['NotConfigured', 'Starting', 'WaitingForBase', 'Restoring'];
+/** Reasons of BackupReady that end by themselves. */
+const IN_PROGRESS = ['Starting', 'WaitingForBase', 'Restoring'];
 
 export const health: Check = (database, { hostsByName }) => {
   if (database.spec.paused)
     return [change(database, 'it is paused, so Belay neither changes nor repairs it', { paused: false })];
+  // The other checks would take the status of an earlier release for one without problems.
+  if (database.status?.phase !== undefined && database.status.problems === undefined)
+    return [pending(database, 'it has not been reconciled since Belay was upgraded')];
   const shown = { metadata: database.metadata, status: database.status ?? {} };
   const { label, message } = summarize(shown);
   if (label === 'Ready' || (!needsAttention(label) && shown.status.health?.state === 'Healthy')) return [];
@@ -174,7 +178,7 @@ export const builds: Check = (database, installation) => {
   const { desired, status } = database;
   const running = (status?.members ?? []).flatMap(({ version }) => version ?? []);
   const [advisory] = running.flatMap((one) => advisoriesFor(one, desired.sharded !== null));
-  if (!advisory && !status?.remedies?.some(({ reason }) => reason === 'DebugBuild')) return [];
+  if (!advisory && !status?.problems?.some(({ code }) => code === 'DebugBuild')) return [];
   const message = advisory
     ? `its version is under the critical advisory ${advisory.id}: ${advisory.risk}`
     : 'members run a debug build';
@@ -233,14 +237,16 @@ export const recoveryPoint: Check = (database, installation) => {
   const hasWindow = backup?.recoveryWindow !== undefined;
   if (!backup?.enabled || !(hasWindow || backup.pitr.enabled)) return [enableWindow(database, installation)];
   const ready = status?.conditions?.find(({ type }) => type === 'BackupReady');
+  const obstacles = problemsIn(status, 'BackupReady');
   // The first snapshot has no range until more oplog has been saved.
   const latest = status?.backup?.restorable.at(-1)?.to ?? status?.backup?.lastSuccessful?.restoreTo;
   const isRecent = latest !== undefined && installation.now - Date.parse(latest) < MAX_RECOVERY_POINT_AGE;
   if (isRecent && ready?.status === 'True') return [];
-  const remedy = status?.remedies?.find(({ source, losesData }) => source === 'BackupReady' && !losesData);
+  const remedy = obstacles.flatMap(({ remedies }) => remedies).find(({ losesData }) => !losesData);
   const point = latest === undefined ? 'no time can be restored' : `the last restorable time is ${latest}`;
-  const message = ready?.status === 'False' ? `${point}: ${ready.message}` : point;
-  if (remedy === undefined && IN_PROGRESS.includes(ready?.reason ?? '')) {
+  const message = obstacles.length === 0 ? point : `${point}: ${messagesOf(obstacles)}`;
+  const isInProgress = obstacles.length > 0 && obstacles.every((one) => IN_PROGRESS.includes(reasonOf(one)));
+  if (remedy === undefined && (isInProgress || ready?.reason === 'NotConfigured')) {
     const { namespace, name } = database.metadata;
     const command = belay(namespace, 'wait', 'mongodb', name, '--for', 'condition=BackupReady');
     return [{ message, fix: 'wait; Belay takes the backup that it needs', command }];

@@ -1,16 +1,13 @@
 /** The commands that the production checks suggest. */
 
+import type { ProductionFinding } from '../../../api/production.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
 import type { Database, Installation } from './observe.ts';
 
 /** Every failure has a command. */
-export interface Failure {
-  readonly message: string;
-  readonly fix: string;
-  readonly command: string;
-}
+export type Failure = ProductionFinding & { readonly command: string };
 
 export const RESTART_AGENT = 'sudo systemctl restart belay-agent';
 export const ADD_HOST: string = belay(null, 'host', 'token', '--setup');

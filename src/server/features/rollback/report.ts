@@ -1,9 +1,10 @@
-import type { Millis } from '../../../base/units.ts';
+import { formatMoment, type Millis } from '../../../base/units.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import { withTransitionTimes } from '../../../engine/status.ts';
 import type { Store } from '../../../engine/store.ts';
 import type { Health } from '../../../model/kinds/health.ts';
+import { problemInfo } from '../../../model/kinds/problemTable.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 
 export const ROLLED_BACK = 'StoreRolledBack';
@@ -18,6 +19,9 @@ const UNKNOWN: Health = {
   replicaSets: [],
   problems: [],
 };
+
+/** The parts of the status that the report replaces. */
+const REPLACED: readonly unknown[] = ['Health', 'Blocked'];
 
 /** Blocks the status of every database, which would otherwise still show the health that it had in the copy. */
 export async function reportRollback(store: Store, needsRestart: boolean, now: Millis): Promise<void> {
@@ -35,7 +39,12 @@ export async function reportRollback(store: Store, needsRestart: boolean, now: M
       { type: 'Blocked', status: 'True', observedGeneration: generation, ...cause },
       ...before.conditions.filter(({ type }) => type !== 'Ready' && type !== 'Blocked'),
     ];
-    const remedies = [{ reason: ROLLED_BACK, action: 'Manual', description, losesData: false }];
+    const remedy = { action: 'Manual', description, losesData: false };
+    const earlier = (before.problems ?? []).filter(
+      ({ code }) => !REPLACED.includes(problemInfo(code)?.source),
+    );
+    const since = before.problems?.find(({ code }) => code === ROLLED_BACK)?.since ?? formatMoment(now);
+    const block = { code: ROLLED_BACK, since, message, remedies: [remedy], details: { members: [] } };
     const status = {
       ...before,
       phase: 'Reconciling',
@@ -44,7 +53,8 @@ export async function reportRollback(store: Store, needsRestart: boolean, now: M
       conditions,
       health: UNKNOWN,
       blocks: [{ ...cause, members: [] }],
-      remedies,
+      problems: [block, ...earlier],
+      remedies: [{ reason: ROLLED_BACK, ...remedy }],
     };
     await store.commit({
       status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, before, now) }],
