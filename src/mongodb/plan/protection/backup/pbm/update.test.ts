@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import { BackupFixture } from '../../../../../../test/support/plan/backups.ts';
+import { MINUTE } from '../../../../../base/units.ts';
+import { backupsOf, hasBase } from '../catalog/backups.ts';
+
+test('a backup that was given up on succeeds when PBM lists it as finished', () => {
+  const f = new BackupFixture();
+  f.add('late', 'Failed');
+  const listed = {
+    name: f.backups[0]?.status.pbmName ?? '',
+    type: 'logical',
+    state: 'succeeded',
+    sizeBytes: 7,
+    startedAt: f.now,
+    finishedAt: f.now,
+    restoreTo: f.now,
+    mongodbVersion: '8.0.4',
+    fcv: '8.0',
+    replicaSets: [],
+  } as const;
+  const operations = [{ type: 'backup', replicaSet: 'orders', stale: false }];
+  f.inventory = { ...f.inventory, backups: [listed], operations };
+  expect(backupsOf(f.scene())[0]?.status.state).toBe('Failed');
+  f.inventory = { ...f.inventory, operations: [] };
+  f.scene();
+  expect(backupsOf(f.scene())[0]?.status).toMatchObject({ state: 'Succeeded', sizeBytes: 7 });
+  expect(f.state.backup?.ended).toHaveLength(1);
+});
+
+test('a failed backup names the pbm-agent that failed while it ran', () => {
+  const f = new BackupFixture();
+  f.add('nightly', 'Waiting');
+  f.perform();
+  f.pbm = { 'orders-1': { agent: 'failed', message: 'out of memory' } };
+  f.scene();
+  f.pbm = {};
+  f.requests = [{ id: 'backup-nightly', state: 'failed', startedAt: f.now, message: 'no heartbeat' }];
+  expect(backupsOf(f.scene())[0]?.status.message).toBe('no heartbeat; orders-1: out of memory');
+});
+
+test('a gap in the saved oplog needs a new base, once slicing has had time to start', () => {
+  const f = new BackupFixture({ pitr: true });
+  f.add('base', 'Succeeded');
+  f.configure();
+  f.inventory = { ...f.inventory, pitr: { ...f.inventory.pitr, needsBase: true } };
+  expect(hasBase(f.scene())).toBe(true);
+  f.now += 4 * MINUTE;
+  expect(hasBase(f.scene())).toBe(false);
+});
