@@ -10,7 +10,6 @@ import { RESTART } from './changes/rollout/restart.ts';
 import { SWITCHOVER } from './changes/rollout/switchover.ts';
 import { ROTATE_TLS } from './changes/tls/rotateTls.ts';
 import { ROTATE_USERS } from './changes/users/rotateUsers.ts';
-import { views } from './core/interpret.ts';
 import {
   advanceQueue,
   type OperationProgress,
@@ -21,6 +20,7 @@ import {
 import type { OperationRule, OperationRules } from './core/operations/rule.ts';
 import type { OperationRequest, RunningOperation } from './core/operations/types.ts';
 import type { PlannerInput } from './core/planner.ts';
+import { withViews } from './core/planner.ts';
 import type { Desired, Observed, State } from './core/types.ts';
 import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
 import { FORCE_RECONFIG } from './lifecycle/membership/forceReconfig.ts';
@@ -69,8 +69,6 @@ const RULES: OperationRules = {
 };
 
 type Input = Omit<PlannerInput, 'all'>;
-
-const withViews = (input: Input): PlannerInput => ({ ...input, all: views(input.state, input.observed) });
 
 export const updateOperations = (state: State, desired: Desired, observed: Observed, now: Millis): State =>
   advanceQueue(RULES, state, desired, observed, now);

@@ -140,14 +140,22 @@ export const NO_STATE_UPDATES = {
   predictResult: (): StepResult => ({}),
 };
 
-/** A step that starts or removes a job of a member's agent. The agent's report decides whether it is sent again. */
-export const MEMBER_JOB = {
-  target: memberTarget,
+/** The defaults of a step that takes no member down. */
+export const ONLINE_STEP = {
+  ...NO_STATE_UPDATES,
   conflicts: NO_CONFLICTS,
   disruptions: notDisruptive,
-  ...NO_STATE_UPDATES,
-  predict: unchanged,
   describe: noImpact,
+};
+
+/** The defaults of such a step that also has no precondition, and changes nothing that a preview models. */
+export const BACKGROUND_STEP = { ...ONLINE_STEP, guard: alwaysAllowed, predict: unchanged<Model> };
+
+/** A step that starts or removes a job of a member's agent. The agent's report decides whether it is sent again. */
+export const MEMBER_JOB = {
+  ...ONLINE_STEP,
+  target: memberTarget,
+  predict: unchanged,
   neverResumed: true,
 } as const;
 
@@ -191,13 +199,3 @@ type WorkOf<K> = Extract<OperationWork, { readonly kind: K }>;
 /** `stage`, unless the member is marked for removal. */
 export const nextStage = (state: State, member: string, stage: MemberStage): MemberStage =>
   memberOf(state, member)?.stage === 'removing' ? 'removing' : stage;
-
-/** The defaults of a step that runs beside other work, and takes nothing down. */
-export const BACKGROUND_STEP = {
-  ...NO_STATE_UPDATES,
-  guard: alwaysAllowed,
-  conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
-  predict: unchanged<Model>,
-  describe: noImpact,
-};

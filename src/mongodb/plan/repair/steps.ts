@@ -7,14 +7,7 @@ import type { PlannerInput } from '../core/planner.ts';
 import { type Model, updateFacts, withFacts, withStarted } from '../core/prediction/model.ts';
 import { recovered } from '../core/prediction/recovery.ts';
 import { memberOf, withMember } from '../core/state.ts';
-import {
-  memberTarget,
-  NO_CONFLICTS,
-  NO_IMPACT,
-  NO_STATE_UPDATES,
-  notDisruptive,
-  type StepTable,
-} from '../core/stepDefinition.ts';
+import { memberTarget, NO_IMPACT, ONLINE_STEP, type StepTable } from '../core/stepDefinition.ts';
 import type { MemberState, State } from '../core/types.ts';
 import { predictSwitch } from '../seeding/steps.ts';
 import { mayRestart, needsRenewal } from './certificates.ts';
@@ -23,10 +16,8 @@ import { mayResetData, withDataReset } from './resync.ts';
 import type { RepairStep } from './types.ts';
 
 const COMMON = {
+  ...ONLINE_STEP,
   target: memberTarget,
-  conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
-  ...NO_STATE_UPDATES,
 };
 const ALREADY_DOWN = 'no additional downtime: the member is already down';
 

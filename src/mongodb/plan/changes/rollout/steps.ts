@@ -49,8 +49,7 @@ import {
   NO_IMPACT,
   NO_STATE_UPDATES,
   nextStage,
-  noImpact,
-  notDisruptive,
+  ONLINE_STEP,
   PENDING_OPERATION,
   replicaSetTarget,
   type StepTable,
@@ -128,11 +127,10 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
   applySettings: APPLY_SETTINGS,
   switchover: SWITCHOVER_STEP,
   setFcv: {
+    ...ONLINE_STEP,
     target: replicaSetTarget,
     guard: (step, input) => guardFcv(step, input) ?? guardPrimaryOrRouter(step, input),
     conflicts: CONFLICTS_WITH_BACKUPS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state, step, _, { now }) =>
       withWork(state, 'RaiseFCV', ({ told }) => ({ told: [...told, step.replicaSet], toldAt: now })),
     predict: (model, step) =>
@@ -151,16 +149,13 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     },
   },
   resizeOplog: {
+    ...ONLINE_STEP,
     target: memberTarget,
     guard: (step, input) => guardUnlocked(step, input) ?? guardMemberIdle(step, input),
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     // Unknown until the reply arrives, so that reverting the spec after a lost reply resizes again.
     onIntent: (state, step) => withMember(state, step.member, { oplogSizeMB: null }),
     onSuccess: (state, step) => withMember(state, step.member, { oplogSizeMB: step.sizeMB }),
     predict: unchanged,
-    describe: noImpact,
   },
 };
 

@@ -13,9 +13,8 @@ import {
   type Description,
   type Disruption,
   NO_CONFLICTS,
-  NO_STATE_UPDATES,
   noImpact,
-  notDisruptive,
+  ONLINE_STEP,
   replicaSetTarget,
   type StepTable,
 } from '../../core/stepDefinition.ts';
@@ -47,10 +46,9 @@ const locksOn = (members: readonly string[], why: string): readonly Disruption[]
   members.map((member) => ({ member, why, mode: 'weak', stallsWrites: true, duration: DAY }));
 
 const COMMON = {
+  ...ONLINE_STEP,
   guard,
   conflicts: CONFLICTS_WITH_BACKUPS,
-  disruptions: notDisruptive,
-  ...NO_STATE_UPDATES,
   // The agent must read the list of shards again, instead of repeating an earlier reply.
   neverResumed: true,
 } as const;

@@ -4,15 +4,12 @@ import { UNCONFIRMED } from '../../core/limits.ts';
 import { withUsersCreated } from '../../core/prediction/model.ts';
 import { withMember, withoutRetry, withReplicaSet } from '../../core/state.ts';
 import {
-  alwaysAllowed,
+  BACKGROUND_STEP,
   CONFLICTS_WITH_BACKUPS,
   clusterTarget,
   memberTarget,
-  NO_CONFLICTS,
   NO_IMPACT,
-  NO_STATE_UPDATES,
-  noImpact,
-  notDisruptive,
+  ONLINE_STEP,
   replicaSetTarget,
   type StepTable,
   unchanged,
@@ -25,11 +22,9 @@ import { systemUsersHash } from './users.ts';
 
 export const USER_STEPS: StepTable<UserStep> = {
   reconcileSystemUsers: {
+    ...ONLINE_STEP,
     target: replicaSetTarget,
     guard: guardPrimary,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state, step, { usersHash = null }) =>
       withReplicaSet(state, step.replicaSet, { stage: 'ready', usersHash, loginRefused: false }),
     predictResult: (cluster) => ({ usersHash: systemUsersHash(cluster) }),
@@ -40,11 +35,9 @@ export const USER_STEPS: StepTable<UserStep> = {
     }),
   },
   applyUser: {
+    ...ONLINE_STEP,
     target: (step) => step.user.uid,
     guard: guardPrimaryOrRouter,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     // Recorded first, so the user is dropped even if the MongoDBUser is deleted before the reply arrives.
     onIntent: (state, { user }) => {
       if (!state.users.some((u) => isSameUser(u, user))) {
@@ -75,11 +68,9 @@ export const USER_STEPS: StepTable<UserStep> = {
     describe: ({ user }) => ({ ...NO_IMPACT, label: `${user.db}.${user.username}` }),
   },
   dropUser: {
+    ...ONLINE_STEP,
     target: (step) => `${step.db}.${step.username}`,
     guard: guardPrimaryOrRouter,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onIntent: withGrantUnconfirmed,
     onFailure: (state, _, code) => withRefusedLogin(state, code),
     onSuccess: (state, step) => {
@@ -87,48 +78,34 @@ export const USER_STEPS: StepTable<UserStep> = {
       return next.users.some((u) => u.uid === step.uid) ? next : withoutRetry(next, 'applyUser', step.uid);
     },
     predict: unchanged,
-    describe: noImpact,
   },
   stageLogins: {
+    ...BACKGROUND_STEP,
     target: clusterTarget,
-    guard: alwaysAllowed,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state) => withWork(state, 'RotateUsers', () => ({ staged: true })),
-    predict: unchanged,
-    describe: noImpact,
   },
   giveLogins: {
+    ...ONLINE_STEP,
     target: memberTarget,
     guard: (step, input) => guardMemberIdle(step, input) ?? guardNoRestart(step, input),
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onIntent: withVersionUsed,
     onSuccess: (state, step, { activated = null }) => withMember(state, step.member, { activated }),
     predictResult: predictConfigResult,
     predict: predictConfigApplied,
-    describe: noImpact,
   },
   rotateUsers: {
+    ...ONLINE_STEP,
     target: replicaSetTarget,
     guard: guardPrimary,
     conflicts: CONFLICTS_WITH_BACKUPS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onIntent: (state) => withWork(state, 'RotateUsers', () => ({ begun: true })),
     onSuccess: (state, step) =>
       withWork(state, 'RotateUsers', ({ sets }) => ({ sets: [...sets, step.replicaSet] })),
     predict: unchanged,
-    describe: noImpact,
   },
   keepLogins: {
+    ...BACKGROUND_STEP,
     target: clusterTarget,
-    guard: alwaysAllowed,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state, { users }, _, { now }) => ({
       ...withWork(state, 'RotateUsers', () => ({ kept: true })),
       passwordsRotatedAt: {
@@ -136,8 +113,6 @@ export const USER_STEPS: StepTable<UserStep> = {
         ...Object.fromEntries(users.map((user) => [user, now])),
       },
     }),
-    predict: unchanged,
-    describe: noImpact,
   },
 };
 

@@ -12,11 +12,8 @@ import { withReplicaSet } from '../../core/state.ts';
 import {
   type Disruption,
   ELECTION,
-  NO_CONFLICTS,
   NO_IMPACT,
-  NO_STATE_UPDATES,
-  noImpact,
-  notDisruptive,
+  ONLINE_STEP,
   replicaSetTarget,
   type StepTable,
   unchanged,
@@ -41,13 +38,10 @@ import type { AdoptionState, AdoptionStep } from './types.ts';
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
 const COMMON = {
+  ...ONLINE_STEP,
   target: replicaSetTarget,
   guard: guardPlanned,
-  conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
-  ...NO_STATE_UPDATES,
   predict: unchanged<Model>,
-  describe: noImpact,
 };
 
 export const ADOPTION_STEPS: StepTable<AdoptionStep> = {

@@ -11,23 +11,14 @@ import {
   withUsersCreated,
 } from '../../core/prediction/model.ts';
 import { pendingOf, withReplicaSet } from '../../core/state.ts';
-import {
-  NO_CONFLICTS,
-  NO_IMPACT,
-  NO_STATE_UPDATES,
-  notDisruptive,
-  replicaSetTarget,
-  type StepTable,
-} from '../../core/stepDefinition.ts';
+import { NO_IMPACT, ONLINE_STEP, replicaSetTarget, type StepTable } from '../../core/stepDefinition.ts';
 import type { BootstrapStep } from './types.ts';
 
 export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
   initiate: {
+    ...ONLINE_STEP,
     target: replicaSetTarget,
     guard: guardInitiate,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onIntent: (state, { replicaSet, via }) => {
       const initiatedVia = state.replicaSets.find((r) => r.name === replicaSet)?.initiatedVia ?? via;
       return withReplicaSet(state, replicaSet, { initiating: true, initiatedVia });
@@ -46,11 +37,9 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
     }),
   },
   createFirstUser: {
+    ...ONLINE_STEP,
     target: replicaSetTarget,
     guard: guardPrimary,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state, step) => withReplicaSet(state, step.replicaSet, { stage: 'users' }),
     predict: withUsersCreated,
     describe: () => ({

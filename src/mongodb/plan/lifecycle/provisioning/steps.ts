@@ -24,15 +24,15 @@ import {
 import { memberOf, withMember, withoutRetry } from '../../core/state.ts';
 import {
   type Attempt,
-  alwaysAllowed,
+  BACKGROUND_STEP,
   clusterTarget,
   memberTarget,
   NO_CONFLICTS,
   NO_IMPACT,
-  NO_STATE_UPDATES,
   nextStage,
   noImpact,
   notDisruptive,
+  ONLINE_STEP,
   type OperationResult,
   PENDING_OPERATION,
   type StepTable,
@@ -44,17 +44,12 @@ import type { ProvisioningStep } from './types.ts';
 
 export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   ensureCredentials: {
+    ...BACKGROUND_STEP,
     target: clusterTarget,
-    guard: alwaysAllowed,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state, _, { predecessor }, { now }) => ({
       ...(predecessor ? withPredecessor(state, predecessor, now) : state),
       credentialsReady: true,
     }),
-    predict: unchanged,
-    describe: noImpact,
   },
   import: {
     target: memberTarget,
@@ -71,14 +66,11 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     }),
   },
   adopt: {
+    ...ONLINE_STEP,
     target: memberTarget,
     guard: guardAdopt,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: withAdopted,
     predict: unchanged,
-    describe: noImpact,
   },
   deploy: {
     target: memberTarget,

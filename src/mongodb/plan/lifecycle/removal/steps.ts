@@ -10,9 +10,8 @@ import {
   IRREVERSIBLE,
   memberTarget,
   NO_CONFLICTS,
-  NO_STATE_UPDATES,
-  noImpact,
   notDisruptive,
+  ONLINE_STEP,
   PENDING_OPERATION,
   type StepTable,
   strongLock,
@@ -29,19 +28,16 @@ type DeleteRuntime = StepOf<'deleteRuntime'>;
 
 export const REMOVAL_STEPS: StepTable<RemovalStep> = {
   setSuspend: {
+    ...ONLINE_STEP,
     target: clusterTarget,
     guard: (_, { desired }) =>
       desired.deleting === null ? null : refuse('Stale', 'deletion has been requested'),
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state, _, { generation = 0 }) => withWork(state, 'Suspension', () => ({ told: generation })),
     predictResult: ({ desired }) => ({ generation: desired.generation + 1 }),
     predict: (model, { suspend }) => ({
       ...model,
       desired: { ...model.desired, suspend, generation: model.desired.generation + 1 },
     }),
-    describe: noImpact,
   },
   deleteRuntime: {
     target: memberTarget,
@@ -78,23 +74,18 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
     }),
   },
   deleteSecrets: {
+    ...ONLINE_STEP,
     target: clusterTarget,
     guard: guardRuntimesDeleted,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state) => ({ ...state, secretsDeleted: true }),
     predict: unchanged,
     describe: () => IRREVERSIBLE,
   },
   forget: {
+    ...ONLINE_STEP,
     target: clusterTarget,
     guard: guardRuntimesDeleted,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     predict: (model) => ({ ...model, deleted: true }),
-    describe: noImpact,
   },
 };
 

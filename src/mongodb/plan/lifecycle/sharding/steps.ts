@@ -4,9 +4,7 @@ import { type Model, updateDatabases } from '../../core/prediction/model.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import {
   CONFLICTS_WITH_BACKUPS,
-  NO_STATE_UPDATES,
-  noImpact,
-  notDisruptive,
+  ONLINE_STEP,
   replicaSetTarget,
   type StepTable,
 } from '../../core/stepDefinition.ts';
@@ -15,17 +13,15 @@ import type { ShardingStep } from './types.ts';
 
 export const SHARDING_STEPS: StepTable<ShardingStep> = {
   addShard: {
+    ...ONLINE_STEP,
     target: replicaSetTarget,
     guard: guardRouter,
     conflicts: CONFLICTS_WITH_BACKUPS,
-    disruptions: notDisruptive,
-    ...NO_STATE_UPDATES,
     onSuccess: (state, step) => withReplicaSet(state, step.replicaSet, { registered: true }),
     predict: (model, step) =>
       updateRouters(model, ({ shards }) => ({
         shards: [...(shards ?? []), { name: step.replicaSet, host: step.shard, draining: false }],
       })),
-    describe: noImpact,
   },
 };
 

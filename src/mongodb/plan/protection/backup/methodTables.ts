@@ -1,6 +1,6 @@
 /**
- * What the methods add to the backup planner's state updates, steps, jobs and problems. This is apart from `methods.ts`, because these
- * parts use the catalog, which itself asks the methods.
+ * What the methods add to the backup planner's state updates, steps, jobs and problems. These parts use the catalog, which
+ * imports `methods.ts`, so they cannot be listed there.
  */
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ProblemDraft } from '../../core/problems.ts';

@@ -11,6 +11,7 @@ import { backupLeader } from '../agents.ts';
 import {
   backupsOf,
   baseBackups,
+  hasBase,
   isSnapshot,
   succeededStatus,
   unfinishedBackups,
@@ -97,6 +98,7 @@ function releaseConfig(input: PlannerInput): State {
   return released ? withBackup(state, { applied: null, profiles: {} }) : state;
 }
 
+/** A restore, a schedule or a queued Backup needs PBM. */
 function requestsPbm(input: PlannerInput): boolean {
   const { source } = input.state.restore?.active ?? {};
   if (source != null && source.snapshot === undefined) return true;
@@ -107,27 +109,30 @@ function requestsPbm(input: PlannerInput): boolean {
   );
 }
 
-/** Decides whether a database with a recovery window needs PBM. PBM saves the oplog until the archive has a base snapshot. */
+/** PBM is running a job, or must keep saving the oplog until it can be told to stop and the archive has a base snapshot. */
+function isStillWorking(input: PlannerInput): boolean {
+  const { applied, job } = backupState(input.state);
+  if (job !== null || restoreStopsBackups(input.state)) return true;
+  const savesOplog = applied?.config.pitr.enabled === true || inventoryOf(input)?.pitr.running === true;
+  const mayHaveAgent =
+    backupLeader(input) === null || input.all.some(({ facts }) => facts?.backup?.agent === 'running');
+  const canBeConfigured = mayHaveAgent && pbmStorageRefusal(input) === null;
+  return savesOplog && (canBeConfigured || !hasBase(input));
+}
+
+/** Records whether the database does without PBM, which only one with a recovery window can. */
 function updatePbmUse(input: PlannerInput): State {
   const { state, desired } = input;
   const { withoutPbm, ...backup } = backupState(state);
   if (withoutPbm === undefined && !isContinuous(input)) return state;
-  if (requestsPbm(input) || (desired.backup !== undefined && !isContinuous(input)))
-    return withoutPbm === undefined ? state : { ...state, backup };
-  if (withoutPbm !== undefined) return state;
-  if (!ownsPbm(state) || Object.values(backup.goals).every((goal) => goal.withoutPbm))
-    return withBackup(state, { withoutPbm: 'clean' });
-  const slicing = backup.applied?.config.pitr.enabled === true || inventoryOf(input)?.pitr.running === true;
-  const works =
-    pbmStorageRefusal(input) === null &&
-    (input.all.some(({ facts }) => facts?.backup?.agent === 'running') || backupLeader(input) === null);
-  if (
-    backup.job !== null ||
-    restoreStopsBackups(state) ||
-    (slicing && (works || baseBackups(input).length === 0))
-  )
-    return state;
-  return withBackup(state, { withoutPbm: 'hasKeys', applied: null, profiles: {} });
+  const isNeeded = requestsPbm(input) || (desired.backup !== undefined && !isContinuous(input));
+  if (withoutPbm !== undefined) return isNeeded ? { ...state, backup } : state;
+  if (isNeeded) return state;
+  const hasNeverRun = !ownsPbm(state) || Object.values(backup.goals).every((goal) => goal.withoutPbm);
+  if (hasNeverRun) return withBackup(state, { withoutPbm: 'clean' });
+  return isStillWorking(input)
+    ? state
+    : withBackup(state, { withoutPbm: 'hasKeys', applied: null, profiles: {} });
 }
 
 export const PBM_UPDATES = [

@@ -31,7 +31,8 @@ export const stallLimitOf = ({ backup, interruption }: Desired): Millis | null =
 
 /** `whyLong` says why the lock would not be short; null if it would. */
 function decide(input: PlannerInput, view: MemberView, whyLong: string | null): LockDecision {
-  const [{ desired }, all] = [input, viewsOfSet(input, view.member.replicaSet)];
+  const { desired } = input;
+  const all = viewsOfSet(input, view.member.replicaSet);
   const { name, stage } = view.member;
   const row = configRowOf(view, all);
   if (stage !== 'active' || row === null || !isHealthy(view, all))
