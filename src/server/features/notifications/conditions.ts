@@ -92,7 +92,7 @@ export function databaseFindings(
 /** For a host or the control plane. */
 export const serverFindings = (results: CheckResults): Findings => collected(results.map(fromServer));
 
-/** An open alert stores its causes, and fires again for a new one. These alerts have only one. */
+/** An open alert stores its causes, and fires again for a new one. These alerts have only one, whatever the problem. */
 const FIXED_CAUSES: Partial<Record<AlertType, string>> = {
   ArchiveBehind: '',
   ArchiveOplogRunningOut: '',
@@ -131,6 +131,13 @@ function alertRemedies(database: Database, remedies: StatusProblem['remedies']):
   return known.some(({ command }) => command !== undefined) ? known : [...known, describe(database)];
 }
 
+/** When the problem's condition changed, even if its reason has changed since. BackupReady is also False for planned work. */
+function startOf(database: Database, { code }: StatusProblem): Pick<Finding, 'since'> {
+  const source = problemInfo(code)?.source ?? '';
+  const condition = source === 'BackupReady' ? undefined : conditionOf(database, source);
+  return condition === undefined ? {} : { since: Date.parse(condition.lastTransitionTime) };
+}
+
 /** The usual rule: one finding that names all the problems, with the cause and the delay of the first. */
 function summarized(
   database: Database,
@@ -140,27 +147,11 @@ function summarized(
   const [first] = problems;
   if (first === undefined) return [];
   const cause = FIXED_CAUSES[type] ?? reasonOf(first);
-  const remedies = alertRemedies(
-    database,
-    problems.flatMap((problem) => problem.remedies),
-  );
-  return [{ type, cause, after: delayOf(first), message: messagesOf(problems), remedies }];
+  const message = messagesOf(problems);
+  const ownRemedies = problems.flatMap((problem) => problem.remedies);
+  const remedies = alertRemedies(database, ownRemedies);
+  return [{ type, cause, after: delayOf(first), message, remedies, ...startOf(database, first) }];
 }
-
-/** Like `summarized`, but the delay counts from when their condition changed, even if its reason has changed since. */
-function backdated(
-  database: Database,
-  type: AlertType,
-  problems: readonly StatusProblem[],
-): readonly Finding[] {
-  const [first] = problems;
-  if (first === undefined) return [];
-  const condition = conditionOf(database, problemInfo(first.code)?.source ?? '');
-  const since = Date.parse(condition?.lastTransitionTime ?? first.since);
-  return summarized(database, type, problems).map((finding) => ({ ...finding, since }));
-}
-
-const listed = ({ status }: Database): readonly StatusProblem[] => status.problems ?? [];
 
 const hasSilentMember = ({ status }: Database): boolean =>
   status.members.some(({ health }) => health === 'unknown');
@@ -219,10 +210,8 @@ const blocked: Rule = (database, type, problems) => {
       ? members.length > 0 && members.every(isLocked)
       : locked.some((fault) => fault.replicaSet === replicaSet);
   if (problems.every(isExplained)) return [type];
-  return backdated(database, type, problems).map((finding) => ({
-    ...finding,
-    remedies: faultRemedies(database),
-  }));
+  const remedies = faultRemedies(database);
+  return summarized(database, type, problems).map((finding) => ({ ...finding, remedies }));
 };
 
 // ── backups ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -245,7 +234,7 @@ const backupFailing: Rule = (database, type, problems) => {
 /** The obstacles of BackupReady have the underlying cause and its remedies. */
 const archive: Rule = (database, type, problems) => {
   if (database.status.backup?.archive === undefined) return [];
-  const isRunningOut = listed(database).some(({ code }) => code === 'ArchiveOplogRunningOut');
+  const isRunningOut = database.status.problems?.some(({ code }) => code === 'ArchiveOplogRunningOut');
   if (type === 'ArchiveBehind' && isRunningOut) return [type];
   if (problems.length === 0) return isRestoring(database) ? [type] : [];
   return summarized(database, type, [...problems, ...problemsIn(database.status, 'BackupReady')]);
@@ -256,8 +245,8 @@ const archive: Rule = (database, type, problems) => {
 /** A full disk is a further cause. */
 const diskSpaceLow: Rule = (database, type, problems) => {
   if (problems.length === 0) return hasSilentMember(database) ? [type] : [];
-  const isFull = listed(database).some((problem) => reasonOf(problem) === 'DiskFull');
-  return backdated(database, type, problems).map((finding) =>
+  const isFull = database.status.problems?.some((problem) => reasonOf(problem) === 'DiskFull');
+  return summarized(database, type, problems).map((finding) =>
     isFull ? { ...finding, cause: 'DiskFull' } : finding,
   );
 };
@@ -271,7 +260,7 @@ const dataAtRisk: Rule = (database, type, problems) =>
 const certificate: Rule = (database, type, problems) =>
   problems.length === 0 && conditionOf(database, 'TLSCertificate')?.status === 'Unknown'
     ? [type]
-    : backdated(database, type, problems);
+    : summarized(database, type, problems);
 
 /** The alerts that need more than `summarized`. */
 const RULES: Partial<Record<AlertType, Rule>> = {
@@ -284,5 +273,4 @@ const RULES: Partial<Record<AlertType, Rule>> = {
   DiskSpaceLow: diskSpaceLow,
   CertificateExpiring: certificate,
   DataAtRisk: dataAtRisk,
-  DataMissing: backdated,
 };
