@@ -69,6 +69,23 @@ function migrationTests(urlOf: (name: string) => string): void {
   );
 }
 
+test('a status that a release stored is read with its codes', async () => {
+  const store = await open('sqlite::memory:');
+  const key = { kind: 'Backup', namespace: 'shop', name: 'base' };
+  const { resourceVersion: since } = await store.list({ kind: 'Backup' });
+  await store.create({ ...key, spec: {}, status: { rangeEndReason: 'the database was restored' } });
+  const translated = { status: { rangeEndCode: 'Restored' } };
+  expect(await store.get(key)).toMatchObject(translated);
+  for await (const { object } of store.watch({
+    kinds: ['Backup'],
+    since,
+    signal: AbortSignal.timeout(60_000),
+  })) {
+    expect(object).toMatchObject(translated);
+    break;
+  }
+});
+
 describe('SQLite', () => migrationTests((name) => join(directory.path, name)));
 
 describe.skipIf(postgresMissing())('PostgreSQL', () => {
