@@ -7,7 +7,7 @@ import type { RangeEndCode } from '../kinds/rangeEnd.ts';
 import { causeOfOutput, type RestoreCause, showsHostError } from '../kinds/restoreCause.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
 
-const RANGE_END_CODES: ReadonlyMap<unknown, RangeEndCode> = new Map([
+const RANGE_END_CODES: ReadonlyMap<string, RangeEndCode> = new Map([
   ['the database was restored', 'Restored'],
   ['the database continued with other data', 'OtherData'],
   ['the feature compatibility version changed', 'FcvChanged'],
@@ -18,16 +18,18 @@ const RANGE_END_CODES: ReadonlyMap<unknown, RangeEndCode> = new Map([
   ['a segment of the oplog archive is missing or damaged', 'SegmentLost'],
 ]);
 
-/** Adds the code to each record within `value` that has only the reason for the end of a range. */
-function withEndCodes(value: unknown, reasonField: string, codeField: string): unknown {
-  const translate = (part: unknown): unknown => withEndCodes(part, reasonField, codeField);
-  if (Array.isArray(value)) return value.map(translate);
-  if (!isMap(value)) return value;
-  const reason = textAt(value, reasonField);
-  if (reason !== undefined)
-    return { ...value, [codeField]: value[codeField] ?? RANGE_END_CODES.get(reason) ?? 'Other' };
-  return Object.fromEntries(Object.entries(value).map(([field, part]) => [field, translate(part)]));
-}
+/** Returns a function that adds the code to each record, at any depth, that has only the reason for a range's end. */
+const addingEndCodes = (reasonField: string, codeField: string) =>
+  function translate(value: unknown): unknown {
+    if (Array.isArray(value)) return value.map(translate);
+    if (!isMap(value)) return value;
+    const reason = textAt(value, reasonField);
+    if (reason !== undefined)
+      return { ...value, [codeField]: value[codeField] ?? RANGE_END_CODES.get(reason) ?? 'Other' };
+    return Object.fromEntries(Object.entries(value).map(([field, part]) => [field, translate(part)]));
+  };
+const withEndCodes = addingEndCodes('endReason', 'endCode');
+const withRangeEndCodes = addingEndCodes('rangeEndReason', 'rangeEndCode');
 
 const NOT_THE_BACKUP =
   /\.pbm\.json is missing|another release of PBM|could not (take a|check the) safety backup|no progress|stopped responding/;
@@ -65,26 +67,16 @@ function withUndoNote(status: Loose): Loose {
   return { ...status, ...(undoNote && { undoNote }) };
 }
 
-const lacksCode = (record: unknown, reasonField: string, codeField: string): boolean =>
-  textAt(record, reasonField) !== undefined && textAt(record, codeField) === undefined;
-
-/** A capitalized name is a kind, whose status is translated. A current status is returned as it is, because reads are frequent. */
+/** A capitalized name is a kind, whose status is translated. */
 const TRANSLATIONS = {
-  MongoDB: (status) =>
-    listAt(status, 'backup', 'restorable').some((range) => lacksCode(range, 'endReason', 'endCode'))
-      ? { ...status, backup: withEndCodes(status['backup'], 'endReason', 'endCode') }
-      : status,
-  Backup: (status) =>
-    status['rangeEndReason'] ? withEndCodes(status, 'rangeEndReason', 'rangeEndCode') : status,
-  BackupStorage: (status) =>
-    status['findings']
-      ? { ...status, findings: withEndCodes(status['findings'], 'rangeEndReason', 'rangeEndCode') }
-      : status,
+  MongoDB: (status) => (status['backup'] ? { ...status, backup: withEndCodes(status['backup']) } : status),
+  Backup: (status) => (status['rangeEndReason'] ? withRangeEndCodes(status) : status),
+  BackupStorage: withRangeEndCodes,
   Restore: (status) => withUndoNote(status['state'] === 'Failed' ? withCause(status) : status),
-  /** An agent's report or listing, with ranges at any depth. */
-  ranges: (report) => withEndCodes(report, 'endReason', 'endCode'),
+  /** An agent's report or listing. */
+  ranges: withEndCodes,
   /** A break in the record of the saved oplog, which agents keep on the storage. */
-  oplogBreak: (record) => withEndCodes(record, 'reason', 'code'),
+  oplogBreak: addingEndCodes('reason', 'code'),
   /** A failed job or check of a restore. */
   failure: withCause,
   /** A control plane's answer to `belay plan`. */
