@@ -1,6 +1,8 @@
 /** Backups of a stack's databases, driven through the API. */
+
 import { objectPath } from '../../src/cli/core/connection/client.ts';
 import type { Condition, MongoDBStatus } from '../../src/model/index.ts';
+import { type ProblemCode, problemInfo } from '../../src/model/kinds/problemTable.ts';
 import type { BackupStatus } from '../../src/mongodb/plan/protection/backup/types.ts';
 import type { Database, Fields } from './database.ts';
 import type { TestS3 } from './s3.ts';
@@ -125,6 +127,21 @@ export class Backups {
   async untilSummary(reached: (summary: Summary) => boolean): Promise<Summary> {
     const status = await this.untilDatabase(({ backup }) => backup !== undefined && reached(backup));
     return status.backup as Summary;
+  }
+
+  untilProblem(code: ProblemCode): Promise<MongoDBStatus> {
+    return this.untilDatabase(({ problems = [] }) => problems.some((problem) => problem.code === code));
+  }
+
+  /** Also waits until no problem says that the latest writes cannot be restored. */
+  async untilArchived(reached: (summary: Summary) => boolean = () => true): Promise<Summary> {
+    const { backup } = await this.untilDatabase(
+      ({ backup, problems = [] }) =>
+        backup !== undefined &&
+        reached(backup) &&
+        problems.every(({ code }) => problemInfo(code)?.alert !== 'ArchiveBehind'),
+    );
+    return backup as Summary;
   }
 
   untilDatabase(reached: (status: MongoDBStatus) => boolean): Promise<MongoDBStatus> {

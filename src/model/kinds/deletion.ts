@@ -3,6 +3,7 @@ import { refused } from '../../base/error.ts';
 import type { Backup } from './backup.ts';
 import type { MongoDBSpec } from './mongodb.ts';
 import type { MongoDBStatus } from './mongodbStatus.ts';
+import { problemInfo } from './problemTable.ts';
 
 /** On the Backups that outlive a database with a recovery window: its labels and spec, as JSON. */
 export const DELETED_SOURCE_ANNOTATION = 'belay.dev/deleted-source';
@@ -32,7 +33,8 @@ interface Database {
 export function unsavedWritesText({ metadata, spec, status }: Database): string | null {
   if (!spec.backup?.enabled || !spec.backup.recoveryWindow || metadata.deletionTimestamp) return null;
   const last = status?.backup?.restorable.at(-1);
-  const { problem, previousStorage } = status?.backup?.archive ?? {};
+  const previousStorage = status?.backup?.archive?.previousStorage;
+  const problem = status?.problems?.find(({ code }) => problemInfo(code)?.alert === 'ArchiveBehind');
   const runs = status?.backup?.pitr === (status?.phase === 'Suspended' ? 'Starting' : 'Running');
   const follows = problem === undefined && (runs || previousStorage !== undefined);
   const isOpen =

@@ -236,15 +236,6 @@ const backupSummarySchema = z.strictObject({
         .string()
         .optional()
         .describe('The BackupStorage that also gets the oplog, until the new one has a base snapshot.'),
-      problem: z
-        .strictObject({
-          reason: z
-            .enum(['Starting', 'NoBase', 'StorageFailing', 'UploadFailing', 'UploadLate', 'LastUploadFailed'])
-            .describe('The kind of cause.'),
-          message: z.string().describe('The cause.'),
-        })
-        .optional()
-        .describe('Why the latest writes cannot be restored, or do not reach the main storage.'),
     })
     .optional()
     .describe('The oplog archive of a recoveryWindow.'),

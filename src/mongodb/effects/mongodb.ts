@@ -6,14 +6,14 @@ import { keyOf } from '../../engine/informer.ts';
 import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.ts';
 import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
-import { PLACEMENT_ANNOTATION, type Risk, risksOf } from '../../model/kinds/risk.ts';
+import { PLACEMENT_ANNOTATION, type Risk, type RiskCode, risksOf } from '../../model/kinds/risk.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import { withLeavingShards } from '../plan/core/activity/shardRemoval.ts';
 import type { Plan, Step, StepResult } from '../plan/core/decisions.ts';
 import { views } from '../plan/core/interpret.ts';
 import { migrateState } from '../plan/core/migrateState.ts';
-import { type PlainCode, type ProblemDraft, problemsOf } from '../plan/core/problems.ts';
+import { type ProblemDraft, problemsOf } from '../plan/core/problems.ts';
 import { initialState, isInfrastructure } from '../plan/core/state.ts';
 import type { Disruption } from '../plan/core/stepDefinition.ts';
 import type { Desired, State } from '../plan/core/types.ts';
@@ -143,10 +143,8 @@ function report(
   const planned = withoutBackupSteps(decided as Plan);
   const plannerInput = { observed: observation, desired, state, now, all: views(state, observation) };
   const warnings = [
-    ...risksOf(object.metadata.annotations).map((risk) => riskProblem('DataAtRisk', risk)),
-    ...risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION).map((risk) =>
-      riskProblem('Placement', risk),
-    ),
+    ...riskProblems('DataAtRisk', risksOf(object.metadata.annotations)),
+    ...riskProblems('Placement', risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION)),
     ...diskWarnings(plannerInput, diskReportOf(object.metadata.annotations)),
     ...problemsOf('SpecWarning', warningsOf(object)),
     ...problemsOf('UserNotReady', userWarnings(observation.userObjects, state)),
@@ -221,12 +219,13 @@ const mayLeave = (user: UserObject, desired: Desired, state: State): boolean =>
   user.object.metadata.finalizers.includes(USER_FINALIZER) &&
   (desired.deleting !== null || !state.users.some((applied) => applied.uid === user.desired.uid));
 
-const riskProblem = (code: PlainCode, { object, message, remedies }: Risk): ProblemDraft => ({
-  code,
-  subject: object,
-  message,
-  operatorRemedies: remedies,
-});
+const riskProblems = (code: RiskCode, risks: readonly Risk[]): readonly ProblemDraft[] =>
+  risks.map(({ object, message, remedies }) => ({
+    code,
+    subject: object,
+    message,
+    operatorRemedies: remedies,
+  }));
 
 function warningsOf(object: StoredObject): readonly string[] {
   try {

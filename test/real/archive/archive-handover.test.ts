@@ -34,8 +34,8 @@ async function planOf(fields: Fields): Promise<string> {
 /** The ranges, once the last one is open and reaches the present. */
 async function currentRanges(): Promise<readonly { readonly endReason?: string | undefined }[]> {
   const now = await nextSecond();
-  const { restorable } = await backups.untilSummary(
-    ({ restorable, archive }) => (restorable.at(-1)?.to ?? '') >= now && archive?.problem === undefined,
+  const { restorable } = await backups.untilArchived(
+    ({ restorable }) => (restorable.at(-1)?.to ?? '') >= now,
   );
   return restorable;
 }
@@ -105,7 +105,7 @@ test('the only member is replaced after its oplog has been archived', async () =
 
 test('a dead storage does not hold up the new one, and its range ends with a reason', async () => {
   unmount('second');
-  await backups.untilSummary(({ archive }) => archive?.problem?.reason === 'UploadFailing');
+  await backups.untilProblem('ArchiveUploadFailing');
   expect(await planOf(windowPolicy('third'))).toContain('unless second recovers first');
   await db.apply(windowPolicy('third'));
   await untilMovedTo('third');
@@ -126,7 +126,7 @@ test('a deletion whose last upload fails waits for the storage', async () => {
     const { savedUntil = '' } = (await backups.untilSummary(() => true)).archive ?? {};
     return Date.now() - Date.parse(savedUntil) > 5000;
   }, 'the longer interval');
-  await backups.untilSummary(({ archive }) => archive?.problem === undefined);
+  await backups.untilArchived();
   await mark();
   renameSync(oplog, `${oplog}.away`);
   writeFileSync(oplog, 'a file in the place of the archive');

@@ -39,7 +39,7 @@ test('the removal waits for the storage, and the range ends at the removal', asy
   const storage = `${stack.dir}/backups`;
   renameSync(storage, `${storage}.away`);
   await insert(db, 'one.marks', [1]);
-  await backups.untilSummary(({ archive }) => archive?.problem?.reason === 'UploadFailing');
+  await backups.untilProblem('ArchiveUploadFailing');
   await db.apply({ shardCount: 1 });
   await backups.untilDatabase(({ waits = [] }) => waits.some(({ reason }) => reason === 'WaitingForArchive'));
   expect((await db.members()).map(({ name }) => name)).toContain('bank-s1-0');
@@ -59,7 +59,7 @@ test('the removal waits for the storage, and the range ends at the removal', asy
   expect(removedAt - Date.parse(restorableUntil)).toBeLessThan(3000);
 
   await nextBackup(db, removedAt);
-  await backups.untilSummary(({ restorable, archive }) => restorable.length === 2 && !archive?.problem);
+  await backups.untilArchived(({ restorable }) => restorable.length === 2);
   await stack.run('restore', 'clone', 'bank', 'copy', '--time', restorableUntil, '--no-wait');
   const copy = new Database(stack, 'copy', {});
   await copy.ready();

@@ -3,7 +3,9 @@ import { Archived } from '../../../../test/support/plan/archived.ts';
 import { BackupFixture } from '../../../../test/support/plan/backups.ts';
 import { FILLING_DISK, pausedAndFailing, statusOf } from '../../../../test/support/plan/problems.ts';
 import { HOUR, MINUTE } from '../../../base/units.ts';
+import { unsavedWritesText } from '../../../model/kinds/deletion.ts';
 import { MEMBER_CAUSES, OUTAGE_CAUSES } from '../../../model/kinds/health.ts';
+import type { MongoDBSpec } from '../../../model/kinds/mongodb.ts';
 import { type MongoDBStatus, mongodbStatusSchema } from '../../../model/kinds/mongodbStatus.ts';
 import { codeFor } from '../../../model/kinds/problemTable.ts';
 import { problemStatus } from '../core/problemList.ts';
@@ -21,6 +23,14 @@ test('a paused database whose archive fails and whose disk is filling shows all 
   expect(codesOf(status)).toEqual(['Paused', 'DiskFilling', 'BackupsPaused', 'ArchiveUploadFailing']);
   expect([reasonOf(status, 'Blocked'), reasonOf(status, 'BackupReady')]).toEqual(['Paused', 'Paused']);
   expect(status.warnings).toContainEqual(expect.stringContaining('orders-1 will be full in about 4 days'));
+});
+
+test("the refusal of a deletion names the archive's failure, although BackupReady names the pause", () => {
+  const spec = { backup: { enabled: true, recoveryWindow: '1d' } } as MongoDBSpec;
+  const refusalOf = (database: Archived): string | null =>
+    unsavedWritesText({ metadata: { name: 'orders' }, spec, status: statusOf(database) });
+  expect(refusalOf(new Archived())).toBeNull();
+  expect(refusalOf(pausedAndFailing())).toMatch(/cannot be restored: the oplog of orders is not archived/);
 });
 
 test('a problem that its condition does not show causes its event once', () => {

@@ -15,12 +15,13 @@ import { isBackupAction } from './steps.ts';
 /** Every problem that holds, in the order of the table, and then the state of BackupReady without problems. */
 export function backupReports(input: PlannerInput): readonly Report[] {
   const obstacle = input.desired.backup === undefined ? notConfigured(input) : databaseObstacle(input);
+  const isPaused = obstacle?.code === 'BackupsPaused';
   // A pause stops new backups, but the members keep saving the oplog.
-  const unpaused = { ...input, desired: { ...input.desired, paused: false } };
-  const interruption = obstacle?.code === 'BackupsPaused' ? databaseObstacle(unpaused) : obstacle;
+  const interruption = isPaused ? databaseObstacle(withoutPause(input)) : obstacle;
   const isRunning = interruption === null;
   const problems = [
-    ...[...new Set([obstacle, interruption])].filter((each) => each !== null),
+    ...(isPaused ? [obstacle] : []),
+    ...(isRunning ? [] : [interruption]),
     // A storage is checked by the database's agents, so it waits for them while the database is created or suspended.
     ...storageProblems(input).filter((each) => isRunning || reasonOf(each) !== 'AgentNotConnected'),
     ...catalogProblems(input, isRunning),
@@ -28,6 +29,11 @@ export function backupReports(input: PlannerInput): readonly Report[] {
   ].sort((a, b) => PROBLEM_CODES.indexOf(a.code) - PROBLEM_CODES.indexOf(b.code));
   return [...problems.map((each) => withLastError(input, each)), readyCondition(input)];
 }
+
+const withoutPause = (input: PlannerInput): PlannerInput => ({
+  ...input,
+  desired: { ...input.desired, paused: false },
+});
 
 /** A start that does not finish is often explained by a step that is being retried. */
 function withLastError({ state }: PlannerInput, problem: ProblemDraft): ProblemDraft {

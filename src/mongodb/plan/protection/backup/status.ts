@@ -7,8 +7,7 @@ import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { type ArchiveSummary, archiveSummary } from './archive/archive.ts';
-import { coverageProblems } from './archive/coverage.ts';
+import { archiveSummary } from './archive/archive.ts';
 import {
   awaitsBaseCheck,
   backupsOf,
@@ -133,6 +132,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
   const last = goodBackups(input).at(-1);
   const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
   const restorable = restorableRanges(input);
+  const archivedUntil = timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil);
   const members = snapshotMembers(input.state);
   const stallLimit = input.desired.backup?.maxWriteStall ?? impliedStallLimit(input);
   return {
@@ -151,7 +151,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...lostRanges(input, restorable),
       ...positionSummary(input),
       pitr: pitrState(input),
-      ...(isContinuous(input) && { archive: archiveStatus(input) }),
+      ...(isContinuous(input) && { archive: archiveSummary(input, archivedUntil) }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
         const lastSuccessful = lastGoodRun(input, name)?.status.restoreTo;
         return {
@@ -164,21 +164,6 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       }),
     },
   };
-}
-
-const ARCHIVE_CAUSES: Readonly<Record<string, NonNullable<ArchiveSummary['problem']>['reason']>> = {
-  ArchiveUploadFailing: 'UploadFailing',
-  ArchiveUploadLate: 'UploadLate',
-  ArchiveWithoutBase: 'NoBase',
-  ArchiveStorageFailing: 'StorageFailing',
-  LastUploadFailed: 'LastUploadFailed',
-};
-
-function archiveStatus(input: PlannerInput): ArchiveSummary {
-  const known = timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil);
-  const [first] = coverageProblems(input);
-  const problem = first && { reason: ARCHIVE_CAUSES[first.code] ?? 'Starting', message: first.message };
-  return { ...archiveSummary(input, known), ...(problem && { problem }) };
 }
 
 /** `interruption` puts no limit on the stall of a replica set that always needs the member. */

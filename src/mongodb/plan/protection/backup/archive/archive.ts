@@ -16,7 +16,7 @@ import { isContinuous } from '../policy.ts';
 import { backedUpSets, backupState } from '../state.ts';
 import type { ArchiveTarget, MemberArchives } from '../types.ts';
 
-export type ArchiveSummary = NonNullable<NonNullable<MongoDBStatus['backup']>['archive']>;
+type ArchiveSummary = NonNullable<NonNullable<MongoDBStatus['backup']>['archive']>;
 
 /** Covers an election, and a secondary's wait before it takes over. */
 const LAG_MARGIN: Millis = MINUTE;
