@@ -106,6 +106,7 @@ describe.skipIf(ownCluster() === undefined)('deleted objects', () => {
       await atRisk('orders');
       await runSection(belay, 'A claim was deleted');
       expect(await field('mdb/orders', '.status.warnings[0]')).toContain('data-orders-0 is being deleted');
+      expect(await field('mdb/orders', '.status.problems[0].code')).toBe('DataAtRisk');
       expect(await belay.evict('orders-0')).toContain('no other copy');
       await changeTemplate('orders');
       await expectHeld('orders', 'The rollout is held');
