@@ -97,6 +97,8 @@ export async function runFleet({ scale, seconds, changes, storeUrl }: FleetOptio
     say(`converged after ${begun.millis} ms`);
     if (second !== null) await balanced(stack, size);
     await untilIdle(stack);
+    // The first scrape compiles its code, so it is not measured.
+    await watchScraped(stack, 1);
     const still = await watch(stack, seconds);
     agents.report(reportsPerSecond(size));
     const reporting = await watch(stack, seconds);
