@@ -6,12 +6,10 @@
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import Sqlite from 'better-sqlite3';
 import { type MongoClient, MongoServerError } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { MetricHistory } from '../../../src/api/history.ts';
 import { MINUTE } from '../../../src/base/units.ts';
-import { storeUrlOf } from '../../../src/server/auth/masterKey.ts';
 import { compareWithOplog, windowPolicy } from '../../support/archive.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
@@ -89,7 +87,7 @@ let snapshot: string;
 let pids: readonly number[];
 let rangeStart: string | undefined;
 let history: MetricHistory;
-let historyReadAt: number;
+let upgradedAt: number;
 /** The host whose agent is upgraded first, and one that still has the old agent then. */
 let newHost: string;
 let oldHost: string;
@@ -104,15 +102,6 @@ const readHistory = (since: number): Promise<MetricHistory> =>
     since: String(since),
     points: '3000',
   });
-
-function hasStoredMetrics(): boolean {
-  const store = new Sqlite(storeUrlOf(at('server')).replace('sqlite:', ''), { readonly: true });
-  try {
-    return store.prepare('select id from metric_blocks').get() !== undefined;
-  } finally {
-    store.close();
-  }
-}
 
 /** Waits until a mark is restorable, and checks that the first snapshot and range continue without a restart. */
 async function expectUnbrokenUntil({ time }: Mark): Promise<void> {
@@ -176,11 +165,15 @@ beforeAll(async () => {
   const { restorable } = await backups.untilSummary((summary) => summary.restorable.length > 0);
   rangeStart = restorable[0]?.from;
   pids = stack.mongods();
-  await stack.until(hasStoredMetrics, 'stored metrics');
+  await stack.until(async () => {
+    history = await readHistory(Date.now() - 120 * MINUTE);
+    return history.members.some(({ values }) => values.connections.some(Boolean));
+  }, 'a point in the metric history');
+  // The history includes the agents' samples, which the control plane stores once a minute.
+  await sleep(1.25 * MINUTE);
   await stack.run('state', 'schedule', 'disk');
   await markPhase('before the upgrade');
-  historyReadAt = Date.now();
-  history = await readHistory(historyReadAt - 120 * MINUTE);
+  upgradedAt = Date.now();
 });
 afterAll(async () => {
   await writer?.stop();
@@ -249,7 +242,7 @@ test('a state backup of 0.4.0 restores the database, its snapshot and its metric
   const { last } = await stack.server.api.get<{ last: { name: string; at: string } }>(
     '/api/v1/state-schedule',
   );
-  expect(Date.parse(last.at)).toBeLessThan(historyReadAt);
+  expect(Date.parse(last.at)).toBeLessThan(upgradedAt);
   const { spec } = (await stack.object('mongodb', 'shop'))!;
   await terminate(stack.server.process);
   const args = ['--master-key-file', at('server/master.key')];
