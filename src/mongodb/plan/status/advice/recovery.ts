@@ -197,11 +197,14 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
   const point = restorePoint(input);
   const mounts = storageRecovery(input, point === undefined);
   const { clone } = input.desired;
-  const retry = clone && awaitsClone(input.state) ? `backup ${clone.backup} of spec.dataSource again, ` : '';
+  const otherSource =
+    clone && awaitsClone(input.state)
+      ? `correct the cause and restore backup ${clone.backup} of spec.dataSource again, or clone an earlier time or another backup`
+      : 'restore a backup of another database, or one imported from its storage';
   if (point === undefined)
     return [
       ...mounts,
-      manual(`restore ${retry}a backup of another database, or one imported from its storage`),
+      manual(otherSource),
       {
         action: 'DeleteDatabase',
         keepBackups: true,
