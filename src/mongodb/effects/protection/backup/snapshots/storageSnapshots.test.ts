@@ -5,14 +5,7 @@ import type { StorageUser } from '../catalog/objects.ts';
 import { flawOf, snapshotVerdict, wasPasswordInUse } from './storageSnapshots.ts';
 
 const database = (backup: object): StorageUser => ({ kind: 'MongoDB', spec: { backup } }) as StorageUser;
-const NEW = {
-  name: 'main',
-  users: [],
-  lacksPassword: false,
-  flaw: null,
-  passwordInUse: false,
-  restic: undefined,
-};
+const NEW = { name: 'main', users: [], flaw: null, passwordInUse: false, restic: undefined };
 
 test.each([
   ['two words, ünd €', null],
@@ -28,7 +21,6 @@ test.each([
 ])('the password %j %s', (password, flaw) => expect(flawOf(secret(password))).toBe(flaw));
 
 test.each([
-  [{ lacksPassword: true }, 'SecretMissing'],
   [{ flaw: 'is empty' }, 'PasswordUnsuitable'],
   [{ restic: { state: 'fails', message: 'refused' } }, 'SnapshotsUnsupported'],
 ] as const)('%j fails a storage, unless PBM may use it', (evidence, reason) => {

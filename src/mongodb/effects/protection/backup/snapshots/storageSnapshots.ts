@@ -9,7 +9,6 @@ import type { StorageUser } from '../catalog/objects.ts';
 export interface SnapshotEvidence {
   readonly name: string;
   readonly users: readonly StorageUser[];
-  readonly lacksPassword: boolean;
   readonly flaw: string | null;
   /** Existing data may be encrypted with the flawed password. */
   readonly passwordInUse: boolean;
@@ -17,7 +16,7 @@ export interface SnapshotEvidence {
 }
 
 interface Failure {
-  readonly reason: 'SecretMissing' | 'PasswordUnsuitable' | 'SnapshotsUnsupported';
+  readonly reason: 'PasswordUnsuitable' | 'SnapshotsUnsupported';
   readonly message: string;
 }
 
@@ -29,25 +28,12 @@ export const wasPasswordInUse = ({ status }: StoredObject<'BackupStorage'>): boo
   status?.keepsUnsuitablePassword ?? status?.lastChecked !== undefined;
 
 /** Logical and physical backups need neither restic nor the password, so a storage that may hold them only gets warnings. */
-export function snapshotVerdict({
-  name,
-  users,
-  lacksPassword,
-  flaw,
-  passwordInUse,
-  restic,
-}: SnapshotEvidence): {
+export function snapshotVerdict({ name, users, flaw, passwordInUse, restic }: SnapshotEvidence): {
   readonly failure: Failure | undefined;
   readonly warnings: readonly string[];
 } {
   const failures: Failure[] = [];
   const warnings: string[] = [];
-  if (lacksPassword)
-    failures.push({
-      reason: 'SecretMissing',
-      message:
-        'the Secret in spec.encryption does not exist or lacks the key, so no snapshot can be taken or restored',
-    });
   if (flaw !== null && passwordInUse)
     warnings.push(
       `${flawedPasswordText(name, flaw)}; keep it for the existing backups, and continue on a new BackupStorage with another password`,

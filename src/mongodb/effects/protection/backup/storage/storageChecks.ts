@@ -133,9 +133,7 @@ export class StorageChecks implements Reconciler {
       ready = { ...ready, status: 'False', reason: code, message };
       this.#forget(uid);
     }
-    const lacksPassword =
-      passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null;
-    const verdict = snapshotVerdict({ name, users, lacksPassword, flaw, passwordInUse, restic });
+    const verdict = snapshotVerdict({ name, users, flaw, passwordInUse, restic });
     if (ready.status === 'True' && verdict.failure) ready = { ...ready, status: 'False', ...verdict.failure };
     const unchecked = listings.flatMap((listing) => listing.unchecked);
     const waiting = ['AgentNotConnected', 'SecretMissing'].includes(ready.reason);
@@ -153,6 +151,11 @@ export class StorageChecks implements Reconciler {
         ...listingWarnings(listings),
         ...verdict.warnings,
         ...this.#limitWarnings(object, users),
+        ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
+          ? [
+              'the Secret in spec.encryption does not exist or lacks the key, so no snapshot can be taken or restored',
+            ]
+          : []),
       ],
       lastChecked: timeText(now),
       backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
