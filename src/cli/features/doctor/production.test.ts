@@ -274,12 +274,12 @@ test('drill', async () => {
 
 test("a debug build is not replaced by another of conda-forge's", async () => {
   await setStatus(ORDERS, {
-    remedies: [{ reason: 'DebugBuild', description: '', action: 'EditSpec', losesData: false }],
+    problems: [{ code: 'DebugBuild', since: formatMoment(0), message: '', remedies: [] }],
   });
   for (const { facts } of cli.api.fleet.hosts())
     setFacts(facts.name, { executables: {}, installable: ['8.0.36', '8.0.37'], conda: ['8.0.37'] });
   expect((await findings('builds'))[0]?.command).toContain('{"version":"8.0.36"}');
-  await setStatus(ORDERS, { remedies: [] });
+  await setStatus(ORDERS, { problems: [] });
 });
 
 test('state-backup, after which everything passes', async () => {
