@@ -371,4 +371,5 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
   },
   { seed: 202_612_852, found: 'the A13 check required the restart of a replaced member' },
   { seed: 161_229_017, found: 'a password rotation, a move and a changed option waited for each other' },
+  { seed: 7100310, found: 'the alert Blocked repeated its sentence for each member' },
 ];

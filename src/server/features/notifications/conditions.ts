@@ -211,7 +211,9 @@ const blocked: Rule = (database, type, problems) => {
       : locked.some((fault) => fault.replicaSet === replicaSet);
   if (problems.every(isExplained)) return [type];
   const remedies = faultRemedies(database);
-  return summarized(database, type, problems).map((finding) => ({ ...finding, remedies }));
+  // The condition names the first block and counts the others, which are often the same for each member.
+  const message = conditionOf(database, 'Blocked')?.message ?? messagesOf(problems);
+  return summarized(database, type, problems).map((finding) => ({ ...finding, message, remedies }));
 };
 
 // ── backups ────────────────────────────────────────────────────────────────────────────────────────────────────────
