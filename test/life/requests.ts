@@ -176,11 +176,12 @@ export async function deleteShop(
   // Only an announcement or damage excuses the loss of a write that was acknowledged.
   const mayLose = scenario.period.announcedFrom !== undefined || scenario.damagedAt !== undefined;
   // The printed command offers the last writes, and no status can.
-  for (const write of mayLose ? [] : ledger.acknowledged())
-    if (write.ackedAt >= scenario.period.from - RANGE_END_MARGIN) {
-      write.offeredAt ??= Date.now();
-      write.passedAt ??= Date.now();
-    }
+  const since = scenario.period.from - RANGE_END_MARGIN;
+  const lastWrites = mayLose ? [] : ledger.acknowledged().filter(({ ackedAt }) => ackedAt >= since);
+  for (const write of lastWrites) {
+    write.offeredAt ??= Date.now();
+    write.passedAt ??= Date.now();
+  }
   const expected = mayLose ? [...offered.expected()] : [ledger.through(history, ledger.writes.length)];
   return { command, expected: () => expected };
 }

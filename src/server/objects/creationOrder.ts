@@ -2,20 +2,13 @@
  * Keeps a database and its requests in the order of their creation, also after the clock was set back. A request names its database,
  * and one that is older than the database belongs to an earlier database with that name.
  */
+import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import { databaseKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import type { ApiDeps } from '../deps.ts';
 
-const REQUEST_KINDS: readonly string[] = ['Operation', 'Restore', 'Rehearsal'];
-
-interface RequestSpec {
-  readonly mongodbResourceRef: { readonly name: string; readonly namespace?: string };
-}
-
-function targetOf(namespace: string, spec: unknown): ObjectKey<'MongoDB'> {
-  const reference = (spec as RequestSpec).mongodbResourceRef;
-  return { kind: 'MongoDB', namespace: reference.namespace ?? namespace, name: reference.name };
-}
+const REQUEST_KINDS = ['Operation', 'Restore', 'Rehearsal'] as const;
 
 const createdAt = ({ metadata }: StoredObject): Millis => Date.parse(metadata.creationTimestamp);
 
@@ -25,14 +18,14 @@ export async function earliestCreation(
   { kind, namespace, name }: ObjectKey,
   spec: unknown,
 ): Promise<Millis> {
-  if (REQUEST_KINDS.includes(kind)) {
-    const database = await store.get(targetOf(namespace, spec));
-    return database === null ? 0 : createdAt(database);
+  if (kind === 'MongoDB') {
+    const earlierRequests = REQUEST_KINDS.flatMap((each) => informer.all(each)).filter((request) =>
+      equalValues(databaseKeyOf(request), { kind, namespace, name }),
+    );
+    return Math.max(0, ...earlierRequests.map((request) => createdAt(request) + 1));
   }
-  if (kind !== 'MongoDB') return 0;
-  const earlierRequests = REQUEST_KINDS.flatMap((each) => informer.all(each)).filter((request) => {
-    const target = targetOf(request.metadata.namespace, request.spec);
-    return target.name === name && target.namespace === namespace;
-  });
-  return Math.max(0, ...earlierRequests.map((request) => createdAt(request) + 1));
+  if (!REQUEST_KINDS.some((each) => each === kind)) return 0;
+  const request = { metadata: { namespace }, spec } as StoredObject<'Restore'>;
+  const database = await store.get(databaseKeyOf(request));
+  return database === null ? 0 : createdAt(database);
 }

@@ -17,7 +17,7 @@ export const hasSnapshots = (backups: readonly StoredObject<'Backup'>[]): boolea
 
 /** The MongoDB that a Backup, Restore, RestoreDrill or Rehearsal names. */
 export function databaseKeyOf(
-  object: StoredObject<'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal'>,
+  object: StoredObject<'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal' | 'Operation'>,
 ): ObjectKey<'MongoDB'> {
   const { name, namespace } = { namespace: undefined, ...object.spec.mongodbResourceRef };
   return { kind: 'MongoDB', namespace: namespace ?? object.metadata.namespace, name };
