@@ -70,7 +70,13 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     for (const name of storageNamesOf(database))
       if (useOf(before) !== useOf(after))
         wake(informer.get({ kind: 'BackupStorage', namespace: database.metadata.namespace, name }));
-    if (after === null) backupIndex.backupsNaming(database.metadata).forEach(wake);
+    if (after !== null) return;
+    for (const backup of backupIndex.backupsNaming(database.metadata)) {
+      wake(backup);
+      // It may be on an earlier storage, whose check must list the last writes.
+      const { namespace } = backup.metadata;
+      wake(informer.get({ kind: 'BackupStorage', namespace, name: backup.status?.storage ?? '' }));
+    }
   }
 
   engine.add(new StorageChecks(deps, (uid) => engine.wake('BackupStorage', uid)));

@@ -26,7 +26,7 @@ const KEEP: Remedy = {
 };
 
 function heldDeletion(input: PlannerInput): Decision {
-  const cause = continuedLag(input)?.message ?? 'the upload failed';
+  const cause = continuedLag(input)?.message ?? 'the upload failed, or the restorable range has ended';
   return blocked(
     'BackupCleanup',
     'person',

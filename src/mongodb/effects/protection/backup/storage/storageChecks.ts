@@ -317,7 +317,10 @@ export function backupActivity(database: StorageUser | null): string {
     database?.status?.conditions?.find(({ type }) => type === condition)?.reason ?? '';
   const ready = reasonOf('Ready');
   if (ready === 'Restoring' || ready === IN_RESTORE) return IN_RESTORE;
-  return [reasonOf('BackupReady'), ready.startsWith('Restore') && ready].filter(Boolean).join();
+  // During a deletion, BackupReady keeps its reason while the archive fails and recovers.
+  const { phase, problems = [] } = database?.kind === 'MongoDB' ? (database.status ?? {}) : {};
+  const isFailing = phase === 'Deleting' && problems.some(({ code }) => code === 'ArchiveUploadFailing');
+  return [reasonOf('BackupReady'), ready.startsWith('Restore') && ready, isFailing].filter(Boolean).join();
 }
 
 function nullIfNoHost(failure: unknown): null {

@@ -169,3 +169,18 @@ test('a deletion whose last upload fails waits, unless the user accepts the loss
   db.wait();
   expect([db.targets, db.plan().blocks]).toEqual([[], []]);
 });
+
+test('a deletion waits while a listing says that the range has ended', () => {
+  const db = new Archived();
+  const finding = {
+    uid: db.backups[0]!.uid,
+    rangeEndReason: 'the archive lacks the oplog after the snapshot',
+  };
+  db.desired = { ...db.desired, deleting: { keepVolumes: false, keepBackups: true, awaitsArchive: true } };
+  db.storage = { ...db.storage, findings: [finding] };
+  for (let round = 0; round < 3; round++) db.wait();
+  expect([db.targets, db.plan().blocks]).toMatchObject([['main'], [{ by: 'BackupCleanup' }]]);
+  db.storage = { ...db.storage, findings: [] };
+  for (let round = 0; round < 3; round++) db.wait();
+  expect([db.targets, db.plan().blocks]).toEqual([[], []]);
+});

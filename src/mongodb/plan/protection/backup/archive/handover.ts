@@ -32,7 +32,9 @@ function isNeeded(input: PlannerInput, { storage, location }: ArchiveTarget): bo
   const { task } = backupState(input.state).job ?? {};
   if (task?.kind === 'backup' && task.storage === storage && task.snapshot?.source.continuous) return true;
   const snapshot = continuedSnapshots(input).find((each) => locationOf(input, each) === location);
-  if (snapshot === undefined) return false;
+  // A deletion waits for a range that has ended, because the storage's files may come back.
+  if (snapshot === undefined)
+    return input.desired.deleting?.awaitsArchive === true && location === mainLocation(input);
   const base = provenBase(input);
   if (base === undefined || location === mainLocation(input)) return true;
   const end = rangeReach(input, snapshot);

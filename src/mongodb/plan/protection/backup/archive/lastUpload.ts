@@ -1,9 +1,16 @@
 /** Follows the last upload before a suspension or a deletion. */
 import type { Millis } from '../../../../../base/units.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import { backupsOf, hasArchive } from '../catalog/backups.ts';
 import { backupState } from '../state.ts';
 import type { ArchiveState } from '../types.ts';
-import { hasUploadedLastWrites, isArchiving, LAST_UPLOAD_LIMIT, lastUploaders } from './archive.ts';
+import {
+  hasUploadedLastWrites,
+  isArchivedTo,
+  isArchiving,
+  LAST_UPLOAD_LIMIT,
+  lastUploaders,
+} from './archive.ts';
 import { continuedLag, continuedSnapshots, locationOf } from './coverage.ts';
 
 /** Since when the members have been uploading their last writes. They keep archiving while a suspension waits for other work. */
@@ -25,12 +32,16 @@ function isLastUploadPending(input: PlannerInput): boolean {
   );
 }
 
-/** From a last upload that has failed or that no member can make, until the archive follows the writes again. */
+/** The database has had a snapshot on a storage that gets its oplog. The range may have ended since the deletion was accepted. */
+const hasHadBase = (input: PlannerInput): boolean =>
+  backupsOf(input).some((backup) => hasArchive(backup) && isArchivedTo(input, locationOf(input, backup)));
+
+/** From a last upload that has failed or that no member can make, until an archive continues a snapshot and follows the writes. */
 function holdsDeletion(input: PlannerInput): boolean {
   const { desired, state, now } = input;
-  if (desired.deleting?.awaitsArchive !== true || continuedSnapshots(input).length === 0) return false;
+  if (desired.deleting?.awaitsArchive !== true || !hasHadBase(input)) return false;
   const { holdsDeletion: held, stoppingSince } = backupState(state).archive ?? {};
-  if (held) return continuedLag(input) !== null;
+  if (held) return continuedSnapshots(input).length === 0 || continuedLag(input) !== null;
   if (stoppingSince === undefined) return !input.all.some(isArchiving) && !state.suspended;
   const ended = Math.abs(now - stoppingSince) >= LAST_UPLOAD_LIMIT || !lastUploaders(input).some(isArchiving);
   return ended && isLastUploadPending(input);
