@@ -19,7 +19,12 @@ const times: string[] = [];
 
 const pathOf = (storage: string): string => `${stack.dir}/${storage}`;
 const unmount = (storage: string): void => renameSync(pathOf(storage), `${pathOf(storage)}.away`);
-const mount = (storage: string): void => renameSync(`${pathOf(storage)}.away`, pathOf(storage));
+
+/** An upload that was under way may have created the directory again. A mount would hide it. */
+function mount(storage: string): void {
+  rmSync(pathOf(storage), { recursive: true, force: true });
+  renameSync(`${pathOf(storage)}.away`, pathOf(storage));
+}
 
 async function mark(): Promise<void> {
   await insert(db, 'shop.marks', [times.length]);

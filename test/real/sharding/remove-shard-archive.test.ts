@@ -1,6 +1,6 @@
 // @module-tag archive
 /** The removal of a shard from a cluster with a recovery window, while the storage is down. */
-import { renameSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
@@ -45,6 +45,8 @@ test('the removal waits for the storage, and the range ends at the removal', asy
   expect((await db.members()).map(({ name }) => name)).toContain('bank-s1-0');
   await insert(db, 'one.marks', [2]);
   await nextSecond();
+  // An upload that was under way may have created the directory again. A mount would hide it.
+  rmSync(storage, { recursive: true, force: true });
   renameSync(`${storage}.away`, storage);
   await db.ready();
 
