@@ -317,10 +317,16 @@ export function backupActivity(database: StorageUser | null): string {
     database?.status?.conditions?.find(({ type }) => type === condition)?.reason ?? '';
   const ready = reasonOf('Ready');
   if (ready === 'Restoring' || ready === IN_RESTORE) return IN_RESTORE;
-  // During a deletion, BackupReady keeps its reason while the archive fails and recovers.
-  const { phase, problems = [] } = database?.kind === 'MongoDB' ? (database.status ?? {}) : {};
-  const isFailing = phase === 'Deleting' && problems.some(({ code }) => code === 'ArchiveUploadFailing');
-  return [reasonOf('BackupReady'), ready.startsWith('Restore') && ready, isFailing].filter(Boolean).join();
+  return [reasonOf('BackupReady'), ready.startsWith('Restore') && ready, heldDeletionProgress(database)]
+    .filter(Boolean)
+    .join();
+}
+
+/** The end of the archive while a deletion waits for an ended range. An upload may mean that the missing files are back. */
+function heldDeletionProgress(database: StorageUser | null): string | undefined {
+  const { phase, problems = [], backup } = database?.kind === 'MongoDB' ? (database.status ?? {}) : {};
+  const isHeld = phase === 'Deleting' && problems.some(({ code }) => code === 'ArchiveWithoutBase');
+  return isHeld ? backup?.archive?.savedUntil : undefined;
 }
 
 function nullIfNoHost(failure: unknown): null {
