@@ -80,7 +80,7 @@ function timeProblem(
 ): string | null {
   const end = restorableUntil ?? restoreTo;
   if (rangeEndReason !== undefined && time > end)
-    return `${formatTime(time)} is outside the range of backup ${name}, which ends at ${formatTime(end)}: ${rangeEndReason}; choose an earlier time, or a later backup`;
+    return `${formatTime(time)} is outside the range of backup ${name}, which ends at ${formatTime(end)}: ${rangeEndReason}; restore to an earlier time, or from a later backup`;
   if (restorableUntil === null || restorableUntil <= restoreTo)
     return `no oplog has been saved after backup ${name}; omit ${field} to restore to ${formatTime(restoreTo)}`;
   if (time > restoreTo && time <= restorableUntil) return null;
