@@ -118,7 +118,7 @@ async function charts(): Promise<BenchResult> {
 
 /** Milliseconds from the request for the history until all charts are drawn. */
 async function draw(page: Page, hours: number): Promise<number> {
-  await page.goto(`/databases/default/${clusterName(0)}?hours=${hours}`, { waitUntil: 'commit' });
+  await page.goto(`/databases/default/${clusterName(0)}/metrics?hours=${hours}`, { waitUntil: 'commit' });
   return page.evaluate(`new Promise(function poll(done, fail) {
     const request = performance.getEntriesByType('resource').find(({ name }) => name.includes('metric-history'));
     if (document.querySelectorAll('.uplot').length === 9) done(performance.now() - request.startTime);

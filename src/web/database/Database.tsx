@@ -11,6 +11,7 @@ import type { ObjectName } from '../api/types.ts';
 import { Backups } from '../backups/Backups.tsx';
 import { Change } from '../change/Change.tsx';
 import { YamlEditor } from '../change/YamlEditor.tsx';
+import { Metrics } from '../metrics/Metrics.tsx';
 import { Rehearsals } from '../rehearsals/Rehearsals.tsx';
 import { capitalize, databaseUrl, TYPE_NAMES } from '../ui/format.ts';
 import { Card, Empty, Loaded, Notice, PageHeader, Pill } from '../ui/parts.tsx';
@@ -25,6 +26,7 @@ import { StatusBadge } from './Status.tsx';
 
 const TABS = new Map([
   ['overview', Overview],
+  ['metrics', Metrics],
   ['configuration', Configuration],
   ['activity', Activity],
   ['backups', Backups],

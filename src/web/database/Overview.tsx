@@ -9,12 +9,10 @@ import {
   summarize,
 } from '../../model/display/summary.ts';
 import type { Condition } from '../../model/index.ts';
-import { isWatched } from '../../model/kinds/watch.ts';
 import { Adoption } from '../adopt/Adoption.tsx';
 import { DatabaseIncidents } from '../incidents/DatabaseIncidents.tsx';
 import { databaseUrl, labelTone, type Tone, words } from '../ui/format.ts';
 import { Ago, Card, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
-import { Charts } from './Charts.tsx';
 import type { DatabaseProps } from './rights.ts';
 import { Findings, NextSteps } from './Status.tsx';
 import { Topology } from './Topology.tsx';
@@ -67,7 +65,6 @@ export function Overview({ database }: DatabaseProps): ReactNode {
       <Topology database={database} />
       {urgent && warningList}
       <DatabaseIncidents of={database.metadata} recent />
-      {!isWatched(database) && <Charts database={database} />}
       <Card title="Conditions">
         <Table
           rows={conditions}

@@ -130,7 +130,10 @@ export function IncidentPage({ namespace, id }: { namespace: string; id: string 
               <Stat label="Ended (UTC)">{endedAt ? utc(endedAt) : 'Not yet'}</Stat>
               <Stat label="Duration">{durationOf(incident)}</Stat>
             </div>
-            <Card title="Timeline" actions={<Link href={`${url}?${period}`}>Metrics at that time</Link>}>
+            <Card
+              title="Timeline"
+              actions={<Link href={`${url}/metrics?${period}`}>Metrics at that time</Link>}
+            >
               <Table
                 rows={incident.timeline.map((entry, index) => ({ ...entry, index }))}
                 rowKey={({ index }) => String(index)}

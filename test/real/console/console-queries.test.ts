@@ -122,7 +122,7 @@ test('latency, CPU, memory and cache are measured and charted', async () => {
   expect(cacheBytes).toBeGreaterThan(2 ** 20);
   expect(memoryBytes).toBeGreaterThan(cacheBytes ?? 0);
   expect(cpuPercent).toBeGreaterThan(0);
-  await link('Overview').click();
+  await link('Metrics').click();
   for (const title of ['Read latency', 'Write latency', 'CPU', 'Memory', 'WiredTiger cache'])
     await sees(title, region('Metrics'));
   await check('charts');

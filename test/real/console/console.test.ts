@@ -171,9 +171,11 @@ test('the topology follows a failover', async () => {
   try {
     await sees(/PRIMARY/, card.filter({ hasNot: page.getByText(primary!.name, { exact: true }) }));
     await sees('one more failure can stop them');
-    await sees('Replication lag');
     await sees(`belay restart orders --member ${primary!.name} -n default`, region('What to do'));
     await check('overview');
+    await link('Metrics').click();
+    await sees('Replication lag');
+    await check('metrics');
     await link('Databases').click();
     await sees('Degraded', row('orders'));
   } finally {

@@ -125,6 +125,7 @@ describe.skipIf(process.getuid?.() !== 0)('a member on a small disk', { timeout:
     onTestFinished(() => browser.close());
     const errors: string[] = [];
     const page = await openDatabase(browser, stack.server, 'orders', errors);
+    await page.getByRole('link', { name: 'Metrics', exact: true }).click();
     const chart = page.locator('.u-over').first();
     await chart.locator('.chart-change[title*="orders-0 is primary"]').first().waitFor();
     await page.getByLabel('Range').selectOption('Last 7 days');

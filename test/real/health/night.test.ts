@@ -189,8 +189,9 @@ test('the console shows the same', async () => {
   const errors: string[] = [];
   const page = await openDatabase(browser, stack.server, 'orders', errors);
   await page.getByRole('region', { name: 'Incidents of the last week' }).getByText('host db3').waitFor();
-  await page.locator('.chart-shaded').first().waitFor();
   errors.push(...(await inspect(page, 'night-overview')));
+  await page.getByRole('link', { name: 'Metrics', exact: true }).click();
+  await page.locator('.chart-shaded').first().waitFor();
   await page.getByRole('link', { name: 'Incidents', exact: true }).click();
   await page.getByText('default/ledger').first().waitFor();
   expect.soft(await page.locator('tbody tr').count()).toBe(6);

@@ -5,11 +5,11 @@ import { groupOf } from '../../api/history.ts';
 import { formatLimit, HOUR } from '../../base/units.ts';
 import { METRICS } from '../../protocol/peaks.ts';
 import { at, useGet } from '../api/client.ts';
+import type { DatabaseProps } from '../database/rights.ts';
 import { utc } from '../ui/format.ts';
 import { Card, Empty, Loaded } from '../ui/parts.tsx';
 import { Chart } from './Chart.tsx';
 import { MarkList, useMarks } from './Marks.tsx';
-import type { DatabaseProps } from './rights.ts';
 
 const RANGES = [
   { value: '1', label: 'Last hour' },
@@ -21,7 +21,7 @@ const RANGES = [
 ];
 
 /** The range is in the URL, as `hours` or as `since` and `until`. */
-export function Charts({ database }: DatabaseProps): ReactNode {
+export function Metrics({ database }: DatabaseProps): ReactNode {
   const [params, setParams] = useSearchParams();
   const [since, until] = ['since', 'until'].map((name) => Number(params.get(name)?.match(/^\d{1,13}$/)?.[0]));
   const fixed = since && until ? { since, until } : null;
