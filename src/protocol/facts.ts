@@ -226,6 +226,19 @@ const killFacts = object({
 });
 export type KillFacts = z.output<typeof killFacts>;
 
+/** How a process ended that the agent had not stopped. */
+const crashFacts = object({
+  at: time,
+  exitCode: number.nullable(),
+  signal: text.nullable(),
+  /** Its last errors, without secrets or documents. */
+  logLines: list(text, 50),
+  osError: object({ code: text, message: text }).exactOptional(),
+  /** The limit that ended it. A newer agent may send an unknown name. */
+  limit: text.exactOptional(),
+});
+export type CrashFacts = z.output<typeof crashFacts>;
+
 const workFacts = object({
   phase: z.enum(['starting', 'recovering', 'syncing', 'stopping']),
   /** The latest step in its log. */
@@ -294,6 +307,8 @@ export const memberFacts = object({
   commands: list(text).exactOptional(),
   /** How the previous process ended, if it was killed. */
   killed: killFacts.exactOptional(),
+  /** The last crash, until the agent stops a later process. Absent for older agents. */
+  crash: crashFacts.exactOptional(),
   /** Present while a mongod that does not serve clients is making progress. Absent for older agents. */
   work: workFacts.exactOptional(),
   backup: backupFacts.exactOptional(),

@@ -133,7 +133,7 @@ export class Member {
       clock,
       log,
       changed: () => this.#processChanged(),
-      redact: (message) => redactSecrets(this.#config, message),
+      redact: (message) => this.redact(message),
       portHolder: () => this.#portHolder(),
       shutdownTimeout: () =>
         this.#config?.product === 'mongod' && this.#observer.facts?.kind === 'reachable'
@@ -294,6 +294,7 @@ export class Member {
       ...this.#backups.facts,
       ...this.#expiry.facts,
       ...this.#supervisor.killed,
+      ...this.#supervisor.crash,
       ...(this.#work.facts && { work: this.#work.facts }),
       data: this.#data.facts,
       recoveries: this.#recoveries.reports,

@@ -23,6 +23,8 @@ export const remedySchema = z.strictObject({
   backupType: z.string().optional().describe('Type of the backup to create.'),
   storage: z.string().optional().describe('BackupStorage for the backup to create, if not the main one.'),
   time: timestampText().optional().describe('Point in time to restore to.'),
+  since: timestampText().optional().describe('Start of the part of the log to read.'),
+  until: timestampText().optional().describe('End of the part of the log to read.'),
   position: z.string().optional().describe('Oplog position to restore to.'),
   restore: z.string().optional().describe('Restore to act on.'),
   operation: z.string().optional().describe('Operation to cancel.'),
@@ -30,12 +32,32 @@ export const remedySchema = z.strictObject({
 });
 export type RemedyStatus = DeepReadonly<z.output<typeof remedySchema>>;
 
+const crashSchema = z.strictObject({
+  member: z.string().describe('Member whose process ended.'),
+  at: timestampText().describe("When it ended, by its host's clock."),
+  exitCode: z.int().optional().describe('Exit code of the process.'),
+  signal: z.string().optional().describe('Signal that ended the process.'),
+  osError: z
+    .strictObject({
+      code: z.string().describe('Name of the error, such as EMFILE.'),
+      message: z.string().describe('Text of the error.'),
+    })
+    .optional()
+    .describe("The operating system's error in the last log lines."),
+  limit: z.string().optional().describe('Limit that ended the process, such as OpenFiles.'),
+  logLines: z
+    .array(z.string())
+    .describe('The last errors that the process logged, oldest first, without secrets and documents.'),
+});
+export type CrashStatus = DeepReadonly<z.output<typeof crashSchema>>;
+
 const detailsSchema = z.strictObject({
   reason: z.string().optional().describe('Reason in the condition or remedy, if the code has several.'),
   replicaSet: z.string().optional().describe('Replica set that an outage or a block concerns as a whole.'),
   members: z.array(z.string()).optional().describe('Members that a fault or a block concerns.'),
   expected: z.boolean().optional().describe('A planned change or a maintenance lock explains the fault.'),
   lock: lockSchema.optional().describe('Maintenance lock that explains the fault.'),
+  crashes: z.array(crashSchema).optional().describe('The last crash of up to three of the members.'),
 });
 export type ProblemDetails = DeepReadonly<z.output<typeof detailsSchema>>;
 

@@ -12,7 +12,7 @@ type Action =
   | { readonly action: 'FreeDisk'; readonly host: string }
   | { readonly action: 'AddHost' }
   | { readonly action: 'InstallVersion'; readonly version: string }
-  | { readonly action: 'ReadLogs'; readonly member: string }
+  | { readonly action: 'ReadLogs'; readonly member: string; readonly since?: string; readonly until?: string }
   | { readonly action: 'RestartMembers'; readonly member?: string }
   | { readonly action: 'ReplaceMember'; readonly member: string }
   | { readonly action: 'ResyncMember'; readonly member: string }
@@ -142,7 +142,14 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
     case 'InstallVersion':
       return belay(null, 'install', remedy.version);
     case 'ReadLogs':
-      return belay(namespace, 'logs', name, remedy.member);
+      return belay(
+        namespace,
+        'logs',
+        name,
+        remedy.member,
+        ...option('--since', remedy.since),
+        ...option('--until', remedy.until),
+      );
     case 'RestartMembers':
       return belay(namespace, 'restart', name, ...option('--member', remedy.member));
     case 'ReplaceMember':
@@ -208,6 +215,10 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
   }
 }
 
+const POD_LOGS = '/data/services/*/*.log';
+/** After a crash, the end of the log is the next process's. */
+const LAST_ERRORS = `grep -hE ",.s.:.[EF].," ${POD_LOGS} | tail -n 50`;
+
 /** Members have the names of their pods. */
 function kubectlCommand(remedy: Remedy, name: string, namespace: string): string | null {
   const operation = (type: string, fields: object = {}): string =>
@@ -239,8 +250,10 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
       return kubectl(namespace, 'edit', 'mongodb', name);
     case 'StartAgent':
       return remedy.member === undefined ? null : kubectl(namespace, 'describe', 'pod', remedy.member);
-    case 'ReadLogs':
-      return `${kubectl(namespace, 'exec', remedy.member, '-c', 'mongodb-enterprise-database')} -- sh -c 'tail -n 50 /data/services/*/*.log'`;
+    case 'ReadLogs': {
+      const read = remedy.since === undefined ? `tail -n 50 ${POD_LOGS}` : LAST_ERRORS;
+      return `${kubectl(namespace, 'exec', remedy.member, '-c', 'mongodb-enterprise-database')} -- sh -c '${read}'`;
+    }
     case 'RestartMembers':
       return operation('Restart', { members: remedy.member && [remedy.member] });
     case 'ReplaceMember':

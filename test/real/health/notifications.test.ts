@@ -59,7 +59,9 @@ test('killing a member sends one notification and one resolution, across a crash
   ]);
   expect(new Set(receiver.requests.map(({ body }) => body.id)).size).toBe(2);
   const command = accepted()[0]?.[0]?.remedies[0]?.command ?? '';
-  expect(command).toBe(`belay logs orders ${member.name} -n default`);
+  expect(command).toMatch(
+    new RegExp(`^belay logs orders ${member.name} --since \\S+ --until \\S+ -n default$`),
+  );
   expect(await stack.run(...command.split(' ').slice(1))).not.toBe('');
 });
 

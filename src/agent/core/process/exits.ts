@@ -1,5 +1,6 @@
 /** Why a database process ended, in one sentence for people. Pure. */
 import { MESSAGE_LENGTH } from '../limits.ts';
+import { isError, type LogLine, logLines, sentence, type Tail } from './serverLog.ts';
 
 export interface Exit {
   readonly code: number | null;
@@ -39,7 +40,7 @@ export interface ExitVerdict {
  */
 export function judgeExit(
   exit: Exit,
-  tail: { readonly log: string; readonly output: string },
+  tail: Tail,
   started: boolean,
   portHolder: string | null = null,
 ): ExitVerdict {
@@ -101,11 +102,11 @@ export function judgeExit(
 }
 
 /** The last error that names a cause. Option errors are printed before the log is opened, which then holds an earlier run. */
-function reasonOf({ code }: Exit, tail: { readonly log: string; readonly output: string }): string {
+function reasonOf({ code }: Exit, tail: Tail): string {
   const plain = tail.output.split('\n').find((line) => line.trim() !== '' && !line.startsWith('{'));
   if (code === 2 && plain !== undefined) return plain.trim();
   const errors = [...logLines(tail.log), ...logLines(tail.output)].filter(
-    (line) => line.s === 'E' || line.s === 'F' || line.id === OTHER_COLLATION,
+    (line) => isError(line) || line.id === OTHER_COLLATION,
   );
   const last = errors.findLast(namesCause) ?? errors[0];
   // WiredTiger logs a failed write first, and then its panic without the cause.
@@ -118,42 +119,3 @@ function reasonOf({ code }: Exit, tail: { readonly log: string; readonly output:
 const namesCause = ({ id, msg, attr }: LogLine): boolean =>
   attr?.['error'] !== undefined ||
   (id !== REPAIR_NEEDED && !/aborting after|^Fatal assertion|^Writing fatal message/.test(msg));
-
-interface LogLine {
-  readonly id?: number;
-  readonly s: string;
-  readonly msg: string;
-  readonly attr?: Record<string, unknown>;
-}
-
-function logLines(text: string): readonly LogLine[] {
-  return sinceLastStart(text.split('\n')).flatMap((line) => {
-    try {
-      const parsed = JSON.parse(line) as Partial<LogLine>;
-      return typeof parsed.s === 'string' && typeof parsed.msg === 'string' ? [parsed as LogLine] : [];
-    } catch {
-      return [];
-    }
-  });
-}
-
-/** An old run's errors explain nothing about this one: log id 20698 marks every start in an appended log, 4615611 too. */
-function sinceLastStart(lines: readonly string[]): readonly string[] {
-  const start = lines.findLastIndex((line) => /"id":(20698|4615611),/.test(line));
-  return start < 0 ? lines : lines.slice(start);
-}
-
-function sentence({ msg, attr = {} }: LogLine): string {
-  if (msg === '{str}') return textOf(attr['str']);
-  const detail = ['error', 'message', 'reason', 'expr']
-    .map((key) => textOf(attr[key]))
-    .find((text) => text !== '');
-  return detail === undefined ? msg : `${msg}: ${detail}`;
-}
-
-/** The text of a string, a server status or a WiredTiger message, without WiredTiger's time and thread prefix. */
-function textOf(value: unknown): string {
-  if (typeof value === 'string') return value.replace(/^\[.*\[ERROR\]: /, '');
-  const { errmsg, msg, error_str: cause } = (value ?? {}) as Record<string, unknown>;
-  return [errmsg, msg, cause].filter((part) => typeof part === 'string').join(': ');
-}

@@ -7,7 +7,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
-import type { KillFacts, ProcessFacts } from '../../../protocol/facts.ts';
+import type { CrashFacts, KillFacts, ProcessFacts } from '../../../protocol/facts.ts';
 import type { ProcessIdentity } from '../../../system/procfs.ts';
 import {
   ADOPTED_POLL,
@@ -18,7 +18,9 @@ import {
   STOP_POLL,
   STOP_TIMEOUT,
 } from '../limits.ts';
+import { crashEvidence } from './crash.ts';
 import { EXIT_PORT, type Exit, type ExitCause, judgeExit, namesFullDisk } from './exits.ts';
+import type { Tail } from './serverLog.ts';
 
 /** How a member is to be run. Equal `inputs` mean the same run: a changed one costs a restart. */
 export interface RunPlan {
@@ -65,6 +67,7 @@ export interface RunRecord extends ProcessIdentity {
   readonly shutdownTimeout?: Millis;
   /** How its predecessor ended. */
   readonly killed?: KillFacts;
+  readonly crash?: CrashFacts;
 }
 
 const UNKNOWN_RUN: Omit<RunRecord, 'since'> = {
@@ -95,8 +98,7 @@ export interface ProcessControl {
   /** Finds a process whose agent died between starting it and recording its pid. */
   findStray(): ProcessIdentity | null;
   signal(pid: number, name: 'SIGTERM' | 'SIGKILL'): void;
-  /** The end of the log file and of standard output. */
-  tail(): { readonly log: string; readonly output: string };
+  tail(): Tail;
 }
 
 export interface SupervisorOptions {
@@ -142,6 +144,7 @@ export class Supervisor {
   #takenOver = 0;
   #stopping = false;
   #killed: KillFacts | undefined;
+  #crash: CrashFacts | undefined;
   #closed = false;
   #busy: Promise<void> | null = null;
   #turning = false;
@@ -202,6 +205,10 @@ export class Supervisor {
     return this.#killed ? { killed: this.#killed } : {};
   }
 
+  get crash(): { readonly crash?: CrashFacts } {
+    return this.#crash ? { crash: this.#crash } : {};
+  }
+
   get stopping(): boolean {
     return this.#stopping;
   }
@@ -248,6 +255,7 @@ export class Supervisor {
 
   #take(record: RunRecord): void {
     this.#run = record;
+    this.#crash = record.crash;
     this.#adopted = true;
     this.#takenOver = record.confirmed ? record.configVersion : 0;
     this.#options.log.info('adopted', { service: this.#options.serviceId, pid: record.pid });
@@ -425,7 +433,7 @@ export class Supervisor {
     if (this.#closed) return;
     const { version, configVersion, inputs, certificates } = plan;
     const what = { executable, version, configVersion, inputs, certificates };
-    const intent = { ...UNKNOWN_RUN, since: clock.now(), ...what, ...this.killed };
+    const intent = { ...UNKNOWN_RUN, since: clock.now(), ...what, ...this.killed, ...this.crash };
     control.writeRecord(intent);
     const child = control.launch(executable, plan, {
       exit: (exit) => {
@@ -465,12 +473,16 @@ export class Supervisor {
     for (const waiter of this.#exitWaiters.splice(0)) waiter();
     if (this.#stopping) return;
     const holder = exit.code === EXIT_PORT ? (this.#options.portHolder?.() ?? null) : null;
-    const verdict = judgeExit(exit, control.tail(), run.confirmed, holder);
+    const tail = control.tail();
+    const verdict = judgeExit(exit, tail, run.confirmed, holder);
+    const evidence = crashEvidence(exit, tail, (text) => this.#redact(text));
+    const at = clock.now();
+    this.#crash = { at, exitCode: exit.code, signal: exit.signal, ...evidence };
     this.#failures = ranWell ? 1 : this.#failures + 1;
     const message = this.#redact(verdict.message);
     if (verdict.rejectsConfig) this.#configError = message;
     this.#ended = {
-      since: clock.now(),
+      since: at,
       exit,
       message,
       cause: verdict.cause,
@@ -515,6 +527,7 @@ export class Supervisor {
     const shutdownTimeout = run.shutdownTimeout ?? this.#options.shutdownTimeout?.() ?? null;
     if (shutdownTimeout !== null) this.#noteRunning({ ...run, shutdownTimeout });
     this.#killed = undefined;
+    this.#crash = undefined;
     this.#stopping = true;
     this.#options.changed();
     const gone = new Promise<void>((resolve) => this.#exitWaiters.push(resolve));

@@ -1,4 +1,7 @@
 /** Why a member's process is down. The diagnosis outlasts start attempts and restarts of Belay. */
+import { formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import type { CrashStatus } from '../../../model/kinds/statusProblem.ts';
+import type { Remedy } from '../../../model/remedies/remedy.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import type { MemberView } from './interpret.ts';
 import type { MemberFailure } from './types.ts';
@@ -7,6 +10,7 @@ import type { MemberFailure } from './types.ts';
 export const EXIT_PORT = 48;
 
 const STARTS_BEFORE_BLOCKED = 3;
+const LOG_BEFORE_CRASH: Millis = MINUTE;
 
 export const isDiskFull = ({ process, volume }: MemberFacts): boolean =>
   (process.kind === 'exited' && process.diskFull === true) ||
@@ -32,9 +36,12 @@ export function reportedFailure({ member, facts }: MemberView): MemberFailure | 
     diagnosis.cause === 'DataDamaged' ||
     // A restarted agent counts the failures from zero.
     (member.failure?.persistent === true && member.failure.cause === diagnosis.cause);
+  const repeated = member.failure?.message === diagnosis.message ? member.failure : undefined;
+  const crashedAt = repeated?.crashedAt ?? (facts.crash?.at === since ? since : undefined);
   return {
     ...diagnosis,
     at: since,
+    ...(crashedAt !== undefined && { crashedAt }),
     ...(persistent && { persistent }),
     ...(exitCode === null ? {} : { exitCode }),
     ...(code === undefined ? {} : { code }),
@@ -60,3 +67,29 @@ function diagnose(
     return { cause: 'DiskFull', message: 'the disk is full' };
   return { cause: dataDamaged ? 'DataDamaged' : 'ProcessExited', message };
 }
+
+/** The member's last crash, as a problem's details show it. */
+export function crashOf({ member, facts }: MemberView): CrashStatus | null {
+  if (facts?.crash === undefined) return null;
+  const { at, exitCode, signal, osError, limit, logLines } = facts.crash;
+  return {
+    member: member.name,
+    at: new Date(at).toISOString(),
+    ...(exitCode !== null && { exitCode }),
+    ...(signal !== null && { signal }),
+    ...(osError && { osError: { code: osError.code, message: osError.message } }),
+    ...(limit && { limit }),
+    logLines,
+  };
+}
+
+/** Reads the log around a crash, because its end belongs to the next process. */
+export const readLog = (member: string, description: string, crashedAt: Millis | undefined): Remedy => ({
+  action: 'ReadLogs',
+  member,
+  description,
+  ...(crashedAt !== undefined && {
+    since: formatMoment(crashedAt - LOG_BEFORE_CRASH),
+    until: formatMoment(crashedAt + SECOND),
+  }),
+});

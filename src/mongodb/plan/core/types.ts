@@ -239,6 +239,8 @@ export interface MemberFailure {
   /** The agent's error code, if it did not start the process. */
   readonly code?: string;
   readonly rejectsConfig?: true;
+  /** The first of the consecutive crashes with this message, on the host's clock. */
+  readonly crashedAt?: Millis;
 }
 
 /** Fixed when the operation starts, so that later spec changes do not redirect it. */

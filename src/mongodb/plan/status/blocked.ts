@@ -135,6 +135,5 @@ export function urgentProblems(input: StallInput, phase: Phase, health: Health):
     ...blockProblems(input),
   ];
   const hasAdvice = others.some(({ remedies = [] }) => remedies.length > 0);
-  const members = input.state.members.map(({ name }) => name);
-  return [...healthProblems(health, members, hasAdvice), ...others];
+  return [...healthProblems(health, input.all, hasAdvice), ...others];
 }

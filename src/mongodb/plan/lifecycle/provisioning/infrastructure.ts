@@ -16,7 +16,7 @@ import {
   type MemberView,
   primaryOf,
 } from '../../core/interpret.ts';
-import { EXIT_PORT, failureOf } from '../../core/memberFailure.ts';
+import { EXIT_PORT, failureOf, readLog } from '../../core/memberFailure.ts';
 import { workText } from '../../core/memberWork.ts';
 import {
   about,
@@ -407,20 +407,24 @@ function failureBlock(
       { members: [name], cause: message },
       blocked(by, 'person', `${name} stopped: ${message}`, ...advice),
     );
-  const readLog = (description: string): Remedy => ({ action: 'ReadLogs', member: name, description });
+  const readCrash = (description: string): Remedy => readLog(name, description, failure.crashedAt);
   switch (cause) {
     case 'DiskFull':
       return stopped('DiskFull', freeDisk(input, name));
     case 'OutOfMemory':
       return stopped('ProcessFailing', ...moreMemory(input));
     case 'DataDamaged':
-      return stopped('ProcessFailing', readLog(`find the damaged file in the log of ${name}`), recover(name));
+      return stopped(
+        'ProcessFailing',
+        readCrash(`find the damaged file in the log of ${name}`),
+        recover(name),
+      );
     case 'ProcessExited':
       if (facts?.process.kind === 'exited' && facts.process.otherCollation)
         return stopped('ProcessFailing', ...OTHER_ICU_ADVICE);
       return stopped(
         'ProcessFailing',
-        readLog(`find the cause in the log of ${name}, and correct it or revert the change that led to it`),
+        readCrash(`find the cause in the log of ${name}, and correct it or revert the change that led to it`),
         recover(name),
       );
   }
