@@ -37,7 +37,10 @@ async function serve(size: number): Promise<ApiRig> {
           observedGeneration: 1,
           phase: i % 50 === 0 ? 'Degraded' : 'Ready',
           conditions: [],
-          members: [0, 1, 2].map((member) => ({ hostName: hostName((3 * i + member) % 2000) })),
+          members: [0, 1, 2].map((member) => ({
+            name: `${clusterName(i)}-${member}`,
+            hostName: hostName((3 * i + member) % 2000),
+          })),
         },
       });
     return { informer };

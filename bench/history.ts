@@ -4,11 +4,13 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { sql } from 'kysely';
 import type { Page } from 'playwright-core';
-import { DAY, HOUR, KIB, MINUTE } from '../src/base/units.ts';
+import { DAY, GIB, HOUR, KIB, MINUTE } from '../src/base/units.ts';
+import { type DatabaseSize, LARGEST_DATABASES } from '../src/protocol/monitor.ts';
 import { gridOver, peaksOf } from '../src/protocol/peaks.ts';
 import { storeUrlOf } from '../src/server/auth/masterKey.ts';
 import { systemClock } from '../src/server/core/clock.ts';
 import { blocksOf, type Series } from '../src/server/features/history/blocks.ts';
+import { sizeBlocksOf } from '../src/server/features/history/sizes.ts';
 import { dialectOf, openStore } from '../src/store/open.ts';
 import { launchBrowser, openDatabase } from '../test/support/browser.ts';
 import { noisySample, storeHistory } from '../test/support/history.ts';
@@ -26,6 +28,13 @@ const DAYS = 40;
 
 const membersOf = (uid: string, group: string): readonly Series[] =>
   Array.from({ length: MEMBERS }, (_, i) => ({ uid, group, name: `${group}-${i}` }));
+
+/** The worst case: the names have the maximum length, and other databases are the largest in every hour. */
+const largestIn = (hour: number): readonly DatabaseSize[] =>
+  Array.from({ length: LARGEST_DATABASES }, (_, i) => ({
+    name: `${hour}-${i}-`.padEnd(63, 'x'),
+    bytes: hour * GIB,
+  }));
 
 export async function* run(): AsyncGenerator<BenchResult> {
   const directory = mkdtempSync(path.join(tmpdir(), 'belay-history-'));
@@ -70,12 +79,15 @@ async function size(url: string): Promise<BenchResult> {
           ]),
         ),
       );
+      // The members of a replica set share these blocks, but a set can have one member.
+      const sizes = members.map(({ uid, name }) => ({ uid, group: name, largest: largestIn(hour) }));
+      await store.mergeBlocks(sizeBlocksOf(sizes, grid.start));
       // Autovacuum would run about this often: when a fifth of the rows are dead.
       if (dialect === 'postgres' && hour % 6 === 0) await sql`vacuum metric_blocks`.execute(db);
     }
     const each = ((await bytes()) - empty) / members.length / KIB;
     return measured(`history: size for one member after ${DAYS} days, ${dialect}`, each, 'KiB', {
-      below: 150,
+      below: 250,
     });
   } finally {
     await Promise.all([store.close(), db.destroy()]);
@@ -121,7 +133,8 @@ async function draw(page: Page, hours: number): Promise<number> {
   await page.goto(`/databases/default/${clusterName(0)}/metrics?hours=${hours}`, { waitUntil: 'commit' });
   return page.evaluate(`new Promise(function poll(done, fail) {
     const request = performance.getEntriesByType('resource').find(({ name }) => name.includes('metric-history'));
-    if (document.querySelectorAll('.uplot').length === 9) done(performance.now() - request.startTime);
+    const charts = document.querySelectorAll('.charts figure').length;
+    if (charts > 0 && document.querySelectorAll('.uplot').length === charts) done(performance.now() - request.startTime);
     else if (performance.now() > 60000) fail(new Error('no charts'));
     else requestAnimationFrame(() => poll(done, fail));
   })`);

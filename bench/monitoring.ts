@@ -36,7 +36,7 @@ const ORDERS = '/api/v1/namespaces/default/mongodb/orders';
 /** Seconds between requests, as in the console and the packaged Prometheus configuration. */
 const POLLS: Readonly<Record<string, number>> = {
   '/api/v1/metrics': 30,
-  [`${ORDERS}/samples`]: 15,
+  [`${ORDERS}/metric-history`]: 15,
   [`${ORDERS}/slow-queries`]: 15,
   [`${ORDERS}/current-ops`]: 3,
   [`${ORDERS}/unused-indexes`]: 120,

@@ -12,8 +12,8 @@ import {
   FenceGate,
   type MemberItem,
 } from '../src/channel/index.ts';
-import { SAMPLE_INTERVAL, SAMPLES_KEPT } from '../src/protocol/monitor.ts';
-import { type Grid, peaksOf } from '../src/protocol/peaks.ts';
+import { type MonitorQuery, SAMPLE_INTERVAL, SAMPLES_KEPT } from '../src/protocol/monitor.ts';
+import { peaksOf } from '../src/protocol/peaks.ts';
 import { systemClock } from '../src/server/core/clock.ts';
 import { noisySample } from '../test/support/history.ts';
 import { clusterSpec, desiredOf, type FleetFile, hostName, hostOf, itemsOf, recordOf } from './fleet.part.ts';
@@ -33,11 +33,14 @@ const tell = (message: FromPlayer): void => void process.send?.(message);
 
 const SAMPLES = Array.from({ length: SAMPLES_KEPT }, (_, i) => noisySample((i + 1) * SAMPLE_INTERVAL));
 
-/** Of one member that has run for an hour. The length needs no padding, so the text can be repeated. */
-const noisyPeaks = (grid: Grid): string =>
-  Buffer.from(peaksOf(SAMPLES, grid, Date.now() - SAMPLES_KEPT * SAMPLE_INTERVAL).codes.buffer).toString(
-    'base64',
-  );
+/** Of members that have run for an hour. */
+function noisyPeaks(query: MonitorQuery & { kind: 'peaks' }): string {
+  const shift = Date.now() - SAMPLES_KEPT * SAMPLE_INTERVAL;
+  const bytes = Buffer.from(peaksOf(SAMPLES, query, shift, query.metrics).codes.buffer);
+  return Buffer.concat(query.serviceIds.map(() => bytes)).toString('base64');
+}
+
+const SIZES = [{ ageMillis: 0, largest: ['shop', 'config', 'admin'].map((name) => ({ name, bytes: 1e6 })) }];
 
 function main(file: string): void {
   const fleet = JSON.parse(readFileSync(file, 'utf8')) as FleetFile;
@@ -91,16 +94,17 @@ function connect(
       operation: () => ({ kind: 'unknown' }),
       observe: () => Promise.reject(new Error('no database runs here')),
       services: () => [],
-      monitor: (query) =>
-        query.kind === 'peaks'
-          ? noisyPeaks(query).repeat(query.serviceIds.length)
-          : [...members.keys()].map((serviceId) => ({
-              serviceId,
-              operations: 1,
-              connections: 1,
-              oplogSeconds: 1,
-              oplogUsedRatio: 0.5,
-            })),
+      monitor: (query) => {
+        if (query.kind === 'peaks') return noisyPeaks(query);
+        if (query.kind === 'sizes') return query.serviceIds.map(() => SIZES);
+        return [...members.keys()].map((serviceId) => ({
+          serviceId,
+          operations: 1,
+          connections: 1,
+          oplogSeconds: 1,
+          oplogUsedRatio: 0.5,
+        }));
+      },
       renewIdentity: async () => {},
     },
     state: stateOf(fleet, host, members),
@@ -125,7 +129,7 @@ function stateOf(fleet: FleetFile, host: number, members: ReadonlyMap<string, Me
       fingerprint: hostName(host),
       executables: { mongod: [fleet.version] },
       labels: {},
-      features: ['history'],
+      features: ['history', 'metricDetails'],
     }),
     members: () => [...members.values()],
     member: (serviceId) => members.get(serviceId) ?? null,

@@ -7,7 +7,7 @@ import { MONGODB_TYPES } from '../model/kinds/mongodb.ts';
 import { PHASES } from '../model/schema/meta.ts';
 import { objectOf } from './objects.ts';
 import { choiceParameter, DATABASE, limit, routes } from './route.ts';
-import { integer, list, named, object, text, timestamp } from './schema.ts';
+import { integer, list, named, number, object, text, timestamp } from './schema.ts';
 
 export const RELATED_KINDS = [
   'MongoDBUser',
@@ -60,6 +60,33 @@ const page = object({
 });
 export type FleetPage = z.output<typeof page>;
 
+const MAX_USAGE_ROWS = 100;
+
+const usage = named('FleetUsage', {
+  namespace: text,
+  name: text,
+  dataBytes: number
+    .nullable()
+    .describe('Collections and indexes on disk, of one member of each replica set.'),
+  operationsPerSecond: number
+    .nullable()
+    .describe('Of the routers of a sharded cluster, or else of the members.'),
+  disk: object({ member: text, totalBytes: number, freeBytes: number })
+    .nullable()
+    .describe('The fullest disk of the members whose agents are connected.'),
+});
+export type FleetUsage = z.output<typeof usage>;
+
+const databaseList = z
+  .string()
+  .default('')
+  .transform((names) => names.split(',').filter(Boolean))
+  .refine(
+    (names) => names.length <= MAX_USAGE_ROWS && names.every((name) => /^[^/]+\/[^/]+$/.test(name)),
+    `must be at most ${MAX_USAGE_ROWS} names such as shop/orders, separated by commas`,
+  )
+  .describe(`Up to ${MAX_USAGE_ROWS} databases as NAMESPACE/NAME, separated by commas`);
+
 const related = object({ items: list(z.union(RELATED_KINDS.map(objectOf))), total: integer });
 
 export const FLEET = routes('MongoDB', {
@@ -70,6 +97,16 @@ export const FLEET = routes('MongoDB', {
     scope: 'handler',
     query: { ...FLEET_FILTER.shape, limit },
     responses: { 200: ['One page', page] },
+  },
+  listFleetUsage: {
+    route: 'GET fleet-usage',
+    summary: 'Read the size, load and disk space of databases from their agents',
+    role: 'viewer',
+    scope: 'handler',
+    query: { databases: databaseList },
+    responses: {
+      200: ['Those that exist and that the caller may read; null is unknown', object({ items: list(usage) })],
+    },
   },
   listRelated: {
     route: `GET ${DATABASE}/related`,

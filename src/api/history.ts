@@ -1,11 +1,14 @@
 import { z } from 'zod';
 import type { MemberStatus } from '../model/kinds/mongodbStatus.ts';
+import { LARGEST_DATABASES } from '../protocol/monitor.ts';
 import { METRICS } from '../protocol/peaks.ts';
 import { DATABASE, integerParameter, routes, textParameter } from './route.ts';
 
 /** The members of a group are stored and charted together. */
 export const groupOf = ({ role, replicaSet = '' }: MemberStatus): string =>
   role === 'router' ? 'Routers' : replicaSet;
+
+const values = z.array(z.number().nullable());
 
 const historySchema = z.object({
   start: z.number().describe('Start of the first interval, in milliseconds since the epoch.'),
@@ -15,11 +18,18 @@ const historySchema = z.object({
     z.object({
       name: z.string(),
       values: z
-        .record(z.enum(METRICS), z.array(z.number().nullable()))
-        .describe('The highest sample of each interval, or the lowest of diskFreeBytes. Null is unknown.'),
+        .record(z.enum(METRICS), values)
+        .describe(
+          'The highest sample of each interval, or the lowest of diskFreeBytes, diskTotalBytes, connectionLimit and oplogWindowSeconds. Null is unknown.',
+        ),
       error: z.string().optional().describe('Why the latest samples may be missing.'),
     }),
   ),
+  databases: z
+    .array(z.object({ replicaSet: z.string(), name: z.string(), bytes: values }))
+    .describe(
+      `The sizes on disk of the ${LARGEST_DATABASES} largest databases of each replica set, largest first.`,
+    ),
 });
 export type MetricHistory = z.output<typeof historySchema>;
 

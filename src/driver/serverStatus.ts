@@ -1,10 +1,13 @@
 /** Reads values from `serverStatus`. */
 import { BSON, type Document, type MongoClient } from 'mongodb';
-import { MIB } from '../base/units.ts';
+import { type Bytes, MIB } from '../base/units.ts';
 import type { ServerMetric } from '../protocol/serverMetrics.ts';
 
 /** Large sections that are not needed. Leaving out `metrics` would also leave out `mem`. */
 const EXCLUDED = { tcmalloc: 0, locks: 0, shardingStatistics: 0, transactions: 0 };
+
+/** The unit in which Linux counts a process's disk I/O. */
+const BLOCK: Bytes = 512;
 
 /** The value at a dotted path; undefined if the server does not report it. */
 export type ServerStatus = (path: string) => unknown;
@@ -32,6 +35,12 @@ export function serverMetrics(status: ServerStatus): Readonly<Partial<Record<Ser
     write_seconds_total: at('opLatencies.writes.latency') / 1e6,
     commands_total: at('opLatencies.commands.ops'),
     command_seconds_total: at('opLatencies.commands.latency') / 1e6,
+    operations_insert_total: at('opcounters.insert'),
+    operations_query_total: at('opcounters.query'),
+    operations_update_total: at('opcounters.update'),
+    operations_delete_total: at('opcounters.delete'),
+    operations_getmore_total: at('opcounters.getmore'),
+    operations_command_total: at('opcounters.command'),
     cache_bytes: at('wiredTiger.cache.bytes currently in the cache'),
     cache_dirty_bytes: at('wiredTiger.cache.tracked dirty bytes in the cache'),
     cache_limit_bytes: at('wiredTiger.cache.maximum bytes configured'),
@@ -45,6 +54,8 @@ export function serverMetrics(status: ServerStatus): Readonly<Partial<Record<Ser
     documents_scanned_total: at('metrics.queryExecutor.scannedObjects'),
     keys_scanned_total: at('metrics.queryExecutor.scanned'),
     documents_returned_total: at('metrics.document.returned'),
+    documents_updated_total: at('metrics.document.updated'),
+    documents_deleted_total: at('metrics.document.deleted'),
     replicated_operations_total: at('metrics.repl.apply.ops'),
     replication_buffer_bytes: at('metrics.repl.buffer.apply.sizeBytes', 'metrics.repl.buffer.sizeBytes'),
     flow_control_seconds_total: at('flowControl.timeAcquiringMicros') / 1e6,
@@ -53,6 +64,8 @@ export function serverMetrics(status: ServerStatus): Readonly<Partial<Record<Ser
     connections_created_total: at('connections.totalCreated'),
     cpu_seconds_total: (at('extra_info.user_time_us') + at('extra_info.system_time_us')) / 1e6,
     memory_bytes: at('mem.resident') * MIB,
+    disk_read_bytes_total: at('extra_info.input_blocks') * BLOCK,
+    disk_written_bytes_total: at('extra_info.output_blocks') * BLOCK,
   };
   return Object.fromEntries(Object.entries(values).filter(([, value]) => Number.isFinite(value)));
 }

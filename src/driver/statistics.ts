@@ -1,26 +1,18 @@
 /** Reads a member's statistics as the clusterMonitor user. */
 import type { MongoClient } from 'mongodb';
-import type { MemberStatistics, Sample } from '../protocol/monitor.ts';
+import type { MemberStatistics } from '../protocol/monitor.ts';
 import { OBSERVE_TIMEOUT } from '../system/clock.ts';
 import { oplogEdge, oplogOf, STORAGE_STATS } from './oplog.ts';
 import { readServerStatus, serverMetrics } from './serverStatus.ts';
 
-/** Totals since the process started; NaN if the server does not report them. */
-interface Latency {
-  readonly micros: number;
-  readonly count: number;
-}
-
-export interface Activity
-  extends Pick<MemberStatistics, 'operations' | 'connections' | 'server'>,
-    Pick<Sample, 'memoryBytes' | 'cacheBytes' | 'cacheLimitBytes'> {
-  readonly reads: Latency;
-  readonly writes: Latency;
-  readonly cpuMicros: number;
+export interface Activity extends Pick<MemberStatistics, 'operations' | 'connections'> {
+  readonly server: ReturnType<typeof serverMetrics>;
   readonly pid: number;
   readonly uptimeMillis: number;
   /** `host:port` in the replica set; null for a router. */
   readonly self: string | null;
+  /** Null outside a replica set. */
+  readonly isPrimary: boolean | null;
 }
 
 export type Oplog = Pick<MemberStatistics, 'oplogSeconds' | 'oplogUsedRatio'>;
@@ -32,22 +24,12 @@ const finite = (value: number): number | null => (Number.isFinite(value) ? value
 export async function readActivity(client: MongoClient): Promise<Activity> {
   const status = await readServerStatus(client);
   const number = (path: string): number => Number(status(path));
-  const latency = (kind: string): Latency => ({
-    micros: number(`opLatencies.${kind}.latency`),
-    count: number(`opLatencies.${kind}.ops`),
-  });
-  const server = serverMetrics(status);
   return {
-    reads: latency('reads'),
-    writes: latency('writes'),
-    cpuMicros: number('extra_info.user_time_us') + number('extra_info.system_time_us'),
-    memoryBytes: server.memory_bytes ?? null,
-    cacheBytes: server.cache_bytes ?? null,
-    cacheLimitBytes: server.cache_limit_bytes ?? null,
-    server,
+    server: serverMetrics(status),
     pid: number('pid'),
     uptimeMillis: number('uptimeMillis'),
     self: (status('repl.me') as string | undefined) ?? null,
+    isPrimary: (status('repl.isWritablePrimary') as boolean | undefined) ?? null,
     operations: finite(OPERATIONS.reduce((sum, name) => sum + number(`opcounters.${name}`), 0)),
     connections: finite(number('connections.current')),
   };

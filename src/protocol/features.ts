@@ -13,6 +13,8 @@ export const FEATURES = [
   'indexAdvice',
   /** Serves the peaks of many members in one reply, and measures what takes a volume's space. */
   'history',
+  /** Serves the peaks of the metrics that a query names, and the sizes of databases. */
+  'metricDetails',
   /** Relays connections for data access. */
   'tunnel',
   'resizeOplog',

@@ -22,6 +22,9 @@ export const SAMPLE_INTERVAL: Millis = 15 * SECOND;
 export const SAMPLES_KEPT = 240;
 export const MAX_LOG_LINES = 1_000;
 const MAX_DATABASES = 100_000;
+/** The number of databases whose sizes are kept and charted. */
+export const LARGEST_DATABASES = 7;
+const MAX_METRICS = 100;
 /** A log file's id and a byte offset in it. */
 export const LOG_CURSOR: RegExp = /^([0-9a-f]{1,16})-(\d{1,15})$/;
 
@@ -45,7 +48,11 @@ export const monitorQuery = union('kind', {
       .min(0)
       .max(SAMPLES_KEPT + 1),
     now: number,
+    /** By default `BASIC_METRICS`. */
+    metrics: list(text, MAX_METRICS).optional(),
   },
+  /** `withinMillis` is the age of the oldest measurement that is wanted. */
+  sizes: { serviceIds: list(text), withinMillis: number },
   clock: {},
   diskUsage: { serviceId: text },
   log: { serviceId: text, tail: z.int().min(0).max(MAX_LOG_LINES), cursor },
@@ -80,6 +87,24 @@ const sample = z.object({
   memoryBytes: optional.describe('Resident.'),
   cacheBytes: optional.describe('Used in the WiredTiger cache.'),
   cacheLimitBytes: optional,
+  dirtyCachePercent: optional.describe('Changed data in the cache, of its size.'),
+  insertsPerSecond: optional,
+  queriesPerSecond: optional,
+  updatesPerSecond: optional,
+  deletesPerSecond: optional,
+  getMoresPerSecond: optional,
+  commandsPerSecond: optional,
+  queuedReads: optional.describe('Reads that wait for a lock or ticket.'),
+  queuedWrites: optional.describe('Writes that wait for a lock or ticket.'),
+  scannedPerReturned: optional.describe(
+    'Documents or index keys examined, whichever are more, for each document returned, updated or deleted.',
+  ),
+  diskReadBytesPerSecond: optional.describe('Without hits in the page cache.'),
+  diskWriteBytesPerSecond: optional,
+  connectionLimit: optional,
+  oplogWindowSeconds: optional.describe('Between the oldest and the newest oplog entry.'),
+  dataBytes: optional.describe('Collections and indexes on disk, without the oplog.'),
+  primary: optional.describe('1 for a primary, 0 for another member of a replica set.'),
 });
 export type Sample = Readonly<z.output<typeof sample>>;
 
@@ -90,10 +115,20 @@ const statistics = z.object({
   connections: measured,
   oplogSeconds: measured,
   oplogUsedRatio: measured,
+  /** Of the last sample. Older agents leave these two out. */
+  operationsPerSecond: measured.optional(),
+  dataBytes: measured.optional(),
   /** By the names in `SERVER_METRICS`. Older agents leave it out. */
   server: z.partialRecord(text, number).optional(),
 });
 export type MemberStatistics = Readonly<z.output<typeof statistics>>;
+
+const databaseSize = z.object({ name: text.max(64), bytes: number });
+export type DatabaseSize = Readonly<z.output<typeof databaseSize>>;
+
+/** A measurement holds until the next one. Ages do not depend on the host's clock. */
+const sizeMeasurement = z.object({ ageMillis: number, largest: list(databaseSize, LARGEST_DATABASES) });
+export type SizeMeasurement = Readonly<z.output<typeof sizeMeasurement>>;
 
 const logPage = z.object({
   lines: list(text, MAX_LOG_LINES),
@@ -110,6 +145,8 @@ const resultSchemas = {
   samples: list<Sample>(sample, SAMPLES_KEPT),
   /** The codes of the members one after the other, in base64. */
   peaks: text,
+  /** For each member, oldest first. */
+  sizes: list(list<SizeMeasurement>(sizeMeasurement, SAMPLES_KEPT)),
   clock: number,
   /** Null while the agent is still measuring. */
   diskUsage: z.object({ usage: diskUsage.nullable() }),

@@ -6,6 +6,12 @@ export const SERVER_METRICS = {
   write_seconds_total: 'Time spent in write operations',
   commands_total: 'Other commands',
   command_seconds_total: 'Time spent in other commands',
+  operations_insert_total: 'Documents that clients have sent to insert',
+  operations_query_total: 'Queries of clients',
+  operations_update_total: 'Update statements of clients',
+  operations_delete_total: 'Delete statements of clients',
+  operations_getmore_total: 'Further batches read from cursors',
+  operations_command_total: 'Commands other than those operations',
   cache_bytes: 'Used part of the WiredTiger cache',
   cache_dirty_bytes: 'Changed data in the cache',
   cache_limit_bytes: 'Size of the cache',
@@ -19,6 +25,8 @@ export const SERVER_METRICS = {
   documents_scanned_total: 'Documents examined by queries',
   keys_scanned_total: 'Index keys examined by queries',
   documents_returned_total: 'Documents returned by queries',
+  documents_updated_total: 'Documents updated',
+  documents_deleted_total: 'Documents deleted',
   replicated_operations_total: 'Oplog entries applied',
   replication_buffer_bytes: 'Oplog entries that wait to be applied',
   flow_control_seconds_total: 'Time for which writes waited for lagging secondaries',
@@ -27,6 +35,8 @@ export const SERVER_METRICS = {
   connections_created_total: 'Connections opened',
   cpu_seconds_total: 'CPU time of the process',
   memory_bytes: 'Resident memory of the process',
+  disk_read_bytes_total: 'Data that the process has read from disks, without hits in the page cache',
+  disk_written_bytes_total: 'Data that the process has written to disks',
 } as const;
 
 export type ServerMetric = keyof typeof SERVER_METRICS;

@@ -10,6 +10,8 @@ export interface MetricBlock {
   readonly id: string;
   readonly expiresAt: Millis;
   readonly codes: Uint16Array;
+  /** Combines the block with the stored one, if keeping the higher codes would be wrong. */
+  readonly merge?: (stored: Uint16Array) => Uint16Array;
 }
 
 /** The blocks of a database are deleted with it. */
@@ -38,10 +40,11 @@ export async function mergeBlocks({ tx }: Write, blocks: readonly MetricBlock[])
     const uids = new Set(owners.map(({ uid }) => uid));
     const rows = some
       .filter((block) => uids.has(uidOf(block)))
-      .map(({ id, expiresAt, codes }) => {
+      .map(({ id, expiresAt, codes, merge }) => {
         const old = stored.find((row) => row.id === id);
-        const merged = old ? codesFrom(old.codes) : new Uint16Array(codes.length);
-        for (let i = 0; i < codes.length; i++) merged[i] = Math.max(merged[i] ?? 0, codes[i] ?? 0);
+        const before = old && codesFrom(old.codes);
+        const merged =
+          (before && merge?.(before)) ?? codes.map((code, i) => Math.max(code, before?.[i] ?? 0));
         return { id, expires_at: expiresAt, codes: Buffer.from(merged.buffer) };
       });
     if (rows.length === 0) continue;

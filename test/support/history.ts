@@ -1,6 +1,6 @@
 /** Metric history of the past, written as the control plane writes it. */
 import { hash, makeRng } from '../../src/base/rng.ts';
-import { DAY, GIB, MINUTE, type Millis } from '../../src/base/units.ts';
+import { DAY, GIB, MIB, MINUTE, type Millis } from '../../src/base/units.ts';
 import type { Sample } from '../../src/protocol/monitor.ts';
 import { gridOver, peaksOf } from '../../src/protocol/peaks.ts';
 import { blocksOf, type Series } from '../../src/server/features/history/blocks.ts';
@@ -24,6 +24,22 @@ export function noisySample(at: Millis, member = ''): Sample {
     memoryBytes: around(6 * GIB, 0.05),
     cacheBytes: around(3 * GIB, 0.1),
     cacheLimitBytes: 4 * GIB,
+    dirtyCachePercent: around(2 * load),
+    insertsPerSecond: around(200 * load),
+    queriesPerSecond: around(1200 * load),
+    updatesPerSecond: around(400 * load),
+    deletesPerSecond: around(20 * load),
+    getMoresPerSecond: around(80 * load),
+    commandsPerSecond: around(100 * load),
+    queuedReads: rng.chance(0.01) ? 4 : 0,
+    queuedWrites: rng.chance(0.01) ? 2 : 0,
+    scannedPerReturned: around(3),
+    diskReadBytesPerSecond: around(MIB * load),
+    diskWriteBytesPerSecond: around(8 * MIB * load),
+    connectionLimit: 500,
+    oplogWindowSeconds: around(200_000, 0.01),
+    dataBytes: around(500 * GIB, 0.001),
+    primary: Number(member.endsWith('-0')),
   };
 }
 

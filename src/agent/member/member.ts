@@ -32,6 +32,7 @@ import { WorkWatch } from '../core/process/workWatch.ts';
 import type { BackupMember } from '../features/backup/method.ts';
 import { BACKUP_DIRECTORY } from '../features/backup/methods.ts';
 import { refuseIfPrimary } from '../features/commands/localRefusals.ts';
+import { measureDatabases } from '../features/monitor/databaseSizes.ts';
 import { Diagnostics } from '../features/monitor/diagnostics.ts';
 import { Sampler } from '../features/monitor/sampler.ts';
 import { endSamplingOn, removeSamples } from '../features/profiler/members.ts';
@@ -204,6 +205,7 @@ export class Member {
       clock,
       client: () => this.#observer.client,
       database: () => this.#observer.facts,
+      sizes: () => measureDatabases(this.#config),
       space: () => this.#record && readSpace(options.inventory.dataPath(this.#record.volumeId)),
     });
     this.diagnostics = new Diagnostics({

@@ -1,5 +1,5 @@
 import type { MonitorQuery, MonitorResult } from '../../protocol/monitor.ts';
-import { emptyPeaks } from '../../protocol/peaks.ts';
+import { BASIC_METRICS, emptyPeaks } from '../../protocol/peaks.ts';
 import type { Layout } from '../core/layout.ts';
 import { safeLogLine } from '../features/monitor/logLine.ts';
 import { readLog, readLogRange } from '../features/monitor/logReader.ts';
@@ -15,9 +15,12 @@ export async function answerMonitor(
 ): Promise<MonitorResult> {
   if (query.kind === 'clock') return Date.now();
   if (query.kind === 'latest') return [...members].flatMap(({ sampler }) => sampler.latest ?? []);
-  if (query.kind === 'peaks') {
-    const samplers = new Map([...members].map(({ sampler }) => [sampler.serviceId, sampler]));
-    const all = query.serviceIds.map((id) => samplers.get(id)?.peaks(query, query.now) ?? emptyPeaks(query));
+  if (query.kind === 'peaks' || query.kind === 'sizes') {
+    const byId = new Map([...members].map(({ sampler }) => [sampler.serviceId, sampler]));
+    const samplers = query.serviceIds.map((id) => byId.get(id));
+    if (query.kind === 'sizes') return samplers.map((one) => one?.sizes(query.withinMillis) ?? []);
+    const { now, metrics = BASIC_METRICS } = query;
+    const all = samplers.map((one) => one?.peaks(query, now, metrics) ?? emptyPeaks(query, metrics));
     return Buffer.concat(all.map(({ codes }) => new Uint8Array(codes.buffer))).toString('base64');
   }
   const member = find(query.serviceId);

@@ -270,6 +270,7 @@ const WARNINGS = {
   ...group({ ...WARNING, category: 'Configuration' }, {
     SpecWarning: 'A field of the spec has no effect, or a risky one.',
     NotEnforced: 'A field of the spec is not in effect on the running members.',
+    ResourcesNotLimited: ['A host cannot limit the CPU and memory of its members.', { reason: 'NotEnforced', severity: 'info' }],
     MemorySize: 'spec.resources.memory does not suit the hosts.',
     UnmanagedMember: 'A replica set has a member that Belay does not manage.',
     SettingsChanged: 'Replica set settings were changed outside Belay.',

@@ -14,6 +14,7 @@ const NEEDS: Readonly<Record<MonitorQuery['kind'], readonly [Feature, string]>> 
   latest: ['monitor', 'logs and samples'],
   samples: ['monitor', 'logs and samples'],
   peaks: ['history', 'metric history'],
+  sizes: ['metricDetails', 'the sizes of databases'],
   diskUsage: ['history', 'disk usage'],
   log: ['monitor', 'logs and samples'],
   logRange: ['queries', 'logs by time'],

@@ -12,19 +12,22 @@ export interface Mark {
   readonly kind: 'incident' | 'change';
   readonly since: Millis;
   readonly until: Millis;
+  /** One or two words for the chart. */
+  readonly label: string;
   readonly text: string;
   readonly href?: string;
   /** Only for availability. Other incidents can last for days. */
   readonly shaded?: boolean;
 }
 
-const CHANGES: ReadonlySet<string> = new Set([
-  'SpecChanged',
-  'OperationStarted',
-  'PrimaryElected',
-  'Replaced',
-  'Restoring',
-]);
+/** The labels of events, by their reason. */
+const CHANGES: Readonly<Record<string, string>> = {
+  SpecChanged: 'Spec change',
+  OperationStarted: 'Operation',
+  PrimaryElected: 'Election',
+  Replaced: 'Replacement',
+  Restoring: 'Restore',
+};
 const OPEN = Number.POSITIVE_INFINITY;
 const iso = (time: Millis): string => new Date(time).toISOString();
 
@@ -48,18 +51,19 @@ export function useMarks(database: ObjectName, start: Millis, until?: Millis): r
         kind: 'incident',
         since: Date.parse(startedAt),
         until: endedAt === undefined ? OPEN : Date.parse(endedAt),
+        label: 'Incident',
         text: cause,
         shaded: category === 'Availability',
         href: `/incidents/${namespace}/${id}`,
       }),
     );
-    const lines = (events?.items ?? [])
-      .filter(({ spec }) => CHANGES.has(spec.reason))
-      .flatMap(({ spec }) =>
-        (spec.timestamps ?? [])
-          .map(Date.parse)
-          .map((time): Mark => ({ kind: 'change', since: time, until: time, text: spec.message })),
-      );
+    const lines = (events?.items ?? []).flatMap(({ spec: { reason, timestamps = [], message: text } }) => {
+      const label = CHANGES[reason];
+      if (label === undefined) return [];
+      return timestamps
+        .map(Date.parse)
+        .map((time): Mark => ({ kind: 'change', since: time, until: time, label, text }));
+    });
     return [...bands, ...lines]
       .filter((mark) => mark.until >= since && mark.since <= (until ?? OPEN))
       .sort((a, b) => b.since - a.since);
@@ -71,7 +75,9 @@ export function MarkList({ marks }: { marks: readonly Mark[] }): ReactNode {
   if (marks.length === 0) return null;
   return (
     <details open={open} onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary className="small">Marks: incidents are red, and changes are dashed lines</summary>
+      <summary className="small">
+        Marks in this range: {marks.length}. Incidents are red, and changes are dashed lines.
+      </summary>
       <Table
         rows={open ? marks : []}
         rowKey={({ since, text }) => `${since} ${text}`}
@@ -79,7 +85,7 @@ export function MarkList({ marks }: { marks: readonly Mark[] }): ReactNode {
         empty={null}
         columns={{
           'Time (UTC)': ({ since }) => <time>{utc(since)}</time>,
-          Mark: ({ kind }) => <Pill tone={kind === 'incident' ? 'bad' : 'neutral'}>{kind}</Pill>,
+          Mark: ({ kind, label }) => <Pill tone={kind === 'incident' ? 'bad' : 'neutral'}>{label}</Pill>,
           Details: ({ text, href }) => (href ? <Link href={href}>{text}</Link> : text),
         }}
       />

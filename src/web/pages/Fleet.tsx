@@ -11,6 +11,7 @@ import { useCan, useIdentity } from '../api/session.ts';
 import { StatusBadge } from '../database/Status.tsx';
 import { capitalize, databaseUrl, HEALTH_TONES, TYPE_NAMES, TYPE_OPTIONS } from '../ui/format.ts';
 import { Ago, Empty, Loaded, PageHeader, Pages, Table } from '../ui/parts.tsx';
+import { useUsageColumns } from './FleetUsage.tsx';
 
 const PAGE_SIZE = 25;
 
@@ -26,10 +27,12 @@ const COLUMNS: Readonly<Record<string, (row: FleetRow) => ReactNode>> = {
   Type: (row) => (
     <span className="nowrap">
       {TYPE_NAMES[row.type]}
-      {row.platform !== 'hosts' && <div className="muted small">on {capitalize(row.platform)}</div>}
+      <div className="muted small">
+        {row.version}
+        {row.platform !== 'hosts' && ` on ${capitalize(row.platform)}`}
+      </div>
     </span>
   ),
-  Version: (row) => <span className="nowrap">{row.version}</span>,
   Members: (row) => `${row.readyMembers}/${row.totalMembers}`,
   'Last backup': (row) => <Ago time={row.lastBackup} />,
 };
@@ -50,6 +53,7 @@ export function Fleet(): ReactNode {
     queryFn: () => call('GET fleet', { query }),
     placeholderData: keepPreviousData,
   });
+  const columns = { ...COLUMNS, ...useUsageColumns(fleet.data?.items) };
   const searchBox = useRef<HTMLInputElement>(null);
   useHotkeys([['/', () => searchBox.current?.focus()]]);
   const mayAdopt = useCan('operator');
@@ -127,7 +131,7 @@ export function Fleet(): ReactNode {
         <Loaded query={fleet}>
           {({ items, total }) => (
             <>
-              <Table rows={items} rowKey={databaseUrl} columns={COLUMNS} pageSize={PAGE_SIZE} empty={empty} />
+              <Table rows={items} rowKey={databaseUrl} columns={columns} pageSize={PAGE_SIZE} empty={empty} />
               {total > 0 && (
                 <Group justify="space-between">
                   <span className="muted small">{formatCount(total, 'database')}</span>

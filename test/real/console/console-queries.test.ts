@@ -123,7 +123,15 @@ test('latency, CPU, memory and cache are measured and charted', async () => {
   expect(memoryBytes).toBeGreaterThan(cacheBytes ?? 0);
   expect(cpuPercent).toBeGreaterThan(0);
   await link('Metrics').click();
-  for (const title of ['Read latency', 'Write latency', 'CPU', 'Memory', 'WiredTiger cache'])
+  for (const title of [
+    'Read latency',
+    'Write latency',
+    'CPU',
+    'Memory',
+    'WiredTiger cache',
+    'Limit: ',
+    'Largest databases',
+  ])
     await sees(title, region('Metrics'));
   await check('charts');
 });

@@ -127,7 +127,8 @@ describe.skipIf(process.getuid?.() !== 0)('a member on a small disk', { timeout:
     const page = await openDatabase(browser, stack.server, 'orders', errors);
     await page.getByRole('link', { name: 'Metrics', exact: true }).click();
     const chart = page.locator('.u-over').first();
-    await chart.locator('.chart-change[title*="orders-0 is primary"]').first().waitFor();
+    await chart.locator('.chart-label[title*="orders-0 is primary"]').first().waitFor();
+    await chart.getByTitle('primary orders-0').first().waitFor({ state: 'attached' });
     await page.getByLabel('Range').selectOption('Last 7 days');
     await page.getByText('worst value in 1 h').waitFor();
     expect(await inspect(page, 'history-week')).toEqual([]);
@@ -135,7 +136,7 @@ describe.skipIf(process.getuid?.() !== 0)('a member on a small disk', { timeout:
     await page.waitForURL(/since=\d+&until=\d+/);
     await page.getByLabel('Range').selectOption('Last hour');
     await chart.locator('.chart-shaded').first().waitFor({ timeout: stack.patience });
-    await page.getByText('Marks:').click();
+    await page.getByText('Marks in this range').click();
     expect([...(await inspect(page, 'history-hour')), ...errors]).toEqual([]);
   });
 

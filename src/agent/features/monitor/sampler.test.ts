@@ -21,6 +21,7 @@ test('keeps one hour, with gaps for a restart and a hung server', async () => {
     client: () => client,
     database: () => null,
     space: () => null,
+    sizes: async () => null,
   });
   await clock.advance(HOUR + MINUTE);
   expect(sampler.since(0)).toHaveLength(240);
@@ -29,6 +30,15 @@ test('keeps one hour, with gaps for a restart and a hung server', async () => {
   await clock.advance(2 * SAMPLE_INTERVAL);
   expect(sampler.since(restart).map((sample) => sample.operationsPerSecond)).toEqual([null, 1000]);
   expect(sampler.latest).toMatchObject({ connections: 4, oplogSeconds: null });
+  expect(sampler.since(0).at(-1)).toMatchObject({
+    insertsPerSecond: 1000,
+    deletesPerSecond: 0,
+    queuedReads: null,
+    scannedPerReturned: null,
+    connectionLimit: null,
+    dataBytes: null,
+    primary: null,
+  });
 
   command.mockClear().mockReturnValue(new Promise(() => {}));
   await clock.advance(MINUTE);

@@ -14,14 +14,18 @@ import {
 } from '../../../driver/statistics.ts';
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import {
+  type DatabaseSize,
   type MemberStatistics,
   SAMPLE_INTERVAL,
   SAMPLES_KEPT,
   type Sample,
+  type SizeMeasurement,
 } from '../../../protocol/monitor.ts';
 import { type Grid, type Peaks, peaksOf } from '../../../protocol/peaks.ts';
 import { bounded } from '../../../system/clock.ts';
 import type { Space } from '../../core/host/space.ts';
+import { DatabaseSizes } from './databaseSizes.ts';
+import { activityValues } from './sampleValues.ts';
 
 const OPLOG_INTERVAL: Millis = MINUTE;
 /** A smaller difference from the control plane's clock may be the request's delay. */
@@ -34,10 +38,12 @@ interface SamplerOptions {
   readonly client: () => MongoClient | null;
   readonly database: () => DatabaseFacts | null;
   readonly space: () => Space | null;
+  readonly sizes: () => Promise<readonly DatabaseSize[] | null>;
 }
 
 export class Sampler {
   readonly #options: SamplerOptions;
+  readonly #sizes: DatabaseSizes;
   readonly #samples: Sample[] = [];
   /** Clients with an unanswered read. A second read would take the observer's connection. */
   readonly #busy = new WeakMap<MongoClient, Promise<unknown>>();
@@ -49,6 +55,7 @@ export class Sampler {
 
   constructor(options: SamplerOptions) {
     this.#options = options;
+    this.#sizes = new DatabaseSizes(options.clock, options.sizes);
     // Spreads the members of a host over the interval.
     this.#schedule(hash(options.serviceId) % SAMPLE_INTERVAL);
   }
@@ -67,6 +74,8 @@ export class Sampler {
       operations,
       connections,
       server,
+      operationsPerSecond: this.#samples.at(-1)?.operationsPerSecond ?? null,
+      dataBytes: this.#sizes.totalBytes,
       oplogSeconds: null,
       oplogUsedRatio: null,
       ...this.#oplog,
@@ -78,9 +87,14 @@ export class Sampler {
   }
 
   /** On the clock of the control plane, which shows `now`. */
-  peaks(grid: Grid, now: Millis): Peaks {
+  peaks(grid: Grid, now: Millis, metrics: readonly string[]): Peaks {
     const offset = now - this.#options.clock.now();
-    return peaksOf(this.#samples, grid, Math.abs(offset) < MIN_CLOCK_OFFSET ? 0 : offset);
+    return peaksOf(this.#samples, grid, Math.abs(offset) < MIN_CLOCK_OFFSET ? 0 : offset, metrics);
+  }
+
+  /** None while the member does not answer, because its databases may have changed since. */
+  sizes(period: Millis): readonly SizeMeasurement[] {
+    return this.#activity === null ? [] : this.#sizes.within(period);
   }
 
   /** Concurrent callers share one read. */
@@ -117,21 +131,22 @@ export class Sampler {
   async #sample(at: Millis): Promise<void> {
     const activity = await this.#read(readActivity);
     const space = this.#options.space();
+    if (activity?.self == null) this.#oplog = null;
+    // A router has no cache, and no data.
+    if (activity?.server.cache_bytes !== undefined) void this.#sizes.refresh(activity.uptimeMillis);
     this.#samples.push({
       at,
-      ...rates(this.#activity, activity),
-      memoryBytes: activity?.memoryBytes ?? null,
-      cacheBytes: activity?.cacheBytes ?? null,
-      cacheLimitBytes: activity?.cacheLimitBytes ?? null,
-      connections: activity?.connections ?? null,
+      ...activityValues(this.#activity, activity),
       lagSeconds: lagSeconds(this.#options.database(), activity),
       diskFreeBytes: space?.freeBytes ?? null,
       diskTotalBytes: space?.totalBytes ?? null,
+      oplogWindowSeconds: this.#oplog?.oplogSeconds ?? null,
+      dataBytes: activity && this.#sizes.totalBytes,
     });
     if (this.#samples.length > SAMPLES_KEPT) this.#samples.shift();
     this.#activity = activity;
-    if (activity?.self == null) this.#oplog = null;
-    else if (this.#oplog === null || Math.abs(at - this.#oplogAt) >= OPLOG_INTERVAL) {
+    if (activity?.self == null) return;
+    if (this.#oplog === null || Math.abs(at - this.#oplogAt) >= OPLOG_INTERVAL) {
       this.#oplog = await this.#read(readOplog);
       this.#oplogAt = at;
     }
@@ -145,31 +160,6 @@ export class Sampler {
     this.#busy.set(client, reply);
     return bounded(this.#options.clock, reply).catch(() => null);
   }
-}
-
-type Rates = Pick<Sample, 'operationsPerSecond' | 'readLatencyMillis' | 'writeLatencyMillis' | 'cpuPercent'>;
-
-/** Null across a restart, which resets the counters. */
-function rates(before: Activity | null, after: Activity | null): Rates {
-  type Counter = (activity: Activity) => number;
-  const ratio = (top: Counter, bottom: Counter, decimals: number): number | null => {
-    if (before === null || after === null || before.pid !== after.pid) return null;
-    const [rise, run] = [top(after) - top(before), bottom(after) - bottom(before)];
-    return rise >= 0 && run > 0 ? Number((rise / run).toFixed(decimals)) : null;
-  };
-  const latency = (kind: 'reads' | 'writes'): number | null =>
-    ratio(
-      (a) => a[kind].micros / 1000,
-      (a) => a[kind].count,
-      3,
-    );
-  const seconds: Counter = (a) => a.uptimeMillis / SECOND;
-  return {
-    operationsPerSecond: ratio((a) => a.operations ?? Number.NaN, seconds, 1),
-    readLatencyMillis: latency('reads'),
-    writeLatencyMillis: latency('writes'),
-    cpuPercent: ratio((a) => (100 * a.cpuMicros) / 1e6, seconds, 1),
-  };
 }
 
 function lagSeconds(database: DatabaseFacts | null, activity: Activity | null): number | null {

@@ -48,7 +48,7 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
   )
     warnings.push(
       problem(
-        'NotEnforced',
+        'ResourcesNotLimited',
         'spec.resources: CPU and memory are not limited on hosts without systemd, or where it lacks their cgroup controllers; memory still sizes the cache',
       ),
     );

@@ -45,7 +45,7 @@ beforeAll(async () => {
     put('default/a', { conditions: [{ type: 'Exposed', status: 'False', reason: 'Private' }] });
     return { informer };
   });
-  put('default/c', { observedGeneration: 0, members: [{ hostName: 'db7' }] });
+  put('default/c', { observedGeneration: 0, members: [{ name: 'c-0', hostName: 'db7' }] });
   put('default/b', null);
   put('default/d', {
     conditions: [{ type: 'DiskSpace', status: 'False', reason: 'Low', message: 'nearly full' }],
@@ -124,4 +124,32 @@ test('a status warning counts as a warning, unless the database is unhealthy', a
     items: [{ name: 'a', message: warnings[0] }],
     counts: { warning: 1, healthy: 1, unhealthy: 1 },
   });
+});
+
+test('a host that cannot limit resources is no warning', async () => {
+  const note = {
+    code: 'ResourcesNotLimited',
+    message: 'no cgroups',
+    since: '2026-01-01T00:00:00Z',
+    remedies: [],
+  };
+  put('notes/a', { warnings: [note.message], problems: [note] });
+  put('notes/b', { warnings: [note.message, 'no backup'], problems: [note] });
+  expect((await fleet('namespace=notes')).body.items).toMatchObject([
+    { name: 'b', health: 'warning', warnings: 1, message: 'no backup' },
+    { name: 'a', health: 'healthy', warnings: 0 },
+  ]);
+});
+
+test('usage is unknown without agents, and leaves out what the caller may not read', async () => {
+  const usage = (databases: string) =>
+    api.call('GET', `/api/v1/fleet-usage?databases=${databases}`, { token: scoped });
+  expect((await usage('bank/e,default/absent,default/c')).body.items).toEqual([
+    { namespace: 'default', name: 'c', dataBytes: null, operationsPerSecond: null, disk: null },
+  ]);
+  for (const databases of ['orders', 'a/b,'.repeat(101)])
+    expect((await usage(databases)).body).toMatchObject({
+      status: 400,
+      detail: expect.stringContaining('shop/orders'),
+    });
 });

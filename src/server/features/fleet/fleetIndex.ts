@@ -3,8 +3,9 @@ import { type FleetPage, type FleetRow, RELATED_KINDS } from '../../../api/fleet
 import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { HEALTH_LEVELS, type HealthLevel, levelOf } from '../../../model/display/fleet.ts';
-import { summarize } from '../../../model/display/summary.ts';
+import { type Summary, summarize } from '../../../model/display/summary.ts';
 import type { MongoDB } from '../../../model/index.ts';
+import { warningText } from '../../../model/kinds/statusProblem.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 
 type Related = StoredObject<(typeof RELATED_KINDS)[number]>;
@@ -116,9 +117,15 @@ function entryOf(object: StoredObject): Entry {
   return { key: `${row.name} ${row.namespace}`, row, searchText: words.join(' ').toLowerCase() };
 }
 
+/** A host without cgroup limits affects every database on it permanently, and would hide the warnings that need action. */
+function withoutHostNotes({ status }: MongoDB, summary: Summary): Summary {
+  const notes = status?.problems?.filter(({ code }) => code === 'ResourcesNotLimited').map(warningText);
+  return { ...summary, warnings: summary.warnings.filter((text) => !notes?.includes(text)) };
+}
+
 function fleetRow(database: MongoDB): FleetRow {
   const { metadata, spec, status } = database;
-  const summary = summarize(database);
+  const summary = withoutHostNotes(database, summarize(database));
   return {
     namespace: metadata.namespace,
     name: metadata.name,

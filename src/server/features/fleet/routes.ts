@@ -3,7 +3,9 @@ import { namespacesWith } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Endpoint, implement, parseQuery } from '../../http/route.ts';
 import { presentObject } from '../../objects/present.ts';
+import { DatabaseMetrics } from '../metrics/databases.ts';
 import { FleetIndex } from './fleetIndex.ts';
+import { usageOf } from './usage.ts';
 
 export function fleetRoutes(deps: ApiDeps): readonly Endpoint[] {
   let index: FleetIndex | undefined;
@@ -12,12 +14,30 @@ export function fleetRoutes(deps: ApiDeps): readonly Endpoint[] {
     index ??= new FleetIndex(deps.informer);
     return index;
   };
+  const metrics = new DatabaseMetrics(deps);
   return implement(FLEET, {
     listFleet: (call) =>
       fleet().page(
         { ...parseQuery(FLEET_FILTER, call.request.query), limit: call.query('limit') },
         namespacesWith(call.identity, 'viewer'),
       ),
+    // A request of its own, so that an agent that does not answer does not hold up the list.
+    listFleetUsage: async (call) => {
+      const visible = namespacesWith(call.identity, 'viewer');
+      const databases = call.query('databases').flatMap((key) => {
+        const [namespace = '', name = ''] = key.split('/');
+        if (visible?.includes(namespace) === false) return [];
+        return deps.informer.get({ kind: 'MongoDB', namespace, name }) ?? [];
+      });
+      const rows = await metrics.rows(databases);
+      return {
+        items: databases.map(({ metadata: { namespace, name } }, i) => ({
+          namespace,
+          name,
+          ...usageOf(rows[i]?.members ?? []),
+        })),
+      };
+    },
     listRelated: (call) => {
       const kind = call.query('kind');
       const visible = namespacesWith(call.identity, 'viewer');

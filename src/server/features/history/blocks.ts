@@ -1,9 +1,18 @@
-/** The layout of metric history in the store: blocks of a fixed size, by the minute and by the hour. */
+/** The layout of metric history in the store: blocks of a fixed number of intervals, in a fine and a coarse tier. */
 import { DAY, HOUR, MINUTE, type Millis } from '../../../base/units.ts';
-import { emptyPeaks, endOf, floorTo, type Grid, mergePeaks, type Peaks } from '../../../protocol/peaks.ts';
+import {
+  BASIC_METRICS,
+  DETAIL_METRICS,
+  emptyPeaks,
+  endOf,
+  floorTo,
+  type Grid,
+  mergePeaks,
+  type Peaks,
+} from '../../../protocol/peaks.ts';
 import type { MetricBlock, MetricStore } from '../../../store/sql-metrics.ts';
 
-interface Tier {
+export interface Tier {
   readonly name: string;
   readonly step: Millis;
   readonly keep: Millis;
@@ -11,10 +20,23 @@ interface Tier {
 export const MINUTES: Tier = { name: 'm', step: MINUTE, keep: 48 * HOUR };
 export const HOURS: Tier = { name: 'h', step: HOUR, keep: 35 * DAY };
 
-/** Intervals in a block. Four rows then fill a page of SQLite. */
+/** Metrics that are stored together. Other metrics need other tiers, because a block does not name its metrics. */
+interface Layout {
+  readonly metrics: readonly string[];
+  readonly fine: Tier;
+  readonly coarse: Tier;
+}
+const BASIC: Layout = { metrics: BASIC_METRICS, fine: MINUTES, coarse: HOURS };
+export const DETAILS: Layout = {
+  metrics: DETAIL_METRICS,
+  fine: { ...MINUTES, name: 'd5', step: 5 * MINUTE },
+  coarse: { ...HOURS, name: 'dh' },
+};
+
+/** Intervals in a block. A page of SQLite then holds four basic blocks, or two with details. */
 const BLOCK = 48;
 
-interface Group {
+export interface Group {
   /** Of the database. */
   readonly uid: string;
   readonly group: string;
@@ -27,38 +49,57 @@ export interface Series extends Group {
 const prefixOf = ({ uid, group }: Group, { name, step }: Tier, time: Millis): string =>
   `${uid}/${group}/${name}/${String(Math.floor(time / (step * BLOCK))).padStart(7, '0')}/`;
 
-/** Spreads peaks by the minute over the blocks of both tiers. */
+/** The id, expiry and intervals of the block that holds this time. */
+export function blockAt(series: Series, tier: Tier, time: Millis): Grid & Omit<MetricBlock, 'codes'> {
+  const { step, keep } = tier;
+  const start = floorTo(time, step * BLOCK);
+  const id = prefixOf(series, tier, start) + series.name;
+  return { id, expiresAt: start + step * BLOCK + keep, start, step, count: BLOCK };
+}
+
+/** Spreads peaks by the minute over the blocks of all tiers. */
 export function blocksOf(parts: Iterable<readonly [Series, Peaks]>): readonly MetricBlock[] {
   const blocks = new Map<string, MetricBlock & Peaks>();
   for (const [series, peaks] of parts)
-    for (const tier of [MINUTES, HOURS]) {
-      const { step, keep } = tier;
-      const span = step * BLOCK;
-      for (let start = floorTo(peaks.start, span); start < endOf(peaks); start += span) {
-        const id = prefixOf(series, tier, start) + series.name;
-        const block = blocks.get(id) ?? {
-          id,
-          expiresAt: start + span + keep,
-          ...emptyPeaks({ start, step, count: BLOCK }),
-        };
-        blocks.set(id, block);
-        mergePeaks(block, peaks);
-      }
-    }
+    for (const { metrics, fine, coarse } of [BASIC, DETAILS])
+      for (const tier of [fine, coarse])
+        for (let time = peaks.start; time < endOf(peaks); ) {
+          const place = blockAt(series, tier, time);
+          const block = blocks.get(place.id) ?? { ...place, ...emptyPeaks(place, metrics) };
+          blocks.set(place.id, block);
+          mergePeaks(block, peaks);
+          time = endOf(block);
+        }
   return [...blocks.values()].filter(({ codes }) => codes.some(Boolean));
 }
 
-/** By member. The grid's step is a number of minutes or hours. */
-export async function readStored(store: MetricStore, group: Group, grid: Grid): Promise<Map<string, Peaks>> {
-  const tier = grid.step % HOUR === 0 ? HOURS : MINUTES;
+/** The blocks of a tier that overlap the grid, with their members' names. */
+export async function readTier(
+  store: MetricStore,
+  group: Group,
+  tier: Tier,
+  grid: Grid,
+): Promise<readonly (Grid & { readonly name: string; readonly codes: Uint16Array })[]> {
   const span = tier.step * BLOCK;
-  const members = new Map<string, Peaks>();
   const [from, to] = [prefixOf(group, tier, grid.start), prefixOf(group, tier, endOf(grid) - 1 + span)];
-  for (const { id, codes } of await store.readBlocks(from, to)) {
+  return (await store.readBlocks(from, to)).map(({ id, codes }) => {
     const [block, name = ''] = id.split('/').slice(-2);
-    const peaks = members.get(name) ?? emptyPeaks(grid);
-    members.set(name, peaks);
-    mergePeaks(peaks, { start: Number(block) * span, step: tier.step, count: BLOCK, codes });
+    return { name, start: Number(block) * span, step: tier.step, count: BLOCK, codes };
+  });
+}
+
+/** By member. A stored interval that is longer than the grid's step fills several. */
+export async function readStored(
+  store: MetricStore,
+  group: Group,
+  grid: Grid,
+  { metrics, fine, coarse }: Layout = BASIC,
+): Promise<Map<string, Peaks>> {
+  const members = new Map<string, Peaks>();
+  for (const block of await readTier(store, group, grid.step % HOUR === 0 ? coarse : fine, grid)) {
+    const peaks = members.get(block.name) ?? emptyPeaks(grid, metrics);
+    members.set(block.name, peaks);
+    mergePeaks(peaks, { ...block, metrics });
   }
   return members;
 }

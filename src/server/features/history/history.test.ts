@@ -11,11 +11,12 @@ import {
 import { makeRng } from '../../../base/rng.ts';
 import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts';
 import type { MonitorQuery, Sample } from '../../../protocol/monitor.ts';
-import { gridOver, peaksOf, valuesOf } from '../../../protocol/peaks.ts';
+import { BASIC_METRICS, gridOver, peaksOf, valuesOf } from '../../../protocol/peaks.ts';
 import { copyStore } from '../../../store/copy.ts';
 import { dialectOf, openStore } from '../../../store/open.ts';
-import { readStored } from './blocks.ts';
+import { DETAILS, readStored } from './blocks.ts';
 import { Recorder } from './recorder.ts';
+import { databaseOf, largestOf, readStoredSizes, sizeBlocksOf } from './sizes.ts';
 
 const KEY = { kind: 'MongoDB', namespace: 'default', name: 'orders' };
 const directory = scratch();
@@ -88,7 +89,7 @@ function storeTests(urlOf: (name: string) => string): void {
       await store.expireBlocks();
       left.push(`${(await connections(1)) ?? '-'} ${(await connections(1, HOUR)) ?? '-'}`);
     }
-    expect([left, store.metricWrites]).toEqual([['7 7', '- 7', '- 7', '- -'], 3]);
+    expect([left, store.metricWrites]).toEqual([['7 7', '- 7', '- 7', '- -'], 4]);
   }, 60_000);
 
   test('deleting a database deletes only its history, and a late write does not bring it back', async () => {
@@ -97,7 +98,27 @@ function storeTests(urlOf: (name: string) => string): void {
     for (const each of [series, { ...series, uid }]) await storeHistory(store, each, [start, start]);
     await store.update(KEY, { delete: true });
     await storeHistory(store, series, [start, start]);
-    expect((await store.readBlocks('', '~')).map(({ id }) => id.split('/')[0])).toEqual([uid, uid]);
+    expect((await store.readBlocks('', '~')).map(({ id }) => id.split('/')[0])).toEqual(Array(4).fill(uid));
+  }, 60_000);
+
+  test('only the largest databases are kept, however many come and go', async () => {
+    const { store, series, start } = await open(urlOf('sizes'));
+    const grid = gridOver(start, start, HOUR);
+    for (let round = 1; round <= 30; round++) {
+      const members = ['größe', 'b'].map((prefix, i) => ({
+        ...series,
+        largest: [
+          { name: 'diskFreeBytes', bytes: round === 2 ? 900 : 500 },
+          { name: `${prefix}${round}`, bytes: 2 * round + i },
+        ],
+      }));
+      await store.mergeBlocks(sizeBlocksOf(members, start));
+    }
+    const blocks = await readStoredSizes(store, series, grid);
+    expect(blocks.map(({ metrics }) => metrics.map(databaseOf))).toEqual([
+      ['diskFreeBytes', 'b30', 'größe30', 'b29', 'größe29', 'b28', 'größe28'],
+    ]);
+    expect(valuesOf(largestOf(blocks, grid), '/diskFreeBytes')).toEqual([expect.closeTo(900, 0)]);
   }, 60_000);
 }
 
@@ -114,15 +135,19 @@ describe.skipIf(postgresMissing())('PostgreSQL', () => {
 
 describe('the recorder', () => {
   /** One member whose connections count the minutes, in a fleet of this size. */
-  async function fleet(size: number, features = ['monitor', 'history']) {
+  async function fleet(size: number, features = ['monitor', 'history', 'metricDetails']) {
     const opened = await open('sqlite::memory:');
     const { clock, store, metadata, start } = opened;
     const member = { name: 'orders-0', replicaSet: 'orders', hostName: 'db1', serviceId: 's' };
     const status = { members: [member, ...Array(size - 1).fill({})] };
     const host = { connected: true, facts: { features } };
     const samples: Sample[] = [];
-    const monitor = async (_: string, query: MonitorQuery) =>
-      query.kind === 'peaks' ? Buffer.from(peaksOf(samples, query).codes.buffer).toString('base64') : samples;
+    const monitor = async (_: string, query: MonitorQuery) => {
+      if (query.kind === 'sizes') return [[{ ageMillis: 0, largest: [{ name: 'shop', bytes: 1 }] }]];
+      if (query.kind !== 'peaks') return samples;
+      const metrics = features.includes('metricDetails') ? query.metrics : BASIC_METRICS;
+      return Buffer.from(peaksOf(samples, query, 0, metrics).codes.buffer).toString('base64');
+    };
     const leases = { fence: (): object | null => ({}) };
     const engine = { informer: { all: () => [{ metadata, status }] }, leases };
     const recorder = new Recorder({ clock, store, engine, agents: { host: () => host, monitor } } as never);
@@ -138,12 +163,19 @@ describe('the recorder', () => {
   }
   const counting = (length: number): number[] => Array.from({ length }, (_, i) => i + 1);
 
-  test.each([[['monitor', 'history']], [['monitor']]])(
+  test.each([[['monitor', 'history', 'metricDetails']], [['monitor', 'history']], [['monitor']]])(
     'stores every minute of an agent with %j',
     async (features) => {
-      const { run, connections, store } = await fleet(1, features);
+      const { run, connections, store, series, start } = await fleet(1, features);
       await run(5);
       expect([await connections(6), store.metricWrites]).toEqual([[...counting(5), null], 5]);
+      const grid = gridOver(start, start, MINUTE);
+      const details = await readStored(store, series, grid, DETAILS);
+      const expected = features.includes('metricDetails') ? 1 : 0;
+      expect([details.size, (await readStoredSizes(store, series, grid)).length]).toEqual([
+        expected,
+        expected,
+      ]);
     },
   );
 

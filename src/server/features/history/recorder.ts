@@ -6,11 +6,12 @@ import { groupOf } from '../../../api/history.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { hash } from '../../../base/rng.ts';
 import { HOUR, MINUTE, type Millis } from '../../../base/units.ts';
-import { SAMPLE_INTERVAL } from '../../../protocol/monitor.ts';
-import { emptyPeaks, endOf, type Grid, gridOver, mergePeaks, type Peaks } from '../../../protocol/peaks.ts';
-import { AgentPeaks, memberPeaks } from './agentPeaks.ts';
+import { SAMPLE_INTERVAL, type SizeMeasurement } from '../../../protocol/monitor.ts';
+import { emptyPeaks, endOf, gridOver, mergePeaks, type Peaks } from '../../../protocol/peaks.ts';
+import { AgentPeaks, type HostPeaks, memberPeaks } from './agentPeaks.ts';
 import { blocksOf, type Series } from './blocks.ts';
 import { type HistoryDeps, ownDatabases, periodOf, TICKS_PER_MINUTE } from './schedule.ts';
+import { sizeBlocksOf } from './sizes.ts';
 
 /** Bounds the memory for a host while the store fails. */
 const MAX_UNSAVED: Millis = 3 * HOUR;
@@ -21,8 +22,7 @@ type Member = Series & { readonly serviceId: string };
 
 interface Reply {
   readonly members: readonly Member[];
-  readonly grid: Grid;
-  readonly codes: Uint16Array;
+  readonly peaks: HostPeaks;
 }
 
 interface Host {
@@ -31,6 +31,8 @@ interface Host {
   members: readonly Member[];
   askedAt: Millis;
   unsaved: Reply[];
+  /** Read just before a write. */
+  sizes: readonly (Member & Pick<SizeMeasurement, 'largest'>)[];
 }
 
 const isSame = (a: readonly Member[], b: readonly Member[]): boolean =>
@@ -40,11 +42,11 @@ const isSame = (a: readonly Member[], b: readonly Member[]): boolean =>
 /** Joins the replies of each member first, which is cheaper than finding the blocks of each reply. */
 function* partsOf({ unsaved }: Host): Generator<readonly [Series, Peaks]> {
   for (const [members, replies] of Map.groupBy(unsaved, (reply) => reply.members)) {
-    const since = Math.min(...replies.map(({ grid }) => grid.start));
-    const until = Math.max(...replies.map(({ grid }) => endOf(grid) - 1));
+    const since = Math.min(...replies.map(({ peaks }) => peaks.start));
+    const until = Math.max(...replies.map(({ peaks }) => endOf(peaks) - 1));
     for (const [i, member] of members.entries()) {
       const peaks = emptyPeaks(gridOver(since, until, MINUTE));
-      for (const { grid, codes } of replies) mergePeaks(peaks, memberPeaks(grid, codes, i));
+      for (const reply of replies) mergePeaks(peaks, memberPeaks(reply.peaks, i));
       yield [member, peaks];
     }
   }
@@ -97,7 +99,14 @@ export class Recorder {
         found.get(hostName)?.push({ uid: metadata.uid, group: groupOf(member), name, serviceId });
       }
     for (const name of new Set([...found.keys(), ...this.#hosts.keys()])) {
-      const host = this.#hosts.get(name) ?? { name, turn: hash(name), members: [], askedAt: 0, unsaved: [] };
+      const host = this.#hosts.get(name) ?? {
+        name,
+        turn: hash(name),
+        members: [],
+        askedAt: 0,
+        unsaved: [],
+        sizes: [],
+      };
       const members = found.get(name) ?? [];
       if (members.length === 0) this.#hosts.delete(name);
       else this.#hosts.set(name, host);
@@ -116,15 +125,15 @@ export class Recorder {
     const now = clock.now();
     // A sample appears some seconds after its time.
     const grid = gridOver(Math.max(now - HOUR, Math.min(now, host.askedAt) - SAMPLE_INTERVAL), now, MINUTE);
+    const serviceIds = members.map(({ serviceId }) => serviceId);
     try {
-      const codes = await this.#peaks.ask(
-        name,
-        members.map(({ serviceId }) => serviceId),
-        grid,
-      );
-      host.unsaved = host.unsaved.filter((reply) => Math.abs(now - reply.grid.start) < MAX_UNSAVED);
-      host.unsaved.push({ members, grid, codes });
+      const peaks = await this.#peaks.ask(name, serviceIds, grid);
+      host.unsaved = host.unsaved.filter((reply) => Math.abs(now - reply.peaks.start) < MAX_UNSAVED);
+      host.unsaved.push({ members, peaks });
       host.askedAt = now;
+      if (!this.#due.has(host)) return;
+      const sizes = await this.#peaks.sizes(name, serviceIds, 0);
+      host.sizes = members.map((member, i) => ({ ...member, largest: sizes[i]?.at(-1)?.largest ?? [] }));
     } catch (failure) {
       this.#due.add(host);
       log.debug('cannot read the samples of a host', { host: name, error: asBelayError(failure).message });
@@ -134,9 +143,15 @@ export class Recorder {
   async #save(deadline: Millis = Number.POSITIVE_INFINITY): Promise<void> {
     while (this.#due.size > 0 && this.#deps.clock.now() < deadline) {
       const hosts = [...this.#due].slice(0, HOSTS_PER_WRITE);
-      await this.#deps.store.mergeBlocks(blocksOf(hosts.flatMap((host) => [...partsOf(host)])));
+      const peaks = hosts.flatMap((host) => [...partsOf(host)]);
+      const sizes = hosts.flatMap((host) => host.sizes);
+      await this.#deps.store.mergeBlocks([
+        ...blocksOf(peaks),
+        ...sizeBlocksOf(sizes, this.#deps.clock.now()),
+      ]);
       for (const host of hosts) {
         host.unsaved = [];
+        host.sizes = [];
         this.#due.delete(host);
       }
     }

@@ -3,23 +3,16 @@ import { groupOf, HISTORY, type MetricHistory } from '../../../api/history.ts';
 import { malformed } from '../../../base/error.ts';
 import { HOUR, MINUTE, type Millis } from '../../../base/units.ts';
 import { SAMPLE_INTERVAL } from '../../../protocol/monitor.ts';
-import {
-  emptyPeaks,
-  endOf,
-  floorTo,
-  type Grid,
-  gridOver,
-  METRICS,
-  mergePeaks,
-  type Peaks,
-  valuesOf,
-} from '../../../protocol/peaks.ts';
+import { endOf, type Grid, gridOver, METRICS, type Peaks, valuesOf } from '../../../protocol/peaks.ts';
+import type { MetricStore } from '../../../store/sql-metrics.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Endpoint, implement } from '../../http/route.ts';
 import { askMembers } from '../queries/members.ts';
 import { topologyOf } from '../queries/service.ts';
 import { AgentPeaks } from './agentPeaks.ts';
-import { HOURS, MINUTES, readStored } from './blocks.ts';
+import { DETAILS, type Group, HOURS, MINUTES, readStored } from './blocks.ts';
+import { combineMember, combineSizes } from './combine.ts';
+import { databaseOf, measuredSizes, readStoredSizes } from './sizes.ts';
 
 type Values = MetricHistory['members'][number]['values'];
 
@@ -45,32 +38,69 @@ export function historyRoutes(deps: ApiDeps): readonly Endpoint[] {
       const members = all.filter((member) => only === undefined || groupOf(member) === only);
 
       const recent = gridOver(Math.max(grid.start, now - HOUR), endOf(grid) - 1, grid.step);
-      const asked = askMembers(recent.count === 0 ? [] : members, ({ host, serviceId }) =>
-        agents.ask(host, [serviceId], recent),
-      );
-      const coarse = gridOver(grid.start, endOf(grid) - 1, Math.max(grid.step, MINUTE));
-      const stored = new Map<string, Peaks>();
-      for (const group of only === undefined ? new Set(all.map(groupOf)) : [only])
-        for (const [name, peaks] of history ? await readStored(history, { uid, group }, coarse) : [])
-          if (peaks.codes.some(Boolean)) stored.set(name, peaks);
+      const asked = askMembers(recent.count === 0 ? [] : members, async ({ host, serviceId }) => {
+        const peaks = await agents.ask(host, [serviceId], recent);
+        const [measurements = []] = await agents.sizes(host, [serviceId], now - recent.start);
+        return { peaks, sizes: measuredSizes(measurements, now) };
+      });
+      const names = only === undefined ? [...new Set(all.map(groupOf))] : [only];
+      const stored = await Promise.all(names.map((group) => readGroup(history, { uid, group }, grid)));
       const { answers, missing } = await asked;
 
+      const groups = stored.map(({ group, basic, details, sizes }) => {
+        const current = members.filter((member) => groupOf(member) === group).map(({ name }) => name);
+        const live = answers.filter(({ member }) => groupOf(member) === group);
+        const removed = [...basic].flatMap(([name, { codes }]) => (codes.some(Boolean) ? name : []));
+        const curves = [...new Set([...current, ...removed])].map((name) => {
+          const held = live.find(({ member }) => member.name === name)?.value.peaks;
+          return { name, peaks: combineMember(grid, held, basic.get(name), details.get(name)) };
+        });
+        const measured = live.flatMap(({ value }) => value.sizes);
+        const largest = combineSizes(
+          grid,
+          measured,
+          sizes,
+          curves.map(({ peaks }) => peaks),
+        );
+        return { group, curves, largest };
+      });
       return {
         start: grid.start,
         stepMillis: grid.step,
         recording: history !== undefined,
-        members: [...new Set([...members.map(({ name }) => name), ...stored.keys()])].map((name) => {
-          const peaks = emptyPeaks(grid);
-          const codes = answers.find(({ member }) => member.name === name)?.value;
-          if (codes) mergePeaks(peaks, { ...recent, codes });
-          const saved = stored.get(name);
-          if (saved) (grid.step < MINUTE ? fillBefore : mergePeaks)(peaks, saved);
-          const error = missing.find(({ member }) => member === name)?.reason;
-          return { name, values: present(peaks), ...(error !== undefined && { error }) };
-        }),
+        members: groups
+          .flatMap(({ curves }) => curves)
+          .map(({ name, peaks }) => {
+            const values = Object.fromEntries(METRICS.map((metric) => [metric, present(peaks, metric)]));
+            const error = missing.find(({ member }) => member === name)?.reason;
+            return { name, values: values as Values, ...(error !== undefined && { error }) };
+          }),
+        databases: groups.flatMap(({ group: replicaSet, largest }) =>
+          largest.metrics.map((metric) => ({
+            replicaSet,
+            name: databaseOf(metric),
+            bytes: present(largest, metric),
+          })),
+        ),
       };
     },
   });
+}
+
+interface Stored extends Group {
+  readonly basic: ReadonlyMap<string, Peaks>;
+  readonly details: ReadonlyMap<string, Peaks>;
+  readonly sizes: readonly Peaks[];
+}
+
+async function readGroup(store: MetricStore | undefined, group: Group, grid: Grid): Promise<Stored> {
+  if (store === undefined) return { ...group, basic: new Map(), details: new Map(), sizes: [] };
+  return {
+    ...group,
+    basic: await readStored(store, group, grid),
+    details: await readStored(store, group, grid, DETAILS),
+    sizes: await readStoredSizes(store, group, grid),
+  };
 }
 
 /** The finest step that is kept for the whole range and needs no more than `points`. */
@@ -81,22 +111,6 @@ function gridFor(since: Millis, until: Millis, points: number, now: Millis): Gri
   return gridOver(since, until, Math.ceil(least / unit) * unit);
 }
 
-/** Uses the stored minutes that ended before the agent's first sample. */
-export function fillBefore({ start, step, count, codes }: Peaks, minutes: Peaks): void {
-  const width = METRICS.length;
-  const first = codes.findIndex(Boolean);
-  const end = first < 0 ? start + count * step : floorTo(start + Math.floor(first / width) * step, MINUTE);
-  for (let i = 0; start + i * step < end; i++) {
-    const from = Math.floor((start + i * step - minutes.start) / minutes.step) * width;
-    codes.set(minutes.codes.subarray(from, from + width), i * width);
-  }
-}
-
 /** Three digits are exact. */
-const present = (peaks: Peaks): Values =>
-  Object.fromEntries(
-    METRICS.map((metric) => [
-      metric,
-      valuesOf(peaks, metric).map((value) => value && Number(value.toPrecision(3))),
-    ]),
-  ) as Values;
+const present = (peaks: Peaks, metric: string): (number | null)[] =>
+  valuesOf(peaks, metric).map((value) => value && Number(value.toPrecision(3)));

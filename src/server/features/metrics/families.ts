@@ -231,6 +231,11 @@ export const MEMBER_FAMILIES: readonly Family<MemberRow>[] = [
     value: ({ facts }) => facts?.volume?.freeBytes,
   },
   {
+    name: 'belay_member_data_size_bytes',
+    help: 'Collections and indexes on disk, without the oplog',
+    value: ({ statistics }) => statistics?.dataBytes,
+  },
+  {
     name: 'belay_member_connections',
     help: 'Open connections',
     value: ({ statistics }) => statistics?.connections,
