@@ -61,7 +61,7 @@ export function Chart({ chart, timeline, onZoom, actions }: Props): ReactNode {
           drag: { setScale: false, dist: 5 },
           sync: { key: 'database', filters: { pub: (type) => type === 'mousemove' } },
         },
-        scales: { x: { time: false, range }, y: { range: [0, axisEnd(chart)] } },
+        scales: { x: { time: false, range }, y: { range: (_plot, _min, peak) => [0, axisEnd(chart, peak)] } },
         axes: [
           { ...axis, size: 26, space: 60, incrs: TIME_STEPS, values: (_plot, ticks) => ticks.map(tickLabel) },
           {
@@ -78,6 +78,7 @@ export function Chart({ chart, timeline, onZoom, actions }: Props): ReactNode {
           ...limits.map((limit) => ({
             ...seriesOf(limit, unit, axis.stroke),
             class: 'chart-limit-legend',
+            auto: false,
             dash: [8, 4],
             width: 1,
             spanGaps: true,
@@ -114,8 +115,7 @@ export function Chart({ chart, timeline, onZoom, actions }: Props): ReactNode {
 
 const highest = ({ values }: Curve): number => Math.max(0, ...values.map(Number));
 
-function axisEnd({ curves, limits = [], showsLimits }: ChartData): number {
-  const peak = Math.max(...curves.map(highest));
+function axisEnd({ limits = [], showsLimits }: ChartData, peak: number): number {
   const shown = limits.map(highest).filter((limit) => showsLimits || limit <= FAR_ABOVE * peak);
   return 1.15 * Math.max(peak, ...shown) || 1;
 }

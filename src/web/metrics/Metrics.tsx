@@ -87,9 +87,11 @@ export function Metrics({ database }: DatabaseProps): ReactNode {
 
 /** Explains the curves that end early. */
 function MissingMembers({ database, history }: DatabaseProps & { history: MetricHistory }): ReactNode {
-  const missing = history.members.flatMap(({ name, error }) => {
-    const isDown = database.status?.members?.find((member) => member.name === name)?.state === 'DOWN';
-    const cause = error ?? (isDown && 'the member is down');
+  const missing = history.members.flatMap(({ name, values, error }) => {
+    const status = database.status?.members?.find((member) => member.name === name);
+    // The last interval may have no sample yet.
+    const hasEnded = values.connections.slice(-2).every((value) => value === null);
+    const cause = error ?? (hasEnded && status?.health === 'unhealthy' && 'the member does not answer');
     return cause ? <div key={name}>{`${name}: ${cause}`}</div> : [];
   });
   return (

@@ -6,9 +6,11 @@ import { type ChartData, lastKnown, type PrimaryPeriod } from './charts.ts';
 import type { Mark } from './Marks.tsx';
 
 /** In pixels. */
-const LABEL_WIDTH = 104;
+const LABEL_WIDTH = 124;
 const LABEL_HEIGHT = 16;
 const CHARACTER_WIDTH = 6.5;
+
+const textWidth = ({ length }: string): number => (length + 1) * CHARACTER_WIDTH;
 
 function element(className: string, text = '', title = ''): HTMLElement {
   return Object.assign(document.createElement('div'), { className, textContent: text, title });
@@ -30,17 +32,18 @@ function spanning(
   return band;
 }
 
-export const primaryBands = (plot: uPlot, periods: readonly PrimaryPeriod[]): readonly HTMLElement[] =>
-  periods.map((period) => {
+export function primaryBands(plot: uPlot, periods: readonly PrimaryPeriod[]): readonly HTMLElement[] {
+  const bands = periods.map((period) => {
     const { names, since, until, color } = period;
-    const width = position(plot, until) - position(plot, since);
-    const texts = names.length === 1 ? [`${names[0]} is primary`, ...names] : ['primary changed'];
-    const text = texts.find(({ length }) => (length + 1) * CHARACTER_WIDTH < width);
+    const text = names.length === 1 ? names.join() : 'changed';
+    const fits = textWidth(text) < position(plot, until) - position(plot, since);
     const title = `${utc(since)} to ${utc(until)}: primary ${formatList(names)}`;
-    const band = element('chart-primary', text, title);
+    const band = element('chart-primary', fits ? text : '', title);
     if (color) band.style.setProperty('--member', color);
     return spanning(plot, period, band);
   });
+  return bands.length === 0 ? [] : [element('chart-primary-heading', 'Primary'), ...bands];
+}
 
 export const markLines = (plot: uPlot, marks: readonly Mark[]): readonly HTMLElement[] =>
   marks.map((mark) =>
@@ -59,7 +62,7 @@ export function markLabels(plot: uPlot, marks: readonly Mark[]): readonly HTMLEl
   }
   return groups.map(({ left, marks: close }) => {
     const main = close.find(({ kind }) => kind === 'incident') ?? close[0]!;
-    const text = close.length === 1 ? main.label : `${main.label} +${close.length - 1}`;
+    const text = close.length === 1 ? main.label : `${main.label}, ${close.length - 1} more`;
     const title = close.map((mark) => `${utc(mark.since)} ${mark.text}`).join('\n');
     const label = element('chart-label', text, title);
     label.dataset['kind'] = main.kind;
@@ -81,7 +84,11 @@ export function limitLabels(plot: uPlot, { limits = [], unit }: ChartData): read
     const top = Math.max(0, plot.valToPos(Math.min(value, max), 'y') - LABEL_HEIGHT);
     if (taken.some((other) => Math.abs(other - top) < LABEL_HEIGHT)) return [];
     taken.push(top);
-    const label = element('chart-limit', `${limit.label}: ${unit.format(value)}${value > max ? ' ↑' : ''}`);
+    const text = `${limit.label}: ${unit.format(value)}${value > max ? ' ↑' : ''}`;
+    const label = element('chart-limit', text);
+    const lineStart = position(plot, plot.data[0][limit.values.findIndex((one) => one !== null)] ?? 0);
+    const lastStart = position(plot, Number.POSITIVE_INFINITY) - textWidth(text);
+    label.style.left = `${Math.max(0, Math.min(lineStart, lastStart))}px`;
     label.style.top = `${top}px`;
     return label;
   });

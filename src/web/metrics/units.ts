@@ -23,7 +23,11 @@ export const COUNT: Unit = {
 };
 export const PERCENT: Unit = { format: (value) => `${formatNumber(value)} %` };
 export const MILLISECONDS: Unit = { format: (value) => `${formatNumber(value)} ms` };
-export const BYTES: Unit = { format: (value) => formatBytes(Math.round(value)), steps: POWERS_OF_TWO };
+export const BYTES: Unit = {
+  // The history has only three exact digits.
+  format: (value) => formatBytes(Math.round(value)).replace(/^\d{3,}\.\d/, (size) => Number(size).toFixed()),
+  steps: POWERS_OF_TWO,
+};
 export const BYTE_RATE: Unit = { ...BYTES, format: (value) => `${BYTES.format(value)}/s` };
 export const SECONDS: Unit = {
   format: (value) => (value < 10 ? `${formatNumber(value)} s` : formatLimit(value * SECOND)),

@@ -48,15 +48,15 @@ export function useUsageColumns(
 function Disk({ disk }: Partial<Pick<FleetUsage, 'disk'>>): ReactNode {
   if (!disk) return UNKNOWN;
   const { member, totalBytes, freeBytes } = disk;
-  const used = Math.round(100 * (1 - freeBytes / totalBytes));
+  const freePercent = Math.floor((100 * freeBytes) / totalBytes);
   return (
     <div className="nowrap" title={`${member}: ${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free`}>
-      {used} % used
+      {freePercent} % free
       <Progress
         aria-hidden
         size="xs"
         w={76}
-        value={used}
+        value={100 - freePercent}
         color={freeBytes < SPACE_WARNING * totalBytes ? 'var(--bad)' : 'var(--muted)'}
       />
     </div>
