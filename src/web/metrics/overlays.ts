@@ -86,7 +86,9 @@ export function limitLabels(plot: uPlot, { limits = [], unit }: ChartData): read
     taken.push(top);
     const text = `${limit.label}: ${unit.format(value)}${value > max ? ' ↑' : ''}`;
     const label = element('chart-limit', text);
-    const lineStart = position(plot, plot.data[0][limit.values.findIndex((one) => one !== null)] ?? 0);
+    // The label has the latest value, so it begins where the line reaches that value.
+    const changed = limit.values.findLastIndex((one) => one !== null && one !== value);
+    const lineStart = position(plot, plot.data[0][limit.values.indexOf(value, changed + 1)] ?? 0);
     const lastStart = position(plot, Number.POSITIVE_INFINITY) - textWidth(text);
     label.style.left = `${Math.max(0, Math.min(lineStart, lastStart))}px`;
     label.style.top = `${top}px`;

@@ -8,7 +8,7 @@ import { DAY, HOUR, KIB, MIB, MINUTE } from '../../../src/base/units.ts';
 import { gridOver, valuesOf } from '../../../src/protocol/peaks.ts';
 import { storeUrlOf } from '../../../src/server/auth/masterKey.ts';
 import { systemClock } from '../../../src/server/core/clock.ts';
-import { readStored, type Series } from '../../../src/server/features/history/blocks.ts';
+import { DETAILS, readStored, type Series } from '../../../src/server/features/history/blocks.ts';
 import { openStore } from '../../../src/store/open.ts';
 import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
@@ -96,8 +96,8 @@ describe.skipIf(process.getuid?.() !== 0)('a member on a small disk', { timeout:
   test('keeps its curves after the loss of its host and a crash of the control plane', async () => {
     await stack.until(async () => {
       const grid = gridOver(Date.now() - 30 * MINUTE, Date.now(), MINUTE);
-      const peaks = (await readStored(store, series, grid)).get(series.name);
-      return peaks !== undefined && valuesOf(peaks, 'connections').some(Boolean);
+      const peaks = (await readStored(store, series, grid, DETAILS)).get(series.name);
+      return peaks !== undefined && valuesOf(peaks, 'primary').some(Boolean);
     }, 'stored samples');
     const live = await connections();
     for (const pid of [stack.agents.get('local')?.pid, stack.server.process.pid, ...stack.mongods()])
