@@ -264,6 +264,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['core/process/', 'launching and supervising processes'],
     ['core/database/', 'connections to a member, and its observation'],
     ['core/host/', 'inventory, volumes, executables and facts of the host'],
+    ['core/capacity/', "a member's use of its limits, and whether it accepts new clients"],
     ['core/config/', '`mongod.conf` and its checks'],
     ['jobs/', 'job store and runner, budgets, the temporary mongod'],
     ['features/routes/', 'public routes'],

@@ -23,6 +23,7 @@ import { FEATURES, type Feature, featureFields } from '../protocol/features.ts';
 import { systemClock } from '../system/clock.ts';
 import { takeLock } from '../system/lock.ts';
 import { keepReserve } from '../system/reserve.ts';
+import { Starvation } from '../system/starvation.ts';
 import { containerMemory } from './core/config/containerMemory.ts';
 import { Preflights } from './core/config/preflight.ts';
 import { Tunnels } from './core/database/tunnels.ts';
@@ -140,6 +141,7 @@ class Agent implements LocalAgent {
   readonly #members = new Map<string, Member>();
   readonly #tunnels = new Tunnels((serviceId) => this.#member(serviceId).configIfRunning);
   readonly #abort = new AbortController();
+  readonly #starvation = new Starvation();
   #host: HostFacts | null = null;
   #membership: Membership | null = null;
   #connection: AgentConnection | null = null;
@@ -188,6 +190,7 @@ class Agent implements LocalAgent {
   }
 
   async open(): Promise<void> {
+    this.#abort.signal.addEventListener('abort', this.#starvation.watch());
     for (const { id } of this.#inventory.services()) this.#openMember(id);
     await this.#routes.refresh();
     this.#operations.resume();
@@ -348,6 +351,7 @@ class Agent implements LocalAgent {
       features: this.#features,
       bindIp: this.#options.bindIp ?? null,
       beforeStart: () => this.#routes.filterMemberPorts(),
+      starved: () => this.#starvation.isStarved,
       warningsChanged: () => this.#refreshHost(),
       clock: this.#clock,
       log: this.#log,

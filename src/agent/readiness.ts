@@ -16,6 +16,7 @@ import type { MemberStateName } from '../protocol/facts.ts';
 import type { MemberGoalConfig } from '../protocol/goalConfig.ts';
 import { OBSERVE_TIMEOUT } from '../system/clock.ts';
 import { readJson } from '../system/files.ts';
+import { noteExemption } from './core/database/exemption.ts';
 import { dropClient, endpointOf, listens, openClient } from './core/database/mongo.ts';
 import type { ServiceRecord, VolumeRecord } from './core/host/inventory.ts';
 import { layoutOf, servicePaths } from './core/layout.ts';
@@ -72,6 +73,8 @@ export async function checkMember(folder: string, live: boolean): Promise<Verdic
   const config = decodeGoalConfig(cached);
   if (config.run === 'stopped') return yes('stopped on request');
   const initiated = wasInitiated(folder);
+  // A member at its limit on connections is not ready, but must not be restarted for that.
+  if (live) noteExemption(config.port, servicePaths(folder).config);
   if (!(await listens(config.port))) return initiated ? no('not listening') : yes('not initiated yet');
   try {
     return await (live ? askLiveness(config, initiated) : askReadiness(config, initiated));

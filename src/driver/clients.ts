@@ -1,9 +1,10 @@
 /** Lists the applications that use a member. */
 import type { Db, Document } from 'mongodb';
 import { attempt } from '../base/attempt.ts';
-import { HOUR, type Millis } from '../base/units.ts';
+import { HOUR, type Millis, SECOND } from '../base/units.ts';
 import { type Client, clientKey, MOST_CLIENTS } from '../protocol/clients.ts';
 import type { ExternalClient } from '../protocol/external.ts';
+import type { ClientCount } from '../protocol/facts.ts';
 
 const CLIENT_METADATA_LOG_ID = 51800;
 const MOST_CHARACTERS = 128;
@@ -22,6 +23,35 @@ export async function readConnected(admin: Db): Promise<readonly Client[]> {
     .toArray();
   return unique(open.flatMap((op) => clientOf(op['client'], op['clientMetadata'])));
 }
+
+/** The applications with the most connections, including other members. */
+export async function readLargestClients(admin: Db, count: number): Promise<readonly ClientCount[]> {
+  const address = { $regexFind: { input: '$client', regex: '^.*(?=:)' } };
+  const application = { $ifNull: ['$appName', '$clientMetadata.driver.name'] };
+  const groups = await admin
+    .aggregate(
+      [
+        { $currentOp: { allUsers: true, idleConnections: true, localOps: true, truncateOps: true } },
+        { $match: { client: { $type: 'string' } } },
+        { $project: { address, application } },
+        { $sortByCount: { $mergeObjects: { address: '$address.match', application: '$application' } } },
+        { $limit: count },
+      ],
+      { maxTimeMS: 2 * SECOND },
+    )
+    .toArray();
+  return groups.map(({ _id: { address = 'unknown', application }, count: connections }) => ({
+    address,
+    ...(application && { application: safeName(String(application)) }),
+    connections,
+  }));
+}
+
+const safeName = (application: string): string =>
+  application
+    .replace(/[\p{Cc}\p{Bidi_Control}]/gu, ' ')
+    .slice(0, MOST_CHARACTERS)
+    .toWellFormed();
 
 /** When each client of one member was last seen, by the member's clock. */
 export type SeenClients = Map<string, { readonly client: Client; readonly at: Millis }>;
@@ -69,6 +99,6 @@ function clientOf(remote: unknown, metadata: Document | undefined): readonly Cli
   const application = String(metadata?.['application']?.name ?? driver);
   if (typeof remote !== 'string' || INTERNAL_DRIVER.test(driver) || OWN_APPLICATION.test(application))
     return [];
-  const name = application.replace(/\p{Cc}/gu, ' ').slice(0, MOST_CHARACTERS);
+  const name = safeName(application);
   return [{ address: remote.replace(/:\d+$/, ''), ...(name !== '' && { application: name }) }];
 }

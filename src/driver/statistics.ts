@@ -9,6 +9,8 @@ export interface Activity extends Pick<MemberStatistics, 'operations' | 'connect
   readonly server: ReturnType<typeof serverMetrics>;
   readonly pid: number;
   readonly uptimeMillis: number;
+  /** NaN if the server does not report them. */
+  readonly capacity: Readonly<Record<'connections' | 'available' | 'rejected' | 'sessions', number>>;
   /** `host:port` in the replica set; null for a router. */
   readonly self: string | null;
   /** Null outside a replica set. */
@@ -32,6 +34,12 @@ export async function readActivity(client: MongoClient): Promise<Activity> {
     isPrimary: (status('repl.isWritablePrimary') as boolean | undefined) ?? null,
     operations: finite(OPERATIONS.reduce((sum, name) => sum + number(`opcounters.${name}`), 0)),
     connections: finite(number('connections.current')),
+    capacity: {
+      connections: number('connections.current'),
+      available: number('connections.available'),
+      rejected: number('connections.rejected'),
+      sessions: number('logicalSessionRecordCache.activeSessionsCount'),
+    },
   };
 }
 

@@ -174,6 +174,8 @@ export const databaseFacts = union('kind', {
     message: text,
     /** A slow start does not explain it, because the port is open or a signal has stopped the process. */
     stuck: unchecked<true>(),
+    /** The time-out says nothing about the server, because the agent itself was not running in time. */
+    starved: unchecked<true>(),
   },
   reachable: {
     /** `buildInfo.version` of the running process, including any Percona suffix (`8.0.32-14`). */
@@ -238,6 +240,21 @@ const crashFacts = object({
   limit: text.exactOptional(),
 });
 export type CrashFacts = z.output<typeof crashFacts>;
+
+const clientCount = object({ address: text, application: text.exactOptional(), connections: number });
+export type ClientCount = z.output<typeof clientCount>;
+
+/** A limit that the member is near, or has reached. */
+const limitFacts = object({
+  /** A newer agent may send an unknown name. */
+  name: text,
+  reached: flag,
+  used: number.exactOptional(),
+  max: number.exactOptional(),
+  /** Those with the most connections, if the limit can refuse clients. */
+  clients: list(clientCount, 50).exactOptional(),
+});
+export type LimitFacts = z.output<typeof limitFacts>;
 
 const workFacts = object({
   phase: z.enum(['starting', 'recovering', 'syncing', 'stopping']),
@@ -309,6 +326,10 @@ export const memberFacts = object({
   killed: killFacts.exactOptional(),
   /** The last crash, until the agent stops a later process. Absent for older agents. */
   crash: crashFacts.exactOptional(),
+  /** Absent if there are none, and for older agents. */
+  limits: list(limitFacts, 50).exactOptional(),
+  /** The process runs, but refuses new clients. `limit` names an entry of `limits`. */
+  refusing: object({ limit: text.exactOptional() }).exactOptional(),
   /** Present while a mongod that does not serve clients is making progress. Absent for older agents. */
   work: workFacts.exactOptional(),
   backup: backupFacts.exactOptional(),

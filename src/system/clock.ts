@@ -8,10 +8,14 @@ export { systemClock } from '../engine/systemClock.ts';
 /** The default limit for a response from a server. */
 export const OBSERVE_TIMEOUT: Millis = 4 * SECOND;
 
+export class NoResponse extends Error {}
+
 /** Rejects if there is no answer within the limit. */
 export function bounded<T>(clock: Clock, answer: Promise<T>, limit: Millis = OBSERVE_TIMEOUT): Promise<T> {
   return new Promise((resolve, reject) => {
-    const cancel = clock.at(clock.now() + limit, () => reject(new Error(`no response within ${limit} ms`)));
+    const cancel = clock.at(clock.now() + limit, () =>
+      reject(new NoResponse(`no response within ${limit} ms`)),
+    );
     answer.then(resolve, reject).finally(cancel);
   });
 }

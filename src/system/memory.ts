@@ -9,16 +9,16 @@ const MIN_STEP: Bytes = 16 * MIB;
 const STEP_SHARE = 0.125;
 
 /** A line of `memory.stat`, `meminfo` or `status`, in bytes. */
-function field(text: string | null, name: string): Bytes | undefined {
+export function kernelValue(text: string | null, name: string): Bytes | undefined {
   const [, value, unit] = new RegExp(`^${name}:?\\s+(\\d+)( kB)?$`, 'm').exec(text ?? '') ?? [];
   return value === undefined ? undefined : Number(value) * (unit ? 1024 : 1);
 }
 
-/** The directory of a process's memory cgroup, and those above it. */
-function groupsOf(pid: number | 'self', read: Read): readonly string[] {
+/** The directory of a process's cgroup, and those above it. */
+export function groupsOf(pid: number | 'self', read: Read, controller = 'memory'): readonly string[] {
   const text = read(`/proc/${pid}/cgroup`) ?? '';
-  const v1 = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m.exec(text)?.[1];
-  const root = v1 === undefined ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory';
+  const v1 = new RegExp(`^\\d+:(?:[^:]*,)?${controller}(?:,[^:]*)?:(.*)$`, 'm').exec(text)?.[1];
+  const root = v1 === undefined ? '/sys/fs/cgroup' : `/sys/fs/cgroup/${controller}`;
   const names = (v1 ?? /^0::(.*)$/m.exec(text)?.[1] ?? '').split('/').filter(Boolean);
   // A container may have its own cgroup mounted as the root, and none of the others.
   return [...names.map((_, i) => [root, ...names.slice(0, names.length - i)].join('/')), root];
@@ -29,8 +29,10 @@ function headroomOf(group: string, total: Bytes, read: Read): Omit<MemoryFacts, 
   const limit = read(`${group}/memory.max`);
   if (limit !== null && !(Number(limit) < total)) return null;
   const stat = read(`${group}/memory.stat`);
-  const sum = (...names: string[]): Bytes => names.reduce((all, name) => all + (field(stat, name) ?? 0), 0);
-  const limitBytes = limit === null ? (field(stat, 'hierarchical_memory_limit') ?? total) : Number(limit);
+  const sum = (...names: string[]): Bytes =>
+    names.reduce((all, name) => all + (kernelValue(stat, name) ?? 0), 0);
+  const limitBytes =
+    limit === null ? (kernelValue(stat, 'hierarchical_memory_limit') ?? total) : Number(limit);
   if (limitBytes >= total) return null;
   const used =
     limit === null
@@ -42,9 +44,9 @@ function headroomOf(group: string, total: Bytes, read: Read): Omit<MemoryFacts, 
 /** The tightest of the host's memory and the limits of the agent's cgroups. Null if the system does not tell. */
 export function readMemory(memberPid: number | null = null, read: Read = readKernelFile): MemoryFacts | null {
   const meminfo = read('/proc/meminfo');
-  const [total, availableBytes] = [field(meminfo, 'MemTotal'), field(meminfo, 'MemAvailable')];
+  const [total, availableBytes] = [kernelValue(meminfo, 'MemTotal'), kernelValue(meminfo, 'MemAvailable')];
   if (total === undefined || availableBytes === undefined) return null;
-  const own = memberPid === null ? 0 : (field(read(`/proc/${memberPid}/status`), 'RssAnon') ?? 0);
+  const own = memberPid === null ? 0 : (kernelValue(read(`/proc/${memberPid}/status`), 'RssAnon') ?? 0);
   const shared = memberPid === null ? [] : groupsOf(memberPid, read);
   return groupsOf('self', read).reduce<MemoryFacts>(
     (tightest, group) => {
@@ -60,9 +62,9 @@ export function readMemory(memberPid: number | null = null, read: Read = readKer
 /** How many processes the kernel has killed for lack of memory: in the agent's cgroup if it counts them, or on the host. */
 export function oomKills(scope: 'cgroup' | 'host', read: Read = readKernelFile): number {
   const counts = (scope === 'cgroup' ? groupsOf('self', read) : []).map((group) =>
-    field(read(`${group}/memory.events.local`) ?? read(`${group}/memory.oom_control`), 'oom_kill'),
+    kernelValue(read(`${group}/memory.events.local`) ?? read(`${group}/memory.oom_control`), 'oom_kill'),
   );
-  return counts.find((count) => count !== undefined) ?? field(read('/proc/vmstat'), 'oom_kill') ?? 0;
+  return counts.find((count) => count !== undefined) ?? kernelValue(read('/proc/vmstat'), 'oom_kill') ?? 0;
 }
 
 /** Leaves small changes out, so that an idle member sends nothing. */

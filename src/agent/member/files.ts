@@ -1,6 +1,7 @@
 /** The volume, files and credentials that a member's process starts with. */
 
 import { X509Certificate } from 'node:crypto';
+import { realpathSync } from 'node:fs';
 import { BelayError } from '../../base/error.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
@@ -36,6 +37,7 @@ export function writeFiles(
   inventory: Inventory,
   config: MemberGoalConfig,
   record: ServiceRecord,
+  executable: string,
 ): void {
   const dataPath = inventory.dataPath(record.volumeId);
   makeFolder(dataPath);
@@ -43,8 +45,15 @@ export function writeFiles(
   writeCertificates(paths, config);
   derivedWriteIfChanged(paths.keyFile, config.keyFile.reveal(), PRIVATE);
   const inputs = withContainerCache(config, containerMemory());
-  derivedWriteIfChanged(paths.config, renderConfig(inputs, paths, dataPath, quiesceMillis()));
+  derivedWriteIfChanged(
+    paths.config,
+    renderConfig(inputs, paths, dataPath, quiesceMillis(), knowsExemptions(executable)),
+  );
 }
+
+/** Every supported release has the option. The simulator refuses it, and only Linux has the agent's address. */
+const knowsExemptions = (executable: string): boolean =>
+  process.platform === 'linux' && !realpathSync(executable).includes('/simulator/bin/');
 
 export function writeCertificates(paths: ServicePaths, config: MemberGoalConfig): void {
   const { caPem, certificatePem } = config;

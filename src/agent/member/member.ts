@@ -14,6 +14,7 @@ import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../prot
 import { atomicWrite, PRIVATE, readJson, readText } from '../../system/files.ts';
 import { isSuspended, listenerFor, portHolder } from '../../system/procfs.ts';
 import { checkGoalConfig, runOf } from '../core/config/rules.ts';
+import { noteExemption } from '../core/database/exemption.ts';
 import { FirstElection } from '../core/database/firstElection.ts';
 import { ClientPool } from '../core/database/mongo.ts';
 import { Observer } from '../core/database/observer.ts';
@@ -45,6 +46,7 @@ import { MemberCommands, type RunOptions } from './commands.ts';
 import { MemberData } from './data.ts';
 import { DataIdentity } from './dataIdentity.ts';
 import { redactSecrets, volumeProblem, writeFiles } from './files.ts';
+import { MemberLimits } from './limits.ts';
 import { Recoveries } from './recoveries.ts';
 import { ProcessResources } from './resources.ts';
 import { MemberVolume } from './volume.ts';
@@ -66,6 +68,8 @@ export interface MemberOptions {
   readonly changed: (serviceId: string) => void;
   readonly beforeStart?: () => Promise<void>;
   readonly warningsChanged?: () => void;
+  /** The agent itself has lately not been running in time. */
+  readonly starved: () => boolean;
 }
 
 export class Member {
@@ -88,6 +92,7 @@ export class Member {
   readonly #volume: MemberVolume;
   readonly #identity: DataIdentity;
   readonly #resources: ProcessResources;
+  readonly #limits: MemberLimits;
   readonly #commands: MemberCommands;
   readonly drain: ShardDrain;
   #config: MemberGoalConfig | null = null;
@@ -227,12 +232,22 @@ export class Member {
         if (this.#config && this.#certificate.facts) void this.#certificate.refresh(this.#config);
       },
       lost: () => this.#supervisor.look(),
+      starved: options.starved,
       suspended: () => this.pid !== null && isSuspended(this.pid),
       stranger: (port) => {
         const listener = listenerFor(port, this.#supervisor.pid);
         return listener.kind === 'other' ? listener.by : null;
       },
       identified: (replicaSetId) => this.#identity.checkSetId(replicaSetId),
+    });
+    this.#limits = new MemberLimits({
+      ...options,
+      supervisor: this.#supervisor,
+      observer: this.#observer,
+      sampler: this.sampler,
+      config: () => this.#running,
+      dataPath: () => (this.#record && this.#config?.product === 'mongod' ? dataPath() : null),
+      changed: () => this.#report(),
     });
     this.drain = new ShardDrain(clock, () =>
       this.#config && this.#ownsPort(this.#config) ? this.#config : null,
@@ -289,6 +304,7 @@ export class Member {
       certificate: this.#certificate.facts,
       volume: this.#volume.facts,
       ...this.#resources.facts,
+      ...this.#limits.facts,
       newestRun: this.#identity.newestRun,
       features: this.#options.features,
       commands: ['applySettings', 'switchover'],
@@ -324,7 +340,7 @@ export class Member {
 
   /** Resolves after the first observation of the database, or at once if no process runs. */
   async looked(): Promise<void> {
-    if (this.pid !== null) await this.#observer.looked;
+    if (this.pid !== null) await Promise.all([this.#observer.looked, this.#limits.looked]);
   }
 
   /** Reads the database's status now and checks the connection to each peer. */
@@ -424,7 +440,7 @@ export class Member {
         if (mongodHeldBecause !== undefined) throw new BelayError('PhysicalRestore', mongodHeldBecause);
         const problem = volumeProblem(this.#options.inventory, record);
         if (problem !== null) throw problem;
-        writeFiles(this.#options.paths, this.#options.inventory, this.#bound(config), record);
+        writeFiles(this.#options.paths, this.#options.inventory, this.#bound(config), record, executable);
         return executable;
       },
     };
@@ -469,6 +485,8 @@ export class Member {
       this.diagnostics.processChanged();
       this.#clients.clear();
       this.#running = config;
+      if (pid !== null && config) noteExemption(config.port, this.#options.paths.config);
+      this.#limits.processChanged();
       if (pid === null || !config) this.#observer.stop();
       else this.#observer.start(config, this.#isAdopted);
     } else if (configVersion !== this.#observedVersion && config) this.#observer.update(config);
@@ -561,6 +579,7 @@ export class Member {
     void this.#recoveries.close();
     this.#supervisor.close();
     this.#work.close();
+    this.#limits.close();
     this.#observer.stop();
     this.#clients.clear();
     return unlocked;

@@ -3,6 +3,7 @@ import type { Document, MongoClient } from 'mongodb';
 import { MIB, MINUTE } from '../../base/units.ts';
 import { OPLOG, STORAGE_STATS } from '../../driver/oplog.ts';
 import { VALUE_NOT_RECORDED } from '../../model/kinds/databaseSettings.ts';
+import { AGENT_RANGE, EXEMPT_OPTION } from '../../model/mongodb/agentAddress.ts';
 import { isHarmlessOption } from '../../model/mongodb/harmlessOptions.ts';
 import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
 import { optionOfParameter, RUNTIME_PARAMETERS } from '../../model/mongodb/runtimeSettings.ts';
@@ -29,6 +30,10 @@ export interface OptionsInEffect {
 
 export async function readOptions(client: MongoClient): Promise<OptionsInEffect> {
   const options = new Map(flattenConfig((await ask(client, { getCmdLineOpts: 1 }))['parsed']));
+  // Each agent adds its own address, which is no setting of the database.
+  const exempt = [options.get(EXEMPT_OPTION) ?? []].flat().filter((range) => range !== AGENT_RANGE);
+  if (exempt.length > 0) options.set(EXEMPT_OPTION, exempt);
+  else options.delete(EXEMPT_OPTION);
   const reply = await ask(client, { getParameter: { showDetails: true, allParameters: true } });
   const parameters = new Map(Object.entries(reply).filter(([, details]) => details?.value !== undefined));
   for (const [name, { value }] of parameters) {

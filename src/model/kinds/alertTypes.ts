@@ -32,6 +32,7 @@ const ALERTS = {
   DrillOverdue: ['warning', 'Drill', 0, 'restore not proven', 'no restore drill is overdue'],
   DiskSpaceLow: ['warning', 'DiskSpaceLow', 1, 'disk space low', 'disk space is no longer low'],
   DiskFilling: ['warning', 'DiskSpaceLow', 0, 'disk full within a week', 'the free disk space lasts more than a week'],
+  ResourceLimit: ['warning', 'ResourceLimit', 0, 'member near or at a limit', 'no member is near a limit'],
   CertificateExpiring: ['warning', 'CertificateExpiring', 0, 'certificate expiring', 'no certificate is near its expiry'],
   DataAtRisk: ['critical', 'DataAtRisk', 0, 'data at risk', 'no deletion in Kubernetes is pending'],
   DataMissing: ['critical', 'DataMissing', 0, 'data missing', 'the earlier data was restored, or its loss was accepted'],

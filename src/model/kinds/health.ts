@@ -20,6 +20,7 @@ export const OUTAGE_CAUSES = [
   'NoPrimary',
   'WriteConcernUnsatisfiable',
   'NoRouter',
+  'ClientsRefused',
   'NotObserved',
 ] as const;
 
@@ -30,6 +31,7 @@ export const MEMBER_CAUSES = [
   'DataDamaged',
   'DiskFull',
   'ProcessExited',
+  'RefusingClients',
   'HostUnreachable',
   'Unresponsive',
   'Partitioned',
@@ -37,6 +39,7 @@ export const MEMBER_CAUSES = [
   'NotReplicating',
   'Lagging',
   'AgentNotConnected',
+  'AgentStarved',
   'InitialSync',
   'Starting',
   'Restarting',
@@ -80,7 +83,7 @@ const service = {
   writes: z
     .enum(WRITES)
     .describe(
-      'Unavailable: there is no primary. Stalled: too few members can acknowledge writes. Delayed: they lag.',
+      'Unavailable: there is no primary, or it refuses new clients. Stalled: too few members can acknowledge writes. Delayed: they lag.',
     ),
 };
 

@@ -51,12 +51,29 @@ const crashSchema = z.strictObject({
 });
 export type CrashStatus = DeepReadonly<z.output<typeof crashSchema>>;
 
+const limitSchema = z.strictObject({
+  name: z.string().describe('Name of the limit, such as Connections. More may be added.'),
+  used: z.number().optional().describe('Use at the last change of a tenth of the limit.'),
+  max: z.number().optional().describe('Value of the limit.'),
+  clients: z
+    .array(
+      z.strictObject({
+        address: z.string().describe('Address of the client.'),
+        application: z.string().optional().describe('Its appName, or else its driver.'),
+        connections: z.number().describe('Number of its connections.'),
+      }),
+    )
+    .optional()
+    .describe('The clients with the most connections.'),
+});
+
 const detailsSchema = z.strictObject({
   reason: z.string().optional().describe('Reason in the condition or remedy, if the code has several.'),
   replicaSet: z.string().optional().describe('Replica set that an outage or a block concerns as a whole.'),
   members: z.array(z.string()).optional().describe('Members that a fault or a block concerns.'),
   expected: z.boolean().optional().describe('A planned change or a maintenance lock explains the fault.'),
   lock: lockSchema.optional().describe('Maintenance lock that explains the fault.'),
+  limit: limitSchema.optional().describe('Limit that the member is near or has reached.'),
   crashes: z.array(crashSchema).optional().describe('The last crash of up to three of the members.'),
 });
 export type ProblemDetails = DeepReadonly<z.output<typeof detailsSchema>>;

@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BSON, type Document, type MongoClient, MongoServerError } from 'mongodb';
+import { AGENT_RANGE } from '../../../src/model/mongodb/agentAddress.ts';
 import { documentHashes, optionsText, type RecordedState, recordData } from '../../../src/selftest/state.ts';
 import type { Deployment, ReplicaSet, Server } from './deployment.ts';
 
@@ -143,12 +144,16 @@ async function replicaSet(set: ReplicaSet, labels: Deployment['labels']): Promis
   ];
 }
 
+/** A member that Belay starts exempts its agent from the limit on connections. A range of the user's is still compared. */
+const isAgentExemption = (key: string, value: string): boolean =>
+  key.includes('maxIncomingConnectionsOverride') && !/\d/.test(value.replace(AGENT_RANGE, ''));
+
 async function serverProcess({ label, client }: Server): Promise<Entries> {
   return [
     ...fields(`${label} parameter`, await run(client, { getParameter: '*' })),
     ...fields(`${label} option`, (await run(client, { getCmdLineOpts: 1 }))['parsed']),
     ...fields(`${label} profiler`, await run(client, { profile: -1 })),
-  ];
+  ].filter(([key, value]) => !isAgentExemption(key, value));
 }
 
 /** By namespace, the hashes of the documents that a migration left behind and that the shard is going to delete. */

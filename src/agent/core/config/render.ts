@@ -1,10 +1,11 @@
 /** The server's configuration file, from a member config and the paths of its service. Pure. */
 
 import { stringify } from 'yaml';
+import { AGENT_RANGE } from '../../../model/mongodb/agentAddress.ts';
 import { requiresClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
 import { nestConfig } from '../../../model/mongodb/managedKeys.ts';
 import { enforcedMechanisms } from '../../../model/mongodb/mechanisms.ts';
-import { mapAt } from '../../../model/schema/paths.ts';
+import { listAt, mapAt } from '../../../model/schema/paths.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
 import type { ServicePaths } from '../layout.ts';
 
@@ -19,6 +20,7 @@ export function renderConfig(
   paths: ServicePaths,
   dataPath: string,
   quiesceMillis: number | null = null,
+  exemptsAgent = false,
 ): string {
   const user = merge(
     merge(quiesce(inputs, quiesceMillis), startupFcv(inputs)),
@@ -28,7 +30,17 @@ export function renderConfig(
     inputs.product === 'mongos'
       ? merge(user, managedRouter(inputs, paths))
       : [defaults(inputs, user), user, pausedExpiry(inputs), managed(inputs, paths, dataPath)].reduce(merge);
-  return stringify(config, { lineWidth: 0 });
+  return stringify(exemptsAgent ? merge(config, agentExemption(user)) : config, { lineWidth: 0 });
+}
+
+/**
+ * Adds the agent's address to the ranges that the limit on connections does not apply to. An allowlist of the members'
+ * addresses would refuse the agent's login from there.
+ */
+function agentExemption(user: Tree): Tree {
+  if (Object.keys(mapAt(user, 'security')).some((name) => name.startsWith('clusterIpSource'))) return {};
+  const ranges = new Set([...listAt(user, 'net', 'maxIncomingConnectionsOverride'), AGENT_RANGE]);
+  return { net: { maxIncomingConnectionsOverride: [...ranges] } };
 }
 
 /** The host's default for the quiesce period after SIGTERM; null keeps the server's 15 s. */

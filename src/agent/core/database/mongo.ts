@@ -9,7 +9,9 @@ import { HOUR, type Millis } from '../../../base/units.ts';
 import { sendsCertificate } from '../../../model/mongodb/clusterAuth.ts';
 import { parseKeyfile } from '../../../model/mongodb/keyfile.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import { NoResponse } from '../../../system/clock.ts';
 import { CLIENT_IDLE, CONTEXTS_KEPT } from '../limits.ts';
+import { forgoExemption, type Source, sourceFor } from './exemption.ts';
 import { type Refusal, refused } from './refusals.ts';
 
 /** Where a member listens; TLS exactly when the config it runs with says so. */
@@ -114,6 +116,7 @@ export function openClient(
           ...('peer' in endpoint ? {} : { checkServerIdentity: () => undefined }),
         }),
     ...(login && authOptions(login)),
+    ...(!('peer' in endpoint) && sourceFor(endpoint.port)),
   };
   const address = 'peer' in endpoint ? endpoint.peer : `127.0.0.1:${endpoint.port}`;
   const client = new MongoClient(`mongodb://${address}/`, options);
@@ -138,6 +141,10 @@ const contexts = new Map<string, SecureContext>();
  * set it; without it every connection of every member keeps a parsed copy of the authority.
  */
 function shareTls(client: MongoClient, caPem: string, clientPem: string | undefined): void {
+  (client.options as { secureContext?: SecureContext }).secureContext = secureContextOf(caPem, clientPem);
+}
+
+export function secureContextOf(caPem: string, clientPem: string | undefined): SecureContext {
   const id = caPem + (clientPem ?? '');
   let context = contexts.get(id);
   if (!context) {
@@ -145,13 +152,12 @@ function shareTls(client: MongoClient, caPem: string, clientPem: string | undefi
     context = createSecureContext({ ca: caPem, key: clientPem, cert: clientPem });
     contexts.set(id, context);
   }
-  (client.options as { secureContext?: SecureContext }).secureContext = context;
+  return context;
 }
 
-/** Whether anybody listens on this port of the machine; far cheaper than a driver's attempt. */
-export function listens(port: number): Promise<boolean> {
+function accepts(port: number, source: Source): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect({ host: '127.0.0.1', port, timeout: SELECTION });
+    const socket = connect({ host: '127.0.0.1', port, timeout: SELECTION, ...source });
     const end = (answer: boolean): void => {
       socket.destroy();
       resolve(answer);
@@ -160,6 +166,16 @@ export function listens(port: number): Promise<boolean> {
     socket.once('timeout', () => end(false));
     socket.once('error', () => end(false));
   });
+}
+
+/** Whether anybody listens on this port of the machine; far cheaper than a driver's attempt. */
+export async function listens(port: number): Promise<boolean> {
+  const source = sourceFor(port);
+  if (await accepts(port, source)) return true;
+  if (source.localAddress === undefined || !(await accepts(port, {}))) return false;
+  // The server has just begun to listen, or a firewall admits only 127.0.0.1.
+  if (!(await accepts(port, source))) forgoExemption(port);
+  return true;
 }
 
 /** Closes without waiting: sockets of a dead server must not hold anything up. */
@@ -249,6 +265,10 @@ const NEVER_SENT = new Set([
   'MongoNotConnectedError',
   'MongoWaitQueueTimeoutError',
 ]);
+
+/** The failure is the passing of time, and not an answer of the server or the kernel. */
+export const isTimeout = (failure: unknown): boolean =>
+  failure instanceof NoResponse || (failure instanceof Error && /Timeout|ServerSelection/.test(failure.name));
 
 /** No answer came back for something that was sent: it may have happened. */
 export const mayHaveHappened = (failure: unknown): boolean =>

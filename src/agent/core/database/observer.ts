@@ -22,7 +22,7 @@ import {
   STATUS_CAP,
   STATUS_FIRST,
 } from '../limits.ts';
-import { dropClient, endpointOf, listens, openClient, refusal } from './mongo.ts';
+import { dropClient, endpointOf, isTimeout, listens, openClient, refusal } from './mongo.ts';
 import { factsOf, firstObservation, isQuiet, type Observation } from './observation.ts';
 import { AUTHENTICATION_FAILED, type ReaderOptions, StatusReader } from './statusReader.ts';
 
@@ -35,6 +35,8 @@ export interface ObserverOptions extends ReaderOptions {
   readonly lost: () => void;
   /** A signal has stopped the process. */
   readonly suspended?: () => boolean;
+  /** The agent itself has lately not been running in time. */
+  readonly starved?: () => boolean;
   /** Describes another process that listens on the port; null if there is none. */
   readonly stranger: (port: number) => string | null;
 }
@@ -46,6 +48,12 @@ interface Watched {
 }
 
 const SUSPENDED: DatabaseFacts = { kind: 'unreachable', message: 'it was stopped by a signal', stuck: true };
+
+const STARVED: DatabaseFacts = {
+  kind: 'unreachable',
+  message: 'its agent was too slow to observe it',
+  starved: true,
+};
 
 const notListening = (port: number): DatabaseFacts => ({
   kind: 'unreachable',
@@ -190,11 +198,18 @@ export class Observer {
     if (round !== this.#round) return;
     const { message } = refusal(failure);
     this.#reset();
-    this.#show({ kind: 'unreachable', message, stuck: true });
+    this.#show(this.#isOwnDelay(failure) ? STARVED : { kind: 'unreachable', message, stuck: true });
     this.#looked();
     this.#options.lost();
     // `lost` may have found that the process is gone and stopped us.
     if (this.#config) this.#reconnect(this.#round);
+  }
+
+  /** A time-out of a starved agent says nothing about a server that was not known to be stuck. */
+  #isOwnDelay(failure: unknown): boolean {
+    const { starved, suspended } = this.#options;
+    const wasStuck = this.#facts?.kind === 'unreachable' && this.#facts.stuck === true;
+    return isTimeout(failure) && !wasStuck && starved?.() === true && !suspended?.();
   }
 
   /** Backs off, because a quiescing server accepts connections and fails every hello with ShutdownInProgress. */
@@ -289,7 +304,7 @@ export class Observer {
 
   // ── status ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  async #refresh(round: number): Promise<void> {
+  async #refresh(round: number, isRetry = false): Promise<void> {
     if (round !== this.#round) return;
     if (this.#refreshing) {
       this.#refreshAgain = true;
@@ -301,10 +316,10 @@ export class Observer {
     try {
       await this.#read();
     } catch (failure) {
-      // The client was replaced during the read, so the failure says nothing about the server.
-      if (round === this.#round && watched !== this.#watched) {
+      // Neither a replaced client nor one pause of the agent says anything about the server.
+      if (round === this.#round && (watched !== this.#watched || (!isRetry && this.#isOwnDelay(failure)))) {
         this.#refreshing = false;
-        void this.#refresh(round);
+        void this.#refresh(round, true);
       } else this.#lose(round, failure);
       return;
     }

@@ -11,7 +11,7 @@ test('each deviation is reported once, and correct or unreadable settings are no
   const startup = [{ id: 22_184, message: 'rlimits too low' }, hugePages, hugePages];
   expect(productionWarnings('/nonexistent', startup, (path) => files[path] ?? null)).toMatchObject([
     { code: 'KernelSetting', fix: expect.stringContaining('vm.swappiness=1') },
-    { message: 'the limit on open files is 1024' },
+    { message: 'the limit on open files is 1024, so a member can crash with fewer than 460 collections' },
     { code: 'StartupWarning', message: 'huge pages' },
   ]);
 });

@@ -49,14 +49,28 @@ const sysctls = (read: Read): readonly Deviation[] =>
     return { code: 'KernelSetting', message: `${name} is ${value}, which ${effect}`, fix, logId };
   });
 
+/** Below this limit, an ordinary application can crash a member. */
+const DANGEROUS = 10_000;
+/** The files or threads of an empty member. */
+const BASE_USE = 100;
+
+/** A collection and its index are two files, and a connection is a thread. */
+function effectOf(name: string | undefined, limit: number): string {
+  const [each, unit] = name === 'open files' ? [2, 'collections'] : [1, 'connections'];
+  const capacity = `${Number((Math.max(0, limit - BASE_USE) / each).toPrecision(2))} ${unit}`;
+  return limit < DANGEROUS
+    ? `so a member can crash with fewer than ${capacity}`
+    : `below the recommended ${LIMIT}; it allows up to about ${capacity}`;
+}
+
 /** Members inherit the agent's limits. */
 const ulimits = (read: Read): readonly Deviation[] =>
   [...(read('/proc/self/limits') ?? '').matchAll(/^Max (open files|processes) +(\d+)/gm)]
     .filter(([, , value]) => Number(value) < LIMIT)
     .map(([, name, value]) => ({
       code: 'ProcessLimit',
-      message: `the limit on ${name} is ${value}`,
-      fix: `raise the agent's limit to ${LIMIT}, as its systemd unit does, and restart the members`,
+      message: `the limit on ${name} is ${value}, ${effectOf(name, Number(value))}`,
+      fix: `raise the agent's limit to ${LIMIT}, in its systemd unit or with ulimit -${name === 'open files' ? 'n' : 'u'} before it starts, and restart the members`,
       logId: name === 'open files' ? 22_184 : undefined,
     }));
 

@@ -5,7 +5,6 @@ import { osErrorIn } from '../../../model/mongodb/limits.ts';
 import type { CrashFacts } from '../../../protocol/facts.ts';
 import { escapeControls } from '../../../protocol/logEntry.ts';
 import { MESSAGE_LENGTH } from '../limits.ts';
-import type { Exit } from './exits.ts';
 import { isError, type LogLine, logLines, sentence, type Tail } from './serverLog.ts';
 
 /** An error that the server survived for this long did not end it. */
@@ -18,10 +17,10 @@ const timeOf = (line: LogLine | undefined): Millis => Date.parse(line?.t?.$date 
 
 /** `redact` masks the secrets whose values are known. Documents are left out, because every viewer sees the status. */
 export function crashEvidence(
-  exit: Exit,
+  exit: { readonly code: number | null; readonly signal: string | null },
   { log, output }: Tail,
   redact: (text: string) => string = (text) => text,
-): Pick<CrashFacts, 'logLines' | 'osError' | 'limit'> {
+): Pick<CrashFacts, 'logLines'> & ReturnType<typeof osErrorIn> {
   const entries = logLines(log);
   const endedAt = timeOf(entries.at(-1));
   const errors = [...entries.filter((line) => !(endedAt - timeOf(line) > CAUSE_WITHIN)), ...logLines(output)]

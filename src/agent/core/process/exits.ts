@@ -1,5 +1,7 @@
 /** Why a database process ended, in one sentence for people. Pure. */
+import { osErrorIn, reachedText } from '../../../model/mongodb/limits.ts';
 import { MESSAGE_LENGTH } from '../limits.ts';
+import { crashEvidence } from './crash.ts';
 import { isError, type LogLine, logLines, sentence, type Tail } from './serverLog.ts';
 
 export interface Exit {
@@ -57,6 +59,9 @@ export function judgeExit(
   if (exit.outOfMemory) return known('outOfMemory', 'the kernel killed the process because memory ran out');
   // WiredTiger also advises a repair when it cannot write.
   if (namesFullDisk(last)) return known('diskFull', 'the disk is full');
+  const { limit, osError } = crashEvidence(exit, tail);
+  if (limit !== undefined)
+    return { message: `${reachedText(limit)} (${osError?.message})`, rejectsConfig: false, retry: true };
   if (exit.code === 14 && logLines(tail.log).some(({ id }) => id === REPAIR_NEEDED)) {
     const [file] = DATA_FILE.exec(last) ?? [];
     return known('dataDamaged', `the data files are damaged${file === undefined ? '' : ` (${file})`}`);
@@ -111,7 +116,8 @@ function reasonOf({ code }: Exit, tail: Tail): string {
   const last = errors.findLast(namesCause) ?? errors[0];
   // WiredTiger logs a failed write first, and then its panic without the cause.
   const isPanic = last !== undefined && /WT_PANIC/.test(sentence(last));
-  const line = (isPanic && errors.findLast((error) => namesFullDisk(sentence(error)))) || last;
+  const line =
+    (isPanic && errors.findLast((error) => osErrorIn(sentence(error)).osError !== undefined)) || last;
   return (line ? sentence(line) : (plain ?? '')).replace(/\s+/g, ' ').trim();
 }
 

@@ -15,7 +15,9 @@ export interface LogLine {
   readonly attr?: Record<string, unknown>;
 }
 
-export const isError = ({ s }: LogLine): boolean => s === 'E' || s === 'F';
+/** The report of a fatal signal begins with an empty message. */
+export const isError = ({ s, attr }: LogLine): boolean =>
+  (s === 'E' || s === 'F') && attr?.['message'] !== '\n';
 
 /** The entries of the server's last run. */
 export function logLines(text: string): readonly LogLine[] {

@@ -64,6 +64,10 @@ export class Sampler {
     return this.#options.serviceId;
   }
 
+  get activity(): Activity | null {
+    return this.#activity;
+  }
+
   /** Null if the last measurement failed. */
   get latest(): MemberStatistics | null {
     if (this.#activity === null) return null;

@@ -188,6 +188,17 @@ export function lagOf(view: MemberView, all: readonly MemberView[]): number | nu
 export const isStopping = ({ facts }: MemberView): boolean =>
   facts?.process.kind === 'running' && facts.process.stopping === true;
 
+/** New clients cannot use the member. It may still replicate and vote, so `isHealthy` does not depend on this. */
+export const isRefusing = ({ facts }: MemberView): boolean => facts?.refusing !== undefined;
+
+/** The agent was too slow to observe the member. */
+export const isStarved = ({ facts }: MemberView): boolean =>
+  facts?.database?.kind === 'unreachable' && facts.database.starved === true;
+
+/** The agent cannot observe a process that runs, for a reason that does not show it to be down. */
+export const isUnobserved = (view: MemberView): boolean =>
+  view.database === null && (isStarved(view) || isRefusing(view));
+
 /**
  * The one definition of health, for status, planners and maintenance: the member's own report is good, and its peers
  * reach it. The report alone is not enough, because the last report of a partitioned host stays good.

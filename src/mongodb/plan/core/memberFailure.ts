@@ -1,6 +1,7 @@
 /** Why a member's process is down. The diagnosis outlasts start attempts and restarts of Belay. */
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { CrashStatus } from '../../../model/kinds/statusProblem.ts';
+import { isLimitName, type LimitName } from '../../../model/mongodb/limits.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import type { MemberView } from './interpret.ts';
@@ -10,6 +11,7 @@ import type { MemberFailure } from './types.ts';
 export const EXIT_PORT = 48;
 
 const STARTS_BEFORE_BLOCKED = 3;
+const VOLUME_LIMITS: readonly string[] = ['ReadOnlyVolume', 'Inodes'] satisfies LimitName[];
 const LOG_BEFORE_CRASH: Millis = MINUTE;
 
 export const isDiskFull = ({ process, volume }: MemberFacts): boolean =>
@@ -37,11 +39,16 @@ export function reportedFailure({ member, facts }: MemberView): MemberFailure | 
     // A restarted agent counts the failures from zero.
     (member.failure?.persistent === true && member.failure.cause === diagnosis.cause);
   const repeated = member.failure?.message === diagnosis.message ? member.failure : undefined;
-  const crashedAt = repeated?.crashedAt ?? (facts.crash?.at === since ? since : undefined);
+  const crash = facts.crash?.at === since ? facts.crash : undefined;
+  const crashedAt = repeated?.crashedAt ?? crash?.at;
+  // Without a writable volume or a free inode, the server fails with other errors, or cannot be started.
+  const limit =
+    crash?.limit ?? facts.limits?.find(({ name, reached }) => reached && VOLUME_LIMITS.includes(name))?.name;
   return {
     ...diagnosis,
     at: since,
     ...(crashedAt !== undefined && { crashedAt }),
+    ...(isLimitName(limit) && { limit }),
     ...(persistent && { persistent }),
     ...(exitCode === null ? {} : { exitCode }),
     ...(code === undefined ? {} : { code }),

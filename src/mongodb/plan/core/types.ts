@@ -9,6 +9,7 @@ import type { DataAccess } from '../../../model/kinds/mongodbParts.ts';
 import type { Capabilities } from '../../../model/kinds/platforms.ts';
 import type { Timing } from '../../../model/kinds/timing.ts';
 import type { CollationUse } from '../../../model/mongodb/collation.ts';
+import type { LimitName } from '../../../model/mongodb/limits.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../../../protocol/facts.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
@@ -241,6 +242,8 @@ export interface MemberFailure {
   readonly rejectsConfig?: true;
   /** The first of the consecutive crashes with this message, on the host's clock. */
   readonly crashedAt?: Millis;
+  /** The limit that ended the process. */
+  readonly limit?: LimitName;
 }
 
 /** Fixed when the operation starts, so that later spec changes do not redirect it. */

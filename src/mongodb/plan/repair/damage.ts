@@ -5,7 +5,7 @@ import { formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units
 import { isGettingNewData } from '../core/activity/filling.ts';
 import { hasExpired } from '../core/certificates/need.ts';
 import { peerInContact } from '../core/damage.ts';
-import { isOutsideSet, isStopping, type MemberView, primaryOf } from '../core/interpret.ts';
+import { isOutsideSet, isStopping, isUnobserved, type MemberView, primaryOf } from '../core/interpret.ts';
 import { reportedFailure } from '../core/memberFailure.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { isRouter } from '../core/topology.ts';
@@ -39,7 +39,7 @@ function isUnresponsive(input: Members, view: MemberView, now: Millis): boolean 
   if (facts === null || facts.database?.kind === 'reachable' || isStopping(view) || hasExpired(member, now))
     return false;
   const { process, work } = facts;
-  if (work !== undefined) return false;
+  if (work !== undefined || isUnobserved(view)) return false;
   const started =
     process.kind === 'running' ||
     (process.kind === 'starting' &&

@@ -135,5 +135,5 @@ export function urgentProblems(input: StallInput, phase: Phase, health: Health):
     ...blockProblems(input),
   ];
   const hasAdvice = others.some(({ remedies = [] }) => remedies.length > 0);
-  return [...healthProblems(health, input.all, hasAdvice), ...others];
+  return [...healthProblems(health, input, hasAdvice), ...others];
 }

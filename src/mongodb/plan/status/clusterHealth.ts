@@ -9,6 +9,7 @@ import type { Cluster } from '../core/cluster.ts';
 import { lacksVolume } from '../core/damage.ts';
 import { causeOf } from '../core/health/faults.ts';
 import { type Assessment, assessHealth, INACTIVE } from '../core/health/health.ts';
+import { refusalDetail } from '../core/health/limits.ts';
 import { heartbeatsOf } from '../core/health/service.ts';
 import type { Fault, ServingSet } from '../core/health/types.ts';
 import {
@@ -150,6 +151,7 @@ function faultOf(context: Context, view: MemberView): Fault | null {
   if (cause === null || isOutside(context, view)) return null;
   const holder = holderOf(observed, member);
   if (holder !== null) return { member, cause: 'Maintenance', planned: 'stopped', lock: lockStatus(holder) };
+  if (cause === 'RefusingClients') return { member, cause, planned: null, detail: refusalDetail(view) };
   return {
     member,
     ...((!failsPersistently(state, view) && plannedAs(context, view, cause)) || { cause, planned: null }),

@@ -6,8 +6,11 @@ import type { Plan, Step } from '../core/decisions.ts';
 import {
   configRowOf,
   isHealthy,
+  isRefusing,
   isStalePrimary,
+  isStarved,
   isStopping,
+  isUnobserved,
   lagOf,
   type MemberView,
   primaryOf,
@@ -48,7 +51,7 @@ export function memberStatus(
   const row = configRowOf(view, all) ?? shownRow(view, all);
   const failure = failureOf(view);
   const lag = lagOf(view, all);
-  const health: MemberHealth = facts === null ? 'unknown' : isHealthy(view, all) ? 'healthy' : 'unhealthy';
+  const health: MemberHealth = healthOf(view, all);
   const shown = shownState(view, all);
   // The state is pushed and the progress is polled, so the progress can outlast the sync.
   const copied = shown === 'STARTUP2' ? database?.initialSyncPercent : null;
@@ -93,6 +96,11 @@ export function memberStatus(
   };
 }
 
+function healthOf(view: MemberView, all: readonly MemberView[]): MemberHealth {
+  if (view.facts === null || isStarved(view)) return 'unknown';
+  return isHealthy(view, all) && !isRefusing(view) ? 'healthy' : 'unhealthy';
+}
+
 /** The member's replica set state, or the state of its process when that says more. */
 function shownState(view: MemberView, all: readonly MemberView[]): string | null {
   const { member, database, facts } = view;
@@ -100,7 +108,7 @@ function shownState(view: MemberView, all: readonly MemberView[]): string | null
   if (isStalePrimary(view, all)) return 'UNKNOWN';
   if (database?.state != null) return database.state;
   if (isStopping(view)) return 'STOPPING';
-  if (member.unresponsiveSince !== undefined) return 'UNKNOWN';
+  if (member.unresponsiveSince !== undefined || isUnobserved(view)) return 'UNKNOWN';
   if (facts.process.kind !== 'running') return 'DOWN';
   return isRouter(member) ? 'ROUTER' : 'STARTUP';
 }

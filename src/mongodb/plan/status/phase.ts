@@ -42,7 +42,8 @@ function phaseOf(input: Input, health: Health): Phase {
   // A restore is often the repair of a degraded database.
   if (restoring !== null && (restoring !== 'Reconciling' || state.restore?.active?.exclusive))
     return restoring;
-  if (restoring === null && plan.converged && !desired.suspend) return 'Ready';
+  const isRefusing = health.problems.some(({ cause }) => cause === 'RefusingClients');
+  if (restoring === null && plan.converged && !desired.suspend && !isRefusing) return 'Ready';
   // A planned restart counts as progress unless the plan is blocked.
   if (health.state === 'Degraded' || (health.problems.length > 0 && plan.blocks.length > 0))
     return 'Degraded';

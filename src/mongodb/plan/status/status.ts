@@ -11,7 +11,7 @@ import { dataAccessStatus } from '../changes/users/dataAccess.ts';
 import { awaitsClone } from '../core/activity/restore.ts';
 import { brief } from '../core/brief.ts';
 import type { Plan } from '../core/decisions.ts';
-import { isHealthy, type MemberView, primaryOf, views } from '../core/interpret.ts';
+import { isHealthy, isRefusing, type MemberView, primaryOf, views } from '../core/interpret.ts';
 import { membersIn } from '../core/memberIndex.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { problemStatus } from '../core/problemList.ts';
@@ -104,7 +104,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...(version ? { version } : {}),
     ...newerVersionStatus(input),
     ...(fcv === null ? {} : { featureCompatibilityVersion: fcv }),
-    readyMembers: counted(all, state, desired).filter((v) => isHealthy(v, all)).length,
+    readyMembers: counted(all, state, desired).filter((v) => isHealthy(v, all) && !isRefusing(v)).length,
     totalMembers: wantedMembers(desired),
     ...(primary === null ? {} : { primary: primary.member.name }),
     members: all.map((v) => memberStatus(v, all, input)),

@@ -6,6 +6,7 @@ import { shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
 import { isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
+import { limitWarnings } from '../core/health/limits.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem, problemsOf } from '../core/problems.ts';
 import { groupsOf, isReplacement } from '../core/topology.ts';
@@ -31,6 +32,7 @@ interface WarningInput {
 export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state, observed, all } = input;
   return [
+    ...limitWarnings(input),
     ...unappliedFields(desired, state, all),
     ...clusterAuthWarnings(input),
     ...adoptionWarnings(input),

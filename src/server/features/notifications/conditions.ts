@@ -191,8 +191,12 @@ const notWritable: Rule = (database, type, problems) => {
   if (health === undefined) return [type];
   const restoring = isRestoring(database);
   if (isWritable(health) && !restoring) return [];
+  const starved = health.problems.flatMap(({ cause, members }) => (cause === 'AgentStarved' ? members : []));
   const found = problems.flatMap((problem) => {
-    const { replicaSet: cause = 'routers', expected, lock } = problem.details ?? {};
+    const { replicaSet: cause = 'routers', expected, lock, members = [] } = problem.details ?? {};
+    // The processes run, and Degraded reports their overloaded agents.
+    const isStarved = members.length > 0 && members.every((name) => starved.includes(name));
+    if (problem.code === 'NotObserved' && isStarved) return [];
     if (expected && (restoring || lock !== undefined)) return [];
     return { type, cause, after: delayOf(problem), cumulative: !expected, ...healthReport(database) };
   });
@@ -253,6 +257,9 @@ const diskSpaceLow: Rule = (database, type, problems) => {
   );
 };
 
+const resourceLimit: Rule = (database, type, problems) =>
+  problems.length === 0 && hasSilentMember(database) ? [type] : summarized(database, type, problems);
+
 /** Each deleted object is a cause. */
 const dataAtRisk: Rule = (database, type, problems) =>
   summarized(database, type, problems).flatMap((finding) =>
@@ -273,6 +280,7 @@ const RULES: Partial<Record<AlertType, Rule>> = {
   ArchiveBehind: archive,
   ArchiveOplogRunningOut: archive,
   DiskSpaceLow: diskSpaceLow,
+  ResourceLimit: resourceLimit,
   CertificateExpiring: certificate,
   DataAtRisk: dataAtRisk,
 };

@@ -3,7 +3,16 @@
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import type { MemberCause } from '../../../../model/kinds/health.ts';
 import { isSeeding } from '../activity/filling.ts';
-import { isHealthy, isStopping, lagOf, type MemberView, peerReportingDown, stateOf } from '../interpret.ts';
+import {
+  isHealthy,
+  isRefusing,
+  isStarved,
+  isStopping,
+  lagOf,
+  type MemberView,
+  peerReportingDown,
+  stateOf,
+} from '../interpret.ts';
 import { failureOf } from '../memberFailure.ts';
 import { isRouter, memberHost } from '../topology.ts';
 import { heartbeatsOf, knowsPrimary } from './service.ts';
@@ -20,6 +29,7 @@ export function causeOf(
   all: readonly MemberView[],
   now: Millis,
 ): MemberCause | null {
+  if (isRefusing(view)) return 'RefusingClients';
   if (isHealthy(view, all)) return null;
   if (view.facts === null && heartbeatsOf(memberHost(view.member), set).some(({ healthy }) => healthy))
     return 'AgentNotConnected';
@@ -28,6 +38,7 @@ export function causeOf(
   if (failure !== null) return failure.cause;
   if (isSeeding(view.member)) return 'InitialSync';
   if (isStopping(view)) return 'Restarting';
+  if (isStarved(view)) return 'AgentStarved';
   if (view.database === null || stateOf(view) === 'STARTUP') return processCause(view, now);
   if (isRouter(view.member)) return knowsPrimary(set) ? 'ConfigServersUnreachable' : null;
   return replicationCause(view, set, all, now);

@@ -7,12 +7,13 @@ import {
   type HealthProblem,
   type HealthState,
   MEMBER_CAUSES,
+  type OutageCause,
   READS,
   WRITES,
 } from '../../../../model/kinds/health.ts';
 import { checkAvailability, fullyHealthy } from '../availability/check.ts';
-import { isHealthy } from '../interpret.ts';
-import { type Service, serviceOf } from './service.ts';
+import { isHealthy, isRefusing, isStarved, type MemberView } from '../interpret.ts';
+import { type Service, serviceForNewClients, serviceOf } from './service.ts';
 import { faultText, outageText, summaryOf } from './text.ts';
 import type { Fault, HealthInput, ServingSet } from './types.ts';
 
@@ -30,7 +31,9 @@ export const INACTIVE: Assessment = {
 
 export function assessHealth(input: HealthInput): Assessment {
   if (input.sets.length === 0) return INACTIVE;
-  const sets = input.sets.map((set) => ({ set, name: set.name, ...serviceOf(set) }));
+  // The routers keep their connections to the shards.
+  const judge = input.routers === undefined ? serviceForNewClients : serviceOf;
+  const sets = input.sets.map((set) => ({ set, name: set.name, ...judge(set) }));
   const routers = routerService(input);
   const services = [...sets, ...(routers === null ? [] : [routers])];
   const outages = [
@@ -103,13 +106,21 @@ function isPlanned({ restoring }: HealthInput, set: ServingSet, { outage }: Serv
 function routerService({ routers }: HealthInput): Service | null {
   if (routers === undefined) return null;
   const { views } = routers;
-  const healthy = views.filter((view) => isHealthy(view, views)).length;
+  const healthy = views.filter((view) => isHealthy(view, views) && !isRefusing(view)).length;
   if (healthy > 0) return { reads: 'Available', writes: 'Available', tolerant: healthy > 1 };
   // A router that has lost the config servers may go on with its cached routing table.
-  return views.some(({ member, facts, database }) => member.serviceId !== null && (!facts || database))
-    ? { reads: 'Unknown', writes: 'Unknown', outage: 'NotObserved' }
-    : { reads: 'Unavailable', writes: 'Unavailable', outage: 'NoRouter' };
+  const mayServe = (view: MemberView): boolean =>
+    view.member.serviceId !== null && (view.facts === null || view.database !== null || isStarved(view));
+  if (views.some((view) => mayServe(view) && !isRefusing(view)))
+    return { reads: 'Unknown', writes: 'Unknown', outage: 'NotObserved' };
+  const outage = views.some(isRefusing) ? 'ClientsRefused' : 'NoRouter';
+  return { reads: 'Unavailable', writes: 'Unavailable', outage };
 }
+
+const ROUTER_OUTAGES: Partial<Record<OutageCause, string>> = {
+  NoRouter: 'no router is running',
+  ClientsRefused: 'no router accepts new clients',
+};
 
 /** Routers without a fault of their own only lack the config servers, whose outage is reported. */
 function routerOutage(
@@ -125,7 +136,7 @@ function routerOutage(
     faults.every(({ planned }) => planned !== null) &&
     (restoring !== undefined || faults.some(({ planned }) => planned === 'stopped'));
   const lock = expected ? faults.find((fault) => fault.lock !== undefined)?.lock : undefined;
-  const message = service.outage === 'NoRouter' ? 'no router is running' : 'no router is known to work';
+  const message = ROUTER_OUTAGES[service.outage] ?? 'no router is known to work';
   const members = faults.map(({ member }) => member);
   return [{ cause: service.outage, members, expected, ...(lock && { lock }), message }];
 }
@@ -133,14 +144,14 @@ function routerOutage(
 function grouped(faults: readonly Fault[]): readonly HealthProblem[] {
   const groups = new Map<string, [Fault, ...Fault[]]>();
   for (const fault of faults) {
-    const key = `${fault.cause}/${fault.planned !== null}/${fault.lock?.task}`;
+    const key = `${fault.cause}/${fault.planned !== null}/${fault.lock?.task}/${fault.detail}`;
     groups.set(key, [fault, ...(groups.get(key) ?? [])]);
   }
   return [...groups.values()]
     .map((group): HealthProblem => {
-      const [{ cause, planned, lock }] = group;
+      const [{ cause, planned, lock, detail = '' }] = group;
       const members = group.map(({ member }) => member).reverse();
-      const message = faultText(cause, members, lock);
+      const message = faultText(cause, members, lock) + detail;
       return { cause, members, expected: planned !== null, ...(lock && { lock }), message };
     })
     .sort((a, b) => rankOf(a) - rankOf(b));

@@ -2,10 +2,13 @@
 import { type Health, type HealthProblem, isMemberProblem } from '../../../../model/kinds/health.ts';
 import { codeFor, type HealthCode } from '../../../../model/kinds/problemTable.ts';
 import type { CrashStatus } from '../../../../model/kinds/statusProblem.ts';
+import { isLimitName } from '../../../../model/mongodb/limits.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { MemberView } from '../interpret.ts';
 import { crashOf, failureOf, readLog } from '../memberFailure.ts';
 import type { ProblemDraft } from '../problems.ts';
+import type { Desired } from '../types.ts';
+import { limitRemedies } from './limits.ts';
 
 const CRASH_CAUSES: readonly HealthProblem['cause'][] = [
   'OutOfMemory',
@@ -15,25 +18,30 @@ const CRASH_CAUSES: readonly HealthProblem['cause'][] = [
 ];
 const MAX_CRASHES = 3;
 
+interface Managed {
+  readonly desired: Desired;
+  readonly all: readonly MemberView[];
+}
+
 /**
- * Only the most urgent fault gets a remedy, and only while no other problem has better advice. Belay can read the logs of
- * the `managed` members.
+ * Only the most urgent fault gets a remedy, and only while no other problem has better advice. `cluster` is null for a
+ * replica set that Belay only watches.
  */
 export function healthProblems(
   { problems }: Health,
-  managed: readonly MemberView[],
+  cluster: Managed | null,
   hasBetterAdvice: boolean,
 ): readonly ProblemDraft[] {
   const faults = problems.filter(({ expected }) => !expected);
   const mostUrgent = hasBetterAdvice ? undefined : (faults.find(isMemberProblem) ?? faults[0]);
   return problems.map((fault) => {
     const { cause, message, ...details } = fault;
-    const crashes = crashesOf(fault, managed);
+    const crashes = crashesOf(fault, cluster?.all ?? []);
     return {
       code: codeFor('Health', cause) as HealthCode,
       subject: details.replicaSet ?? details.members.join(', '),
       message,
-      remedies: fault === mostUrgent && cause !== 'RestoreFailed' ? [firstRemedy(fault, managed)] : [],
+      remedies: fault === mostUrgent && cause !== 'RestoreFailed' ? remediesOf(fault, cluster) : [],
       details: { ...details, ...(crashes.length > 0 && { crashes }) },
     };
   });
@@ -50,13 +58,19 @@ function crashesOf(
     .slice(0, MAX_CRASHES);
 }
 
-function firstRemedy({ cause, members: [member] }: HealthProblem, managed: readonly MemberView[]): Remedy {
+function remediesOf({ cause, members: [member] }: HealthProblem, cluster: Managed | null): readonly Remedy[] {
   if (cause === 'WriteConcernUnsatisfiable')
-    return manual('release any fsyncLock, or set a default write concern that the members can satisfy');
-  if (member === undefined) return manual('if it lasts, check that the members can connect to each other');
-  const view = managed.find((each) => each.member.name === member);
-  if (view === undefined) return manual(`check ${member} on its host; Belay does not manage it`);
-  const crashedAt =
-    failureOf(view)?.crashedAt ?? (CRASH_CAUSES.includes(cause) ? view.facts?.crash?.at : undefined);
-  return readLog(member, `read the log of ${member} for the cause`, crashedAt);
+    return [manual('release any fsyncLock, or set a default write concern that the members can satisfy')];
+  if (member === undefined) return [manual('if it lasts, check that the members can connect to each other')];
+  const view = cluster?.all.find((each) => each.member.name === member);
+  if (cluster === null || view === undefined)
+    return [manual(`check ${member} on its host; Belay does not manage it`)];
+  if (cause === 'AgentStarved')
+    return [manual(`reduce the load on the host of ${member}, or give its agent more CPU time and memory`)];
+  const crash = CRASH_CAUSES.includes(cause) ? view.facts?.crash : undefined;
+  const limit = view.facts?.refusing?.limit ?? crash?.limit;
+  return [
+    ...(isLimitName(limit) ? limitRemedies(cluster.desired, view, limit) : []),
+    readLog(member, `read the log of ${member} for the cause`, failureOf(view)?.crashedAt ?? crash?.at),
+  ];
 }

@@ -5,7 +5,9 @@ import { checkAvailability, isVoter, majority, type SetMember } from '../availab
 import {
   hasEnded,
   isCutOff,
+  isRefusing,
   isStopping,
+  isUnobserved,
   latestConfigOf,
   type MemberView,
   primaryOf,
@@ -77,7 +79,11 @@ function rowOf(
   witness: MemberView | null,
 ): Row {
   const view = views.find((each) => memberHost(each.member) === entry.host);
-  const row = { ...member, hidden: entry.hidden === true, silent: (view?.facts ?? null) === null };
+  const row = {
+    ...member,
+    hidden: entry.hidden === true,
+    silent: view === undefined || view.facts === null || isUnobserved(view),
+  };
   if (view !== undefined && (isDown(view) || isStopping(view) || isCutOff(view, views)))
     return { ...row, state: null };
   const heartbeats = heartbeatsOf(entry.host, witness === null ? views : [witness]);
@@ -105,11 +111,32 @@ export function serviceOf(set: ServingSet): Service {
   return witness === null ? withoutPrimary(rows) : withPrimary(set, rows);
 }
 
+/** A primary that refuses new clients is an outage, although its connected clients may still write. */
+export function serviceForNewClients(set: ServingSet): Service {
+  const { views } = set;
+  const isPrimary = (view: MemberView): boolean =>
+    view.database === null
+      ? views.length === 1 ||
+        heartbeatsOf(memberHost(view.member), views).some(
+          ({ state, healthy }) => healthy && state === 'PRIMARY',
+        )
+      : view === primaryOf(views);
+  const primary = views.find((view) => isRefusing(view) && isPrimary(view));
+  if (primary === undefined) return serviceOf(set);
+  const readable = views.some((view) => stateOf(view) === 'SECONDARY' && !isRefusing(view));
+  return {
+    reads: readable ? 'Available' : 'Unavailable',
+    writes: 'Unavailable',
+    outage: 'ClientsRefused',
+    missing: [primary.member.name],
+  };
+}
+
 function withoutReports({ views, shared }: ServingSet): Service {
   const mayRun = ({ member, facts, database }: MemberView): boolean =>
     member.serviceId !== null &&
     (facts === null || (database === null && facts.process.kind === 'running' && !isStuck(facts)));
-  return shared || views.some(mayRun)
+  return shared || views.some(mayRun) || views.some(isUnobserved)
     ? { reads: 'Unknown', writes: 'Unknown', outage: 'NotObserved' }
     : { reads: 'Unavailable', writes: 'Unavailable', outage: 'MajorityLost' };
 }

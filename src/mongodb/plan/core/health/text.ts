@@ -21,6 +21,7 @@ const PREDICATES: Readonly<Record<MemberCause, readonly [string, string?]>> = {
   DataDamaged: ['has damaged data files', 'have damaged data files'],
   DiskFull: ['has a full disk', 'have full disks'],
   ProcessExited: ['stopped unexpectedly'],
+  RefusingClients: ['refuses new clients', 'refuse new clients'],
   HostUnreachable: ['is unreachable', 'are unreachable'],
   Unresponsive: ['does not respond', 'do not respond'],
   Partitioned: ['has lost contact with other members', 'have lost contact with other members'],
@@ -28,6 +29,7 @@ const PREDICATES: Readonly<Record<MemberCause, readonly [string, string?]>> = {
   NotReplicating: ['is not replicating', 'are not replicating'],
   Lagging: ['has not caught up with the primary', 'have not caught up with the primary'],
   AgentNotConnected: ['has no connected agent', 'have no connected agents'],
+  AgentStarved: ['has an overloaded agent', 'have overloaded agents'],
   InitialSync: ['is in initial sync', 'are in initial sync'],
   Starting: ['is starting', 'are starting'],
   Restarting: ['is restarting', 'are restarting'],
@@ -44,6 +46,7 @@ export function faultText(cause: MemberCause, members: readonly string[], lock?:
 export function outageText(cause: OutageCause, { name, model, electing }: ServingSet): string {
   if (cause === 'MajorityLost') return `${name} has no majority`;
   if (cause === 'NotObserved') return `no member of ${name} reports its state`;
+  if (cause === 'ClientsRefused') return `the primary of ${name} refuses new clients`;
   if (cause === 'NoPrimary') return `${name} ${electing ? 'is electing a primary' : 'has no primary'}`;
   const locked = model.members.filter(({ fsyncLocked }) => fsyncLocked).map((member) => member.name);
   if (locked.length > 0) return `fsyncLock blocks writes on ${formatList(locked)}`;
@@ -69,6 +72,7 @@ function effectOf({ reads, writes }: Health, services: readonly NamedService[], 
     case 'Stalled':
       return `writes are not acknowledged${where}`;
     case 'Unavailable': {
+      if (worst.every(({ outage }) => outage === 'ClientsRefused')) return 'new clients cannot write';
       const what = reads === 'Available' ? 'writes and primary reads' : 'reads and writes';
       return `${what} ${worst.every(({ inferred }) => inferred) ? 'appear to be' : 'are'} stopped${where}`;
     }

@@ -13,6 +13,8 @@ export interface Fault {
    */
   readonly planned: 'stopped' | 'settling' | null;
   readonly lock?: LockStatus;
+  /** Continues the sentence about the cause. */
+  readonly detail?: string;
 }
 
 /** A replica set that serves applications. */

@@ -88,7 +88,7 @@ export function watchedStatus(input: WatchInput): WatchStatus {
     ...header(input, phase, message, null),
     health: assessed.health,
     ...listed(input, [
-      ...healthProblems(assessed.health, [], false),
+      ...healthProblems(assessed.health, null, false),
       ...problemsOf('WatchedSpecDiffers', differences),
     ]),
     ...(version !== undefined && others.length === 0 && { version }),
@@ -157,7 +157,7 @@ function unobserved(input: WatchInput): WatchStatus {
     ...header(input, members.length === 0 ? 'Failed' : 'Degraded', message, 'WatchFailed'),
     health,
     blocks: [{ reason: 'WatchFailed', members: [], message }],
-    ...listed(input, [...healthProblems(health, [], true), block]),
+    ...listed(input, [...healthProblems(health, null, true), block]),
     readyMembers: 0,
     totalMembers: members.length || input.expected.members,
     members,

@@ -2,7 +2,7 @@ import { formatDuration, formatList, HOUR, type Millis } from '../../../../base/
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
-import { type MemberView, majority, primaryOf, stateOf } from '../../core/interpret.ts';
+import { isUnobserved, type MemberView, majority, primaryOf, stateOf } from '../../core/interpret.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import {
   about,
@@ -56,7 +56,7 @@ const byNewestWrite = (a: MemberView, b: MemberView): number =>
 function isLost(row: ConfigMember, members: readonly MemberView[], up: readonly MemberView[]): boolean {
   const own = members.find((v) => memberHost(v.member) === row.host);
   if (own !== undefined && up.includes(own)) return false;
-  const reportedDown = own !== undefined && own.facts !== null && own.database === null;
+  const reportedDown = own !== undefined && own.facts !== null && own.database === null && !isUnobserved(own);
   return (
     reportedDown || up.every((v) => v.database?.peers.some((p) => p.host === row.host && !p.healthy) === true)
   );

@@ -8,6 +8,7 @@ import { startHold } from '../../core/collation.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import { failedOnOldData } from '../../core/damage.ts';
 import type { Block, BlockReason, Decision, Reason, Step } from '../../core/decisions.ts';
+import { limitRemedies } from '../../core/health/limits.ts';
 import {
   hasUnacknowledgedConfig,
   initiated,
@@ -337,6 +338,14 @@ function awaitProcess(
   }
   if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
     if (facts.work) return wait('ProcessStarting', soon(input), `${name} ${workText(facts.work)}`, name);
+    if (facts.refusing) return wait('ProcessStarting', soon(input), `${name} refuses its agent too`, name);
+    if (database?.kind === 'unreachable' && database.starved)
+      return wait(
+        'AgentNotConnected',
+        soon(input),
+        `the state of ${name} is unknown: ${database.message}`,
+        name,
+      );
     const why = database?.kind === 'unreachable' ? `: ${database.message}` : '';
     const what =
       member.unresponsiveSince === undefined
@@ -373,11 +382,8 @@ const rejected = (name: string, error: string): Block =>
   );
 
 /** Null while another start may help. `planDamageReports` reports unresponsive processes. */
-function failureBlock(
-  input: PlannerInput,
-  { member, facts }: MemberView,
-  failure: MemberFailure,
-): Decision | null {
+function failureBlock(input: PlannerInput, view: MemberView, failure: MemberFailure): Decision | null {
+  const { member, facts } = view;
   const { name } = member;
   const where = onHost(input, member);
   const { cause, message, code } = failure;
@@ -408,6 +414,12 @@ function failureBlock(
       blocked(by, 'person', `${name} stopped: ${message}`, ...advice),
     );
   const readCrash = (description: string): Remedy => readLog(name, description, failure.crashedAt);
+  if (failure.limit !== undefined)
+    return stopped(
+      cause === 'DiskFull' ? cause : 'ProcessFailing',
+      ...limitRemedies(input.desired, view, failure.limit),
+      readCrash(`read the log of ${name}`),
+    );
   switch (cause) {
     case 'DiskFull':
       return stopped('DiskFull', freeDisk(input, name));

@@ -140,6 +140,9 @@ export function planDrill(input: DrillInput): DrillAction {
   );
   if (full !== undefined)
     return fail(input, `host ${full.name} has less than ${formatBytes(DISK_RESERVE)} of disk space left`);
+  // Another attempt would reach the same limit.
+  const limit = scratch.status.problems?.find(({ code }) => code === 'LimitReached');
+  if (limit !== undefined) return fail(input, `${limit.message}; ${limit.remedies[0]?.description}`);
   return status.stage === 'Restoring' ? awaitRestore(input, scratch) : check(input, scratch);
 }
 

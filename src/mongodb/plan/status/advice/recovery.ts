@@ -51,9 +51,9 @@ function copyOf({ state, now }: PlannerInput, view: MemberView): Copy {
 }
 
 /** An exit that nothing else explains may be due to the data. */
-const blamesData = ({ cause, code, exitCode, rejectsConfig }: MemberFailure): boolean =>
+const blamesData = ({ cause, code, exitCode, rejectsConfig, limit }: MemberFailure): boolean =>
   cause === 'DataDamaged' ||
-  (cause === 'ProcessExited' && code === undefined && exitCode !== EXIT_PORT && !rejectsConfig);
+  (cause === 'ProcessExited' && code === undefined && exitCode !== EXIT_PORT && !rejectsConfig && !limit);
 
 /** A member is rebuilt from its peers if they have a primary. Otherwise its replica set must recover first. */
 export function memberRecovery(input: PlannerInput, name: string): readonly Remedy[] {
