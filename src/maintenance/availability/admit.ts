@@ -5,6 +5,7 @@
 
 import type { LockRequest } from '../../base/lock.ts';
 import type { Millis } from '../../base/units.ts';
+import { translateReleased } from '../../model/released/texts.ts';
 import type { LockManager } from './lockManager.ts';
 import type { LockResult } from './requests.ts';
 import { resolve } from './resolve.ts';
@@ -73,11 +74,8 @@ export function admitMember(
 }
 
 /** The database and purpose of Belay's own request; null for a user's task. */
-export function holdOf(entry: Entry): { readonly holder: string; readonly why: string } | null {
-  if (!isInternal(entry)) return null;
-  const [holder = '', ...why] = entry.description.split(': ');
-  return { holder, why: why.join(': ') };
-}
+export const holdOf = (entry: Entry): Entry['hold'] | null =>
+  isInternal(entry) ? translateReleased('lock', entry).hold : null;
 
 /** The entry has the request's priority, mode and member. */
 export const isSameRequest = (entry: Entry, request: LockRequest): boolean =>
@@ -94,6 +92,7 @@ const requestOf = (
   uid,
   owner: ENGINE_OWNER,
   description: `${request.holder}: ${request.why}`,
+  hold: { holder: request.holder, why: request.why },
   mode: request.mode,
   priority: request.priority,
   ...(request.stallsWrites && { stallsWrites: true }),

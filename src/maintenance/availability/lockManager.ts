@@ -215,6 +215,7 @@ export class LockManager {
       evict: input.evict ?? false,
       ...(input.stepDown === true ? { stepDown: true } : {}),
       ...(input.stallsWrites && { stallsWrites: true }),
+      ...(input.hold && { hold: input.hold }),
       ...(input.compat === true ? { compat: true } : {}),
       createdAt: now,
       refreshedAt: now,

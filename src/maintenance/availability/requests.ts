@@ -18,6 +18,7 @@ export interface RequestInput {
   readonly evict?: boolean;
   readonly stepDown?: boolean;
   readonly stallsWrites?: true;
+  readonly hold?: Entry['hold'];
   readonly compat?: boolean;
   readonly actions: readonly { readonly action: Action; readonly at: readonly [number, number] }[];
   /** Queue the actions that cannot be granted now. */

@@ -1,4 +1,6 @@
 /** Actions, locks, refusals and the persisted state of the maintenance service. */
+
+import type { LockRequest } from '../../base/lock.ts';
 import type { Millis } from '../../base/units.ts';
 import type { ReasonCode } from './reasons.ts';
 
@@ -155,6 +157,8 @@ export interface Entry {
   readonly stepDown?: boolean;
   /** As in `LockRequest`. A user's task never has it. */
   readonly stallsWrites?: true;
+  /** The database and purpose of Belay's own request. */
+  readonly hold?: Pick<LockRequest, 'holder' | 'why'>;
   /** Match YDB CMS behaviour for this entry. */
   readonly compat?: boolean;
   readonly createdAt: Millis;

@@ -128,14 +128,15 @@ export const urgentRemedies = <T extends { readonly source?: string | undefined 
 ): readonly T[] => remedies.filter(({ source }) => source === undefined);
 
 /**
- * The remedies, safest first. Those for warnings wait until nothing is urgent. A fault that has none yet gets a pointer
- * to the logs of its members.
+ * The remedies, safest first. Those for warnings wait until nothing is urgent, unless the database is paused, which
+ * can last. A fault that has none yet gets a pointer to the logs of its members.
  */
 export function nextSteps(database: Database): readonly NextStep[] {
   const { metadata, status = {} } = database;
   const { health, members = [] } = status;
   const label = labelOf(database);
-  if (!needsAttention(label)) return status.remedies ?? [];
+  const isPaused = blocksOf(status).some(({ reason }) => reason === 'Paused');
+  if (!needsAttention(label) || (isPaused && status.remedies)) return status.remedies ?? [];
   const remedies = urgentRemedies(status.remedies);
   if (remedies.length > 0 || !isUnhealthy(label)) return remedies;
   const affected = new Set(health?.problems.flatMap((one) => (one.expected ? [] : one.members)));

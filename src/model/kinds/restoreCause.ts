@@ -21,6 +21,7 @@ export const restoreCauseSchema = z
       .optional()
       .describe('Time of the last entry before the damage, or of the entry that could not be replayed.'),
     to: timestampText().optional().describe('Time of the last entry in the damaged file.'),
+    message: z.string().optional().describe('What failed, without its consequences and the advice.'),
   })
   .describe('Why the restore failed.');
 

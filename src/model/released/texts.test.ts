@@ -46,7 +46,7 @@ test.each<[string, RestoreCause]>([
   expect(translateReleased('Restore', { state: 'Failed', message })).toEqual({
     state: 'Failed',
     message,
-    cause,
+    cause: { ...cause, message: message.split('; ')[0] },
   });
 });
 

@@ -55,8 +55,16 @@ function restoreCauseOf(message: string): RestoreCause {
   return MISMATCH.test(text) ? { code: 'ReplayFailed' } : causeOfOutput(text);
 }
 
-const withCause = (failure: Loose): Loose =>
-  failure['cause'] ? failure : { ...failure, cause: restoreCauseOf(textAt(failure, 'message') ?? '') };
+/** A message began with what failed, and continued with its consequences. */
+function withCause(failure: Loose): Loose {
+  const text = textAt(failure, 'message') ?? '';
+  return { ...failure, cause: failure['cause'] ?? { ...restoreCauseOf(text), message: text.split('; ')[0] } };
+}
+
+function withHold(lock: Loose): Loose {
+  const [holder, ...why] = (textAt(lock, 'description') ?? '').split(': ');
+  return { hold: { holder, why: why.join(': ') }, ...lock };
+}
 
 const withEffect = (step: unknown): unknown =>
   textAt(step, 'impact') === 'nothing goes down' ? { effect: 'None', ...mapAt(step) } : step;
@@ -79,6 +87,8 @@ const TRANSLATIONS = {
   oplogBreak: addingEndCodes('reason', 'code'),
   /** A failed job or check of a restore. */
   failure: withCause,
+  /** Belay's own request for a maintenance lock. */
+  lock: withHold,
   /** A control plane's answer to `belay plan`. */
   plan: (plan) => ({ ...plan, steps: listAt(plan, 'steps').map(withEffect) }),
 } satisfies Record<string, (data: Loose) => unknown>;

@@ -333,7 +333,7 @@ const derive = (key: Secret<string>, purpose: string): Secret<string> =>
   new Secret(createHmac('sha512', key.reveal()).update(purpose).digest('hex'));
 
 /** The subject alternative names of a member's certificate. */
-export function certificateNames(desired: Desired, member: MemberState): readonly string[] {
+function certificateNames(desired: Desired, member: MemberState): readonly string[] {
   const hostname = serviceHostname(desired, member.name);
   const all = [
     hostname,

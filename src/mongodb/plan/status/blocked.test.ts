@@ -8,6 +8,7 @@ import {
 import { MINUTE, SECOND } from '../../../base/units.ts';
 import { nextSteps } from '../../../model/display/summary.ts';
 import { type MongoDBStatus, mongodbStatusSchema } from '../../../model/kinds/mongodbStatus.ts';
+import { PROBLEMS, type ProblemCode } from '../../../model/kinds/problemTable.ts';
 import { advance } from '../updateState.ts';
 
 const exit = (fields: object) => ({ process: { ...EXITED.process, failures: 3, ...fields } });
@@ -129,4 +130,32 @@ test('the command for a warning is a remedy, which waits while another is urgent
   const damaged = withWarning({ 2: DAMAGED });
   expect(actions(damaged).at(-1)).toBe('DeleteHost');
   expect(steps(damaged)).toEqual(['ReadLogs', 'ResyncMember', 'ReplaceMember']);
+});
+
+test('a pause hides neither the remedies of warnings nor that of a fault', () => {
+  const input = situation({ 2: starting(0) });
+  const retired = [{ ...input.state.members[0]!, name: 'orders-9', host: 'db9', stage: 'removing' as const }];
+  const paused = {
+    ...input,
+    desired: { ...input.desired, paused: true },
+    state: { ...input.state, retired },
+  };
+  const status = statusOf(paused, 10 * MINUTE);
+  const steps = nextSteps({ metadata: { namespace: 'default', name: 'orders', generation: 1 }, status });
+  expect(steps.map(({ action }) => action)).toEqual(['ReadLogs', 'EditSpec', 'DeleteHost']);
+});
+
+test('a block hides neither a failing step nor a stalled wait of another member', () => {
+  const input = situation({ 4: SILENT, 5: DAMAGED }, 7);
+  const failing = (member: string) =>
+    ({ action: 'resizeOplog', member, failures: 10, code: 'Failed', message: 'no', nextTryAt: 0 }) as const;
+  const advanced = advance(input.state, input.desired, input.observed, 0);
+  const state = { ...advanced, retries: [failing('orders-3'), failing('orders-5')] };
+  const { problems = [] } = statusOf({ ...input, state }, 6 * MINUTE, statusOf({ ...input, state }));
+  const blocks = problems.filter(({ code }) => PROBLEMS[code as ProblemCode].source === 'Blocked');
+  expect(blocks.map(({ code, subject }) => [code, subject])).toEqual([
+    ['ProcessFailing', 'orders-5'],
+    ['KeepsFailing', 'orders-3'],
+    ['Stalled', 'orders-4'],
+  ]);
 });

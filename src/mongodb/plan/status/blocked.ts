@@ -6,6 +6,7 @@ import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { PROBLEMS } from '../../../model/kinds/problemTable.ts';
 import { manual } from '../../../model/remedies/remedy.ts';
 import type { Phase } from '../../../model/schema/meta.ts';
+import type { Subject } from '../core/decisions.ts';
 import { healthProblems } from '../core/health/problems.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
@@ -42,16 +43,23 @@ function failingSteps(input: StallInput): readonly Blockage[] {
     }));
 }
 
+const haveSameSubject = (a: Subject, b: Subject): boolean =>
+  a.members && b.members
+    ? a.members.some((name) => b.members?.includes(name))
+    : a.members === b.members && a.replicaSet === b.replicaSet;
+
+/** The planners' blocks, then failing steps, then stalled waits. A later one is left out if an earlier one explains its subject. */
 function blockages(input: StallInput): readonly Blockage[] {
   const { blocks } = input.plan;
-  if (blocks.length > 0) return blocks;
-  const failing = failingSteps(input);
-  if (failing.length > 0) return grouped(failing);
-  return grouped(
-    stalledWaits(input).map(
-      ({ advice, ...stall }): Blockage => ({ ...stall, by: 'Stalled', remedies: remediesFor(input, advice) }),
-    ),
+  // Nothing is retried or awaited during a pause.
+  if (blocks.some(({ by }) => by === 'Paused')) return blocks;
+  const stalls = stalledWaits(input).map(
+    ({ advice, ...stall }): Blockage => ({ ...stall, by: 'Stalled', remedies: remediesFor(input, advice) }),
   );
+  const unexplained = (later: readonly Blockage[], known: readonly Blockage[]): readonly Blockage[] =>
+    grouped(later.filter((one) => !known.some((other) => haveSameSubject(one, other))));
+  const known = [...blocks, ...unexplained(failingSteps(input), blocks)];
+  return [...known, ...unexplained(stalls, known)];
 }
 
 function blockProblems(input: StallInput): readonly ProblemDraft[] {
@@ -134,7 +142,7 @@ export function urgentProblems(input: StallInput, phase: Phase, health: Health):
     ...(isSettled ? [] : [...silentAgents(input), ...fullDisks(input)]),
     ...blockProblems(input),
   ];
-  const hasAdvice = others.some(({ remedies = [] }) => remedies.length > 0);
+  const hasAdvice = others.some(({ code, remedies = [] }) => code !== 'Paused' && remedies.length > 0);
   const members = input.state.members.map(({ name }) => name);
   return [...healthProblems(health, members, hasAdvice), ...others];
 }

@@ -204,12 +204,12 @@ export const stalledWaits = (
 
 function timedWaits(input: StallInput): readonly TimedWait[] {
   const { plan, observed } = input;
-  if (plan.blocks.length > 0) return [];
+  const blocked = plan.blocks.flatMap(({ members = [] }) => members);
   return (plan.converged ? idleOperation(input) : plan.waits).flatMap((wait) => {
     const policy = POLICIES[wait.on];
     if (typeof policy === 'string' || holderOf(observed, wait.member ?? '') !== null) return [];
-    if (awaitsWork(input, wait, policy)) return [];
-    if (policy.indirect && isExplained(input, wait)) return [];
+    if (blocked.includes(wait.member ?? '') || awaitsWork(input, wait, policy)) return [];
+    if (policy.indirect && (plan.blocks.length > 0 || isExplained(input, wait))) return [];
     const limit = wait.on === 'IndexBuildRunning' ? timingOf(input.desired).indexBuildTimeout : policy.limit;
     return [{ ...wait, ...policy, limit, since: sinceOf(input, wait) }];
   });

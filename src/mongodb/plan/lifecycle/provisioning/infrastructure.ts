@@ -286,7 +286,7 @@ const wantsRuntime = (input: PlannerInput): boolean =>
 const free = (input: PlannerInput, stage: MemberState['stage']): readonly MemberState[] =>
   input.state.members.filter((m) => m.stage === stage && !m.lost && pendingOf(input.state, m.name) === null);
 
-export const names = (members: readonly { readonly name: string }[]): string =>
+const names = (members: readonly { readonly name: string }[]): string =>
   members.map((m) => m.name).join(', ');
 
 /** What will be done about a member that no agent reports, as a suffix for its wait. */

@@ -73,7 +73,7 @@ export function awaitResources(input: PlannerInput): Decision | null {
 }
 
 /** The runtime was deleted outside Belay, or an interrupted deletion has removed its member. */
-export function isRuntimeLost(
+function isRuntimeLost(
   { serviceId, deployedVersion, stage }: MemberState,
   services: readonly ServiceFacts[],
 ): boolean {

@@ -48,7 +48,7 @@ function grow(input: PlannerInput, members: readonly MemberState[]): readonly (D
 }
 
 /** The target size; null unless the volume is known to be smaller. */
-export function sizeFor({ desired }: Pick<PlannerInput, 'desired'>, member: MemberState): number | null {
+function sizeFor({ desired }: Pick<PlannerInput, 'desired'>, member: MemberState): number | null {
   if (member.volumeId === null || member.stage === 'removing') return null;
   const wanted = componentOf(desired, member)?.volumeBytes ?? null;
   const has = member.volumeBytes ?? null;

@@ -7,8 +7,7 @@ import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import type { PlannerInput } from '../../core/planner.ts';
-import { withViews } from '../../core/planner.ts';
+import { type PlannerInput, withViews } from '../../core/planner.ts';
 import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { backupLeader } from '../backup/agents.ts';
@@ -259,7 +258,7 @@ function fail(
       remainingStages(restore).filter(followsOutcome),
     );
   // A rollback reads another backup, so its own failure says nothing about the requested one.
-  const firstCause = failure === undefined ? cause : failure.cause;
+  const firstCause = failure === undefined ? cause && { ...cause, message: problem } : failure.cause;
   const own: RestoreOutcome = {
     state: unknown ? 'Unknown' : 'Failed',
     message: unknown ? `lost track of ${STAGES[stage].job}: ${message}` : problem,

@@ -95,7 +95,8 @@ export function rejectRequests(input: PlannerInput): State {
     const failure = rejection(input, request);
     if (failure === null) return state;
     const message = `${failure.message}; no data was changed`;
-    const outcome = { ...failure, state: 'Failed', message, at: input.now } as const;
+    const cause = failure.cause && { cause: { ...failure.cause, message: failure.message } };
+    const outcome = { ...cause, state: 'Failed', message, at: input.now } as const;
     const held =
       awaitsClone(state) && state.restore?.hold === undefined ? withHold(state, request, outcome) : state;
     return withEnded(held, { uid: request.uid, ...outcome });

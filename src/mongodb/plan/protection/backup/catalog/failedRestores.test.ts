@@ -31,7 +31,7 @@ const result = (at: number, cause: RestoreCause | null, time = 0, spec = {}): Re
   time,
   restoreTo: SNAPSHOT.restoreTo,
   status: {
-    ...(cause ? { state: 'Failed', cause } : { state: 'Succeeded' }),
+    ...(cause ? { state: 'Failed', cause: { ...cause, message: DUPLICATE } } : { state: 'Succeeded' }),
     message: `${DUPLICATE}; rolled back`,
     finishedAt: timeText(at),
   },

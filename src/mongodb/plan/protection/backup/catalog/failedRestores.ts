@@ -107,7 +107,7 @@ function afterFailure(mark: RestoreMark, backup: MarkedBackup, restore: RelatedR
   if (cause.code === 'OplogMissing') return mark;
   if (cause.code === 'RepositoryDamaged') return { ...mark, damageFoundAt: mark.at };
   if (!isFullTest(spec)) return null;
-  const message = `restore ${name} failed: ${status.message?.split('; ')[0]}`;
+  const message = `restore ${name} failed: ${cause.message ?? status.message}`;
   if (blamesBackup(cause, time, restoreTo)) return withFailure(mark, message, time);
   return until === null ? null : withLimit(mark, { until, message });
 }
