@@ -25,7 +25,7 @@ import {
 } from '../src/model/index.ts';
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/schema/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/schema/shapes.ts';
-import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
+import { UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
 import { databaseKeyOf } from '../src/mongodb/effects/protection/backup/catalog/objects.ts';
 import {
   folderOf,
@@ -334,7 +334,7 @@ const SUBJECTS: readonly Subject[] = [
       roles: [{ name: 'read', db: 'shop' }],
     },
     effect: async (user: StoredObject<'MongoDBUser'>) => [
-      clusterKeyOf(user),
+      databaseKeyOf(user),
       await new UserSecrets(api.control.secrets).desired(user, true),
     ],
   },

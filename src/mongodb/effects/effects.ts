@@ -16,11 +16,8 @@ import type { Effect } from './core/effect.ts';
 import { EFFECT_LIMIT, within } from './core/within.ts';
 import type { EffectDeps, EffectTable, StepEffect, Work } from './core/work.ts';
 import { ADOPTION_EFFECTS } from './external/adoption/steps.ts';
-import { BOOTSTRAP_EFFECTS } from './lifecycle/bootstrap/steps.ts';
-import { MEMBERSHIP_EFFECTS } from './lifecycle/membership/steps.ts';
-import { PROVISIONING_EFFECTS } from './lifecycle/provisioning/steps.ts';
 import { REMOVAL_EFFECTS } from './lifecycle/removal/steps.ts';
-import { SHARDING_EFFECTS } from './lifecycle/sharding/steps.ts';
+import { LIFECYCLE_EFFECTS } from './lifecycle/steps.ts';
 import type { Observation } from './observe.ts';
 import { BACKUP_EFFECTS } from './protection/backup/steps.ts';
 import { COLLECTION_RESTORE_EFFECTS } from './protection/collectionRestore/steps.ts';
@@ -30,16 +27,13 @@ import { REPAIR_EFFECTS } from './repair/steps.ts';
 import { SEEDING_EFFECTS } from './seeding/steps.ts';
 
 const EFFECTS: EffectTable<Step> = {
-  ...PROVISIONING_EFFECTS,
-  ...BOOTSTRAP_EFFECTS,
+  ...LIFECYCLE_EFFECTS,
   ...ADOPTION_EFFECTS,
   ...BACKUP_EFFECTS,
-  ...MEMBERSHIP_EFFECTS,
   ...ROLLOUT_EFFECTS,
   ...USER_EFFECTS,
   ...TLS_EFFECTS,
   ...EXPOSURE_EFFECTS,
-  ...SHARDING_EFFECTS,
   ...BALANCER_EFFECTS,
   ...SHARD_REMOVAL_EFFECTS,
   ...RESTORE_EFFECTS,

@@ -7,11 +7,9 @@ import type { AgentChange, Agents } from '../../channel/agents.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { Executor } from '../../engine/executor.ts';
 import type { Gate } from '../../engine/gate.ts';
-import type { ObjectChanged } from '../../engine/informer.ts';
-import { isChangeOf, needsReconcile } from '../../engine/informer.ts';
+import { isChangeOf, needsReconcile, type ObjectChanged } from '../../engine/informer.ts';
 import type { Subject } from '../../engine/provider.ts';
-import type { Store, StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
 import type { TaskView } from '../../maintenance/service/ports.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import type { Platforms } from '../../platforms/platform.ts';
@@ -21,14 +19,14 @@ import type { Desired, State } from '../plan/core/types.ts';
 import { knownStatus } from '../plan/status/status.ts';
 import { SuppliedCertificates } from './changes/tls/supplied.ts';
 import { orphanedUsers } from './changes/users/orphans.ts';
-import { clusterKeyOf, credentialSecret, UserIndex, UserSecrets } from './changes/users/userObjects.ts';
+import { credentialSecret, UserIndex, UserSecrets } from './changes/users/userObjects.ts';
 import { Credentials } from './core/credentials.ts';
 import type { DatabaseCas } from './core/databaseCas.ts';
-import { OperationIndex, operationTarget } from './core/operationObjects.ts';
+import { OperationIndex } from './core/operationObjects.ts';
 import { ReconnectGrace } from './core/reconnectGrace.ts';
 import { watchSealed } from './core/sealedWatch.ts';
 import { type MongoDBProvider, mongodbProvider } from './mongodb.ts';
-import { BackupIndex } from './protection/backup/catalog/objects.ts';
+import { BackupIndex, databaseKeyOf } from './protection/backup/catalog/objects.ts';
 import { addBackupReconcilers } from './protection/backup/setup.ts';
 import { type LocalAccess, Storages } from './protection/backup/storage/storages.ts';
 import { isDeclaredLost, lostHostReconciler } from './repair/lostHosts.ts';
@@ -212,12 +210,12 @@ function wakeForUsers(engine: Engine, userIndex: UserIndex, change: ObjectChange
 function wakeForOperations(engine: Engine, change: ObjectChanged): void {
   const object = change.after ?? change.before;
   if (!isKind(object, 'Operation') || !needsReconcile(change)) return;
-  const cluster = engine.informer.get(operationTarget(object));
+  const cluster = engine.informer.get(databaseKeyOf(object));
   if (cluster !== null) engine.wake('MongoDB', cluster.metadata.uid);
 }
 
 function wakeCluster(engine: Engine, user: StoredObject<'MongoDBUser'>): void {
-  const cluster = engine.informer.get(clusterKeyOf(user));
+  const cluster = engine.informer.get(databaseKeyOf(user));
   if (cluster !== null) engine.wake('MongoDB', cluster.metadata.uid);
 }
 

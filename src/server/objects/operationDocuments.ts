@@ -3,17 +3,22 @@
 import { randomInt } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
 import { BelayError, ignoring, type Problem, permanent, refused } from '../../base/error.ts';
-import type { NewObject, ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
-import type { Operation } from '../../model/index.ts';
-import { isDnsName, validate } from '../../model/index.ts';
+import {
+  isKind,
+  type NewObject,
+  type ObjectChange,
+  type ObjectKey,
+  type StoredObject,
+} from '../../engine/store.ts';
+import { isDnsName, type Operation, validate } from '../../model/index.ts';
 import { isMap } from '../../model/schema/paths.ts';
 import {
   OPERATION_FINALIZER,
   OPERATION_TARGET_LABEL,
   REQUESTED_BY_ANNOTATION,
 } from '../../mongodb/effects/core/names.ts';
-import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
+import { hasEnded, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
+import { databaseKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { withLeavingShards } from '../../mongodb/plan/core/activity/shardRemoval.ts';
 import { sameKindOfDomain } from '../../mongodb/plan/core/failureDomains.ts';
 import { migrateState } from '../../mongodb/plan/core/migrateState.ts';
@@ -73,7 +78,7 @@ export async function admitOperation(deps: ApiDeps, document: unknown): Promise<
   if (result.problems.length > 0 || result.object === undefined) throw invalid(document, result.problems);
   const operation = result.object as Operation;
   const object = asStored(operation);
-  const key = operationTarget(object);
+  const key = databaseKeyOf(object);
   const cluster = await deps.store.get(key);
   if (cluster === null) throw invalid(document, [await noTarget(deps, key)]);
   if (cluster.metadata.deletionTimestamp !== null)
@@ -190,7 +195,7 @@ export async function pruneOperations(deps: ApiDeps, cluster: StoredObject): Pro
     kind: 'Operation',
     labelSelector: `${OPERATION_TARGET_LABEL}=${name}`,
   });
-  const own = items.filter((o) => operationTarget(o).namespace === namespace);
+  const own = items.filter((o) => databaseKeyOf(o).namespace === namespace);
   const ended = own.filter(hasEnded);
   if (own.length - ended.length >= OPERATIONS_OPEN)
     throw new BelayError('Refused', `${name} has ${own.length - ended.length} unfinished operations`, {
@@ -212,7 +217,7 @@ const FORGET: ObjectChange = { finalizers: [], delete: true };
 export async function deletionOf(deps: ApiDeps, object: StoredObject): Promise<ObjectChange> {
   if (!isKind(object, 'Operation')) return { delete: true };
   if (hasEnded(object)) return FORGET;
-  const cluster = await deps.store.get(operationTarget(object));
+  const cluster = await deps.store.get(databaseKeyOf(object));
   const orphan = cluster === null || cluster.metadata.creationTimestamp > object.metadata.creationTimestamp;
   return orphan ? FORGET : { delete: true };
 }

@@ -1,23 +1,17 @@
 /** Checks a new Restore or clone against its backup and its database. */
 
 import { equalValues } from '../../base/equal.ts';
-import type { Problem } from '../../base/error.ts';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, type Problem } from '../../base/error.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import { listAll } from '../../engine/listAll.ts';
-import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { isKind, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import type { BelayObject, MongoDBSpec } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
 import { valueAt } from '../../model/schema/paths.ts';
 import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
+import { storageKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { Storages } from '../../mongodb/effects/protection/backup/storage/storages.ts';
-import {
-  backupKeyOf,
-  cloneSpec,
-  restoreRequest,
-  storageKeyOf,
-} from '../../mongodb/effects/protection/restore/objects.ts';
+import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/protection/restore/objects.ts';
 import { views } from '../../mongodb/plan/core/interpret.ts';
 import { initialState } from '../../mongodb/plan/core/state.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';

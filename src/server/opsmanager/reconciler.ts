@@ -8,8 +8,8 @@ import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { booleanAt, type Loose } from '../../model/schema/paths.ts';
-import { clusterKeyOf } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
+import { databaseKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { derivedId } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
 import { createOperation } from '../features/operations/service.ts';
@@ -158,7 +158,7 @@ async function applyDeployment(
   };
   await apply(translation.document);
   const stored = (await ownObjects(deps.store, project, 'MongoDBUser')).filter(
-    (user) => clusterKeyOf(user).name === translation.name,
+    (user) => databaseKeyOf(user).name === translation.name,
   );
   const wanted = new Set(translation.users.map(({ name }) => name));
   // A user that is added again is recreated once its deletion has finished.
@@ -187,7 +187,7 @@ async function deleteUser({ store, secrets }: ApiDeps, user: StoredObject): Prom
 
 export async function deleteOrphanedUsers(deps: ApiDeps, project: Project): Promise<void> {
   for (const user of await ownObjects(deps.store, project, 'MongoDBUser'))
-    if ((await ownObject(deps.store, project, 'MongoDB', clusterKeyOf(user).name)) === null)
+    if ((await ownObject(deps.store, project, 'MongoDB', databaseKeyOf(user).name)) === null)
       await deleteUser(deps, user);
 }
 

@@ -1,7 +1,7 @@
 /** Runs commands on a member and converts the replies to outcomes. */
 import { unreachable } from '../../../base/error.ts';
 import type { CommandOutcome, Login, MemberCommand } from '../../../protocol/goalConfig.ts';
-import type { StepOutcome } from '../../plan/core/decisions.ts';
+import type { StepOutcome, StepResult } from '../../plan/core/decisions.ts';
 import type { Effect } from './effect.ts';
 import type { SystemUsername } from './systemUsers.ts';
 import { COMMAND_LIMIT } from './within.ts';
@@ -11,7 +11,7 @@ export async function command(
   work: Work,
   via: string,
   what: MemberCommand,
-  result: Extract<StepOutcome, { kind: 'done' }>['result'] = {},
+  result: StepResult = {},
 ): Promise<Effect> {
   return { outcome: outcomeOf(await run(work, via, what), result) };
 }
@@ -44,10 +44,7 @@ export async function commandAs(
   return { outcome: outcomeOf(await runAs(work, via, user, what), {}) };
 }
 
-export function outcomeOf(
-  answer: CommandOutcome,
-  result: Extract<StepOutcome, { kind: 'done' }>['result'],
-): StepOutcome {
+export function outcomeOf(answer: CommandOutcome, result: StepResult = {}): StepOutcome {
   switch (answer.kind) {
     case 'done':
       return { kind: 'done', result };

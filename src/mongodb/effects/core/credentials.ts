@@ -16,7 +16,7 @@ import type { OwnerMarker } from '../../../protocol/facts.ts';
 import type { Login } from '../../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../../protocol/trust.ts';
 import type { CertificateAuthority, Secrets } from '../../../security/types.ts';
-import { requiredNames } from '../../plan/changes/tls/names.ts';
+import { requiredNames } from '../../plan/core/certificates/publicNames.ts';
 import { IMPORTED_KEY, ORIGINAL_KEY } from '../../plan/core/keyIds.ts';
 import { serviceHostname } from '../../plan/core/topology.ts';
 import type { AssignedCertificate, Desired, MemberState } from '../../plan/core/types.ts';
@@ -337,7 +337,7 @@ function certificateNames(desired: Desired, member: MemberState): readonly strin
   const hostname = serviceHostname(desired, member.name);
   const all = [
     hostname,
-    ...requiredNames(desired, member),
+    ...requiredNames(member),
     ...(member.publicIps ?? []),
     'localhost',
     '127.0.0.1',

@@ -1,23 +1,14 @@
 /** Effects on the platform: runtimes and volumes. */
 
-import { check } from '../../../base/error.ts';
-import type { Bytes } from '../../../base/units.ts';
 import { TELEMETRY_ENV } from '../../../model/index.ts';
 import { UNKNOWN_ICU } from '../../../model/mongodb/collation.ts';
 import { type Platform, platformOf, type ResourceRef } from '../../../platforms/platform.ts';
 import type { MemberSpec } from '../../../protocol/goalConfig.ts';
 import { icuOf } from '../../plan/core/collation.ts';
 import { componentOf, isRouter, serviceHostname } from '../../plan/core/topology.ts';
-import type { Placement } from '../../plan/lifecycle/provisioning/types.ts';
 import { cloneIcu, hasData } from './collation.ts';
 import type { Effect } from './effect.ts';
-import { memberSecrets } from './names.ts';
 import { done, member, notPlaced, primaryPrecondition, type Work } from './work.ts';
-
-export async function importMember(work: Work, name: string, placement: Placement | null): Promise<Effect> {
-  const spec = await memberSpec(work, name, work.desired.version);
-  return done(await platform(work).createMember(spec, placement, work));
-}
 
 export async function deploy(work: Work, name: string, version: string): Promise<Effect> {
   const target = member(work, name);
@@ -28,28 +19,7 @@ export async function deploy(work: Work, name: string, version: string): Promise
   return done(await platform(work).deploy(runtime, spec, work, primaryPrecondition(work, target)));
 }
 
-export async function deleteRuntime(work: Work, name: string): Promise<Effect> {
-  return done(await platform(work).deleteRuntime(resource(work, name, 'serviceId'), work));
-}
-
-export async function growVolume(work: Work, name: string, sizeBytes: Bytes): Promise<Effect> {
-  return done(await platform(work).growVolume(resource(work, name, 'volumeId'), sizeBytes, work));
-}
-
-export async function resize(work: Work, name: string, resources: MemberSpec['resources']): Promise<Effect> {
-  const started = await platform(work).resize?.(resource(work, name, 'serviceId'), resources, work);
-  check(started !== undefined, 'A4.9', 'the platform cannot resize a runtime');
-  return done(started);
-}
-
-/** Also deletes a removed member's certificate. Deleting the database removes all secrets in a later step. */
-export async function deleteVolume(work: Work, name: string): Promise<Effect> {
-  const started = done(await platform(work).deleteVolume(resource(work, name, 'volumeId'), work));
-  if (member(work, name).stage !== 'removing') return started;
-  return { ...started, also: { secretPrefixesToDelete: [memberSecrets(work.state.uid, name)] } };
-}
-
-const platform = (work: Work): Platform => platformOf(work.platforms, work.desired);
+export const platform = (work: Work): Platform => platformOf(work.platforms, work.desired);
 
 export function resource(work: Work, name: string, field: 'serviceId' | 'volumeId'): ResourceRef {
   const { [field]: id, host } = member(work, name);
@@ -57,7 +27,7 @@ export function resource(work: Work, name: string, field: 'serviceId' | 'volumeI
   return { id, host, clusterUid: work.state.uid, member: name };
 }
 
-async function memberSpec(work: Work, name: string, version: string): Promise<MemberSpec> {
+export async function memberSpec(work: Work, name: string, version: string): Promise<MemberSpec> {
   const { desired, state, installation, credentials } = work;
   const target = member(work, name);
   const hostname = serviceHostname(desired, name);

@@ -6,7 +6,8 @@ import type { Agents, MemberRef, Precondition } from '../../../channel/agents.ts
 import type { Informer } from '../../../engine/informer.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import type { Platforms } from '../../../platforms/platform.ts';
-import type { Step, StepOf, StepOutcome } from '../../plan/core/decisions.ts';
+import type { MemberFacts } from '../../../protocol/facts.ts';
+import type { Step, StepOf, StepResult } from '../../plan/core/decisions.ts';
 import { stateOf, views } from '../../plan/core/interpret.ts';
 import { memberOf } from '../../plan/core/state.ts';
 import type { Desired, MemberState, State } from '../../plan/core/types.ts';
@@ -50,9 +51,15 @@ export type StepEffect<S> = (work: Work, step: S) => Effect | Promise<Effect>;
 /** An effect for every kind in the union `S`. */
 export type EffectTable<S extends Step> = { readonly [K in S['kind']]: StepEffect<StepOf<K>> };
 
-export const done = (result: Extract<StepOutcome, { kind: 'done' }>['result']): Effect => ({
-  outcome: { kind: 'done', result },
+export const done = (result: StepResult = {}): Effect => ({ outcome: { kind: 'done', result } });
+
+export const failed = (code: string, message: string, retry: 'later' | 'never' = 'later'): Effect => ({
+  outcome: { kind: 'failed', code, message, retry },
 });
+
+/** The agent's last report on a member. */
+export const factsOf = ({ reading }: Work, name: string): MemberFacts | null | undefined =>
+  reading.members.find((each) => each.name === name)?.facts;
 
 export function member(work: Pick<Work, 'state'>, name: string): MemberState {
   const found = memberOf(work.state, name);

@@ -15,3 +15,6 @@ export const findView = ({ state, observed }: Cluster, member: string): MemberVi
 
 export const viewsOfSet = ({ state, observed }: Cluster, set: string | undefined): readonly MemberView[] =>
   set === undefined ? [] : membersIn(views(state, observed), set);
+
+/** What is known about a database without an observation. */
+export type Configured = Pick<Cluster, 'desired' | 'state'>;

@@ -7,9 +7,10 @@ import type { Secret } from '../../../base/secret.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { SYSTEM_USERNAMES } from '../../../model/index.ts';
 import { suppliedCaPem } from '../../../mongodb/effects/changes/tls/supplied.ts';
-import { clusterKeyOf, passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import { passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import { userConnectionString, withCredentials } from '../../../mongodb/effects/core/connection.ts';
 import { systemPasswordSecret, userPrefixSecret } from '../../../mongodb/effects/core/names.ts';
+import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
 import { connectionString } from '../../../mongodb/plan/core/topology.ts';
 import type { State } from '../../../mongodb/plan/core/types.ts';
@@ -81,7 +82,7 @@ export async function findLogin(
   const { namespace, name, uid } = cluster.metadata;
   const { items } = await deps.store.list({ kind: 'MongoDBUser', namespace });
   const own = items.filter((o) => {
-    const key = clusterKeyOf(o);
+    const key = databaseKeyOf(o);
     return key.namespace === namespace && key.name === name;
   });
   const found = own.find((o) => o.metadata.name === user) ?? own.find((o) => o.spec.username === user);

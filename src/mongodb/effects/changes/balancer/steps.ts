@@ -3,13 +3,12 @@
 import type { BalancerStep } from '../../../plan/changes/balancer/types.ts';
 import { outcomeOf, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
-import type { EffectTable, Work } from '../../core/work.ts';
-import { done } from '../../core/work.ts';
+import { done, type EffectTable, type Work } from '../../core/work.ts';
 
 export const BALANCER_EFFECTS: EffectTable<BalancerStep> = {
   stopBalancer: (work, { via }) => setBalancer(work, via, false),
   startBalancer: (work, { via, enable, autoMerge }) =>
-    enable || autoMerge !== undefined ? setBalancer(work, via, enable, autoMerge) : done({}),
+    enable || autoMerge !== undefined ? setBalancer(work, via, enable, autoMerge) : done(),
   switchBalancer: (work, { via, enabled }) => setBalancer(work, via, enabled),
 };
 
@@ -22,11 +21,7 @@ export async function setBalancer(
   enabled: boolean,
   autoMerge?: boolean,
 ): Promise<Effect> {
-  const options = {
-    enabled,
-    maxTimeMillis: BALANCER_LIMIT,
-    ...(autoMerge === undefined ? {} : { autoMerge }),
-  };
+  const options = { enabled, maxTimeMillis: BALANCER_LIMIT, ...(autoMerge !== undefined && { autoMerge }) };
   const reply = await runAs(work, via, 'clusterAdmin', (as) => ({ kind: 'setBalancer', as, ...options }));
   // Older agents do not report the previous settings.
   const { wasEnabled, autoMergeWas } = reply.kind === 'done' ? reply.result : {};

@@ -37,12 +37,9 @@ export const ROLLOUT_EFFECTS: EffectTable<RolloutStep> = {
     const primary = memberHost(member(work, step.from)) ?? '';
     const freeze = rivalsOf({ desired, state, observed }, step);
     const options = { timeoutMillis: SWITCHOVER_LIMIT, stepId, fence };
-    const reply = await agents.run(
-      ref(member(work, step.member)),
-      { kind: 'switchover', primary, freeze },
-      options,
-    );
-    const outcome = outcomeOf(reply, {});
+    const switchover = { kind: 'switchover', primary, freeze } as const;
+    const reply = await agents.run(ref(member(work, step.member)), switchover, options);
+    const outcome = outcomeOf(reply);
     // The operation limits the attempts itself.
     return { outcome: outcome.kind === 'failed' ? { ...outcome, retry: 'later' } : outcome };
   },

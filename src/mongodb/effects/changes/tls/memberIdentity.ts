@@ -10,21 +10,16 @@ import {
 import type { Secrets } from '../../../../security/types.ts';
 import { hasExpired } from '../../../plan/core/certificates/need.ts';
 import { usesTls } from '../../../plan/core/certificates/supplied.ts';
+import type { Configured } from '../../../plan/core/cluster.ts';
 import { assignedAuthMode } from '../../../plan/core/clusterAuth.ts';
-import type { Desired, MemberState, State } from '../../../plan/core/types.ts';
+import type { MemberState, State } from '../../../plan/core/types.ts';
 import { allows, type Chain } from './chain.ts';
-import type { MemberChain } from './sources.ts';
-import { heldChain } from './storedChains.ts';
-
-interface Database {
-  readonly desired: Desired;
-  readonly state: State;
-}
+import { heldChain, type MemberChain } from './sources.ts';
 
 const VIA_KEYFILE =
   'To change them, remove spec.security.authentication.internalCluster, wait until the members use the keyfile, change the certificates, and set it again';
 
-export const involvesX509 = ({ desired, state }: Database): boolean =>
+export const involvesX509 = ({ desired, state }: Configured): boolean =>
   desired.internalCluster === 'X509' || state.clusterAuth !== undefined;
 
 async function heldLeaf(
@@ -67,7 +62,7 @@ async function lacksClientUsage(
 /** Replaces the chains that the members cannot use with their problems. */
 export async function checkMemberIdentity(
   secrets: Secrets,
-  database: Database,
+  database: Configured,
   found: readonly MemberChain[],
   now: Millis,
 ): Promise<readonly MemberChain[]> {

@@ -4,12 +4,11 @@ import { err } from '../../../../base/result.ts';
 import type { Secret } from '../../../../base/secret.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { Agents } from '../../../../channel/agents.ts';
-import { requiredNames } from '../../../plan/changes/tls/names.ts';
 import { holdsSupplied } from '../../../plan/core/certificates/supplied.ts';
 import { groupsOf, processOf } from '../../../plan/core/topology.ts';
 import type { Desired, MemberState } from '../../../plan/core/types.ts';
-import { type ClusterFiles, covers, verifyMemberChain } from './chain.ts';
-import type { MemberChain } from './sources.ts';
+import { type ClusterFiles, verifyMemberChain } from './chain.ts';
+import { lackingNames, type MemberChain } from './sources.ts';
 
 export type PodFiles = Pick<Agents, 'host' | 'certificateFile'>;
 type Verified = MemberChain['chain'];
@@ -37,9 +36,7 @@ export async function readPodChains(
       verified.get(content) ?? verifyMemberChain({ certificate: pem, key: pem, ca }, cluster, now);
     verified.set(content, pending);
     const chain = await pending;
-    const lacking = requiredNames(desired, member).filter(
-      (name) => chain.ok && !covers(chain.value.leaf, name),
-    );
+    const lacking = lackingNames(member, chain);
     if (chain.ok && lacking.length === 0) return chain;
     const cause = chain.ok
       ? `the certificate lacks the subject alternative name ${lacking.join(', ')}`

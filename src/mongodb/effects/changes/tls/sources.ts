@@ -1,11 +1,14 @@
-/** Finds and validates the Secret that holds each member's supplied certificate. */
+/** Finds and validates the Secret that holds each member's supplied certificate, and reads the copy that a member has. */
 import { err, type Result } from '../../../../base/result.ts';
 import { Secret } from '../../../../base/secret.ts';
 import type { Millis } from '../../../../base/units.ts';
-import { requiredNames } from '../../../plan/changes/tls/names.ts';
+import type { Secrets } from '../../../../security/types.ts';
+import { requiredNames } from '../../../plan/core/certificates/publicNames.ts';
 import { certificateSecret, clusterCertificateSecret } from '../../../plan/core/certificates/supplied.ts';
 import type { CertificateProblem, CertificateSource } from '../../../plan/core/certificates/types.ts';
 import type { Desired, MemberState } from '../../../plan/core/types.ts';
+import type { MemberCertificate } from '../../core/credentials.ts';
+import { memberSecrets } from '../../core/names.ts';
 import { type Chain, type ClusterFiles, covers, verifyMemberChain } from './chain.ts';
 
 /** Reads one key of a Secret in the database's namespace. */
@@ -47,9 +50,7 @@ export async function readChains(
     const id = `${secret} ${cluster}`;
     const chain = verified.get(id) ?? (await readChain(read, secret, cluster, source, now));
     verified.set(id, chain);
-    const lacking = requiredNames(desired, member).filter(
-      (name) => chain.ok && !covers(chain.value.leaf, name),
-    );
+    const lacking = lackingNames(member, chain);
     const cause = `the certificate lacks the subject alternative name ${lacking.join(', ')} of ${member.name}`;
     chains.push({ member, secret, chain: lacking.length === 0 ? chain : invalidSecret(secret, cause) });
   }
@@ -85,3 +86,29 @@ const readClusterFiles = async (read: ReadSecret, name: string): Promise<Cluster
   certificate: (await read(name, 'tls.crt')) ?? new Secret(''),
   key: (await read(name, 'tls.key')) ?? new Secret(''),
 });
+
+/** One secret holds a chain and its cluster certificate. */
+export type StoredChain = Pick<MemberCertificate, 'pem' | 'clusterPem'>;
+
+export const chainSecrets = (uid: string, member: string): string => `${memberSecrets(uid, member)}supplied/`;
+
+export const joinChain = ({ pem, cluster }: Chain): string => pem.reveal() + (cluster?.pem.reveal() ?? '');
+
+export function splitChain(stored: Secret<string>): StoredChain {
+  const [pem = '', cluster] = stored.reveal().split(/(?=-----BEGIN PRIVATE KEY-----)/);
+  return { pem: new Secret(pem), ...(cluster !== undefined && { clusterPem: new Secret(cluster) }) };
+}
+
+/** Null unless the member has a supplied certificate. */
+export async function heldChain(
+  secrets: Secrets,
+  uid: string,
+  member: MemberState,
+): Promise<StoredChain | null> {
+  const digest = member.activated?.certificate?.suppliedChain;
+  const stored = digest === undefined ? null : await secrets.get(chainSecrets(uid, member.name) + digest);
+  return stored && splitChain(stored);
+}
+
+export const lackingNames = (member: MemberState, chain: Result<Chain, unknown>): readonly string[] =>
+  requiredNames(member).filter((name) => chain.ok && !covers(chain.value.leaf, name));

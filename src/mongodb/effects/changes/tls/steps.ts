@@ -9,7 +9,7 @@ export const TLS_EFFECTS: EffectTable<TlsStep> = {
     const published = await publish(work, member, configVersion, { certificatesOnline: true });
     const reply = await takeCertificate(work, member, configVersion);
     if (reply.kind === 'done') return published;
-    const outcome = outcomeOf(reply, {});
+    const outcome = outcomeOf(reply);
     if (outcome.kind !== 'failed' || outcome.retry === 'later') return { outcome };
     // This code makes the rollout fall back to a restart.
     return { outcome: { ...outcome, code: 'CertificateNotTaken', retry: 'later' } };

@@ -11,16 +11,17 @@ import { HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { subjectAttributes } from '../../../../model/mongodb/clusterAuth.ts';
 import { trustOf } from '../../../../protocol/trust.ts';
 import type { Secrets } from '../../../../security/types.ts';
-import { requiredNames } from '../../../plan/changes/tls/names.ts';
+import { requiredNames } from '../../../plan/core/certificates/publicNames.ts';
 import { certificateTarget, holdsSupplied, usesTls } from '../../../plan/core/certificates/supplied.ts';
 import type {
   CertificateOffer,
   CertificateProblem,
   ObservedCertificates,
 } from '../../../plan/core/certificates/types.ts';
+import type { Configured } from '../../../plan/core/cluster.ts';
 import { assignedAuthMode } from '../../../plan/core/clusterAuth.ts';
 import { isBeingReplaced } from '../../../plan/core/topology.ts';
-import type { Desired, MemberState, Observed, State } from '../../../plan/core/types.ts';
+import type { MemberState, Observed, State } from '../../../plan/core/types.ts';
 import type { Credentials, MemberCertificate } from '../../core/credentials.ts';
 import { clusterSecrets, namedSecret, namedSecretPrefix } from '../../core/names.ts';
 import {
@@ -32,16 +33,20 @@ import {
 } from './chain.ts';
 import { checkMemberIdentity, involvesX509, issuedProblem } from './memberIdentity.ts';
 import { type PodFiles, readPodChains, usesPodFiles } from './podFiles.ts';
-import { invalidSecret, type MemberChain, type ReadSecret, readChains } from './sources.ts';
-import { chainSecrets, heldChain, joinChain, type StoredChain, splitChain } from './storedChains.ts';
+import {
+  chainSecrets,
+  heldChain,
+  invalidSecret,
+  joinChain,
+  type MemberChain,
+  type ReadSecret,
+  readChains,
+  type StoredChain,
+  splitChain,
+} from './sources.ts';
 
 const trustedCaSecret = (uid: string, fingerprint: string): string =>
   `${clusterSecrets(uid)}trusted-cas/${fingerprint}`;
-
-interface Database {
-  readonly desired: Desired;
-  readonly state: State;
-}
 
 interface Material extends ObservedCertificates {
   readonly chains: ReadonlyMap<string, Chain>;
@@ -53,7 +58,7 @@ interface Entry {
   until: Millis;
 }
 
-const applies = ({ desired, state }: Database): boolean =>
+const applies = ({ desired, state }: Configured): boolean =>
   desired.suppliedCertificates !== undefined || state.members.some(holdsSupplied);
 
 export const isLeaving = (state: State, member: MemberState): boolean =>
@@ -98,13 +103,13 @@ export class SuppliedCertificates {
   }
 
   /** Identifies the current observation by reference; undefined if it must be read again. */
-  cached(database: Database): unknown {
+  cached(database: Configured): unknown {
     return applies(database) ? this.#current(database) : null;
   }
 
   /** A preview reads the user's Secrets from `pending`, if given. */
   async observe(
-    database: Database,
+    database: Configured,
     preview: boolean,
     pending?: Secrets,
   ): Promise<Pick<Observed, 'certificates'>> {
@@ -117,7 +122,7 @@ export class SuppliedCertificates {
 
   /** The certificate for the member's next config; null if no supplied certificate is involved. */
   async prepare(
-    database: Database,
+    database: Configured,
     observed: Observed,
     member: MemberState,
   ): Promise<MemberCertificate | null> {
@@ -128,7 +133,7 @@ export class SuppliedCertificates {
     if (target === null) {
       const problem = material.problems[member.name];
       if (problem === undefined) return null;
-      throw new BelayError('InvalidCertificate', problem.message, { retry: 'later' });
+      throw new BelayError('InvalidCertificate', problem.message);
     }
     const { certificate: given, replaces } = target;
     const caPem = await this.#bundle(state.uid, given.trust, material);
@@ -147,14 +152,14 @@ export class SuppliedCertificates {
     return { ...issued, caPem, given: { ...given, ...issued.given, trust: given.trust } };
   }
 
-  #key({ desired, state }: Database): string {
+  #key({ desired, state }: Configured): string {
     return JSON.stringify([
       desired.generation,
       state.clusterAuth !== undefined,
       this.#credentials.cachedAuthority(state.uid),
       state.members.map((m) => [
         m.name,
-        requiredNames(desired, m),
+        requiredNames(m),
         isLeaving(state, m),
         m.activated === null,
         assignedAuthMode(m),
@@ -163,12 +168,12 @@ export class SuppliedCertificates {
     ]);
   }
 
-  #current(database: Database): Entry | undefined {
+  #current(database: Configured): Entry | undefined {
     const entry = this.#entries.get(database.desired.uid);
     return entry?.key === this.#key(database) && this.#clock.now() < entry.until ? entry : undefined;
   }
 
-  async #material(database: Database): Promise<Material> {
+  async #material(database: Configured): Promise<Material> {
     const known = this.#current(database);
     if (known !== undefined) return known.material;
     const { uid } = database.desired;
@@ -189,7 +194,7 @@ export class SuppliedCertificates {
   }
 
   async #read(
-    { desired, state }: Database,
+    { desired, state }: Configured,
     watch: (secret: string) => void,
     secrets: Secrets = this.#secrets,
   ): Promise<Material> {
@@ -240,7 +245,7 @@ export class SuppliedCertificates {
   }
 
   /** The return to Belay's own CA. While TLS is being disabled, members keep their certificates. */
-  async #issued({ desired, state }: Database): Promise<Material> {
+  async #issued({ desired, state }: Configured): Promise<Material> {
     const message = await issuedProblem(this.#secrets, state, this.#clock.now());
     if (message !== null) {
       const waiting = state.members.filter((m) => desired.tlsMode !== 'disabled' || m.activated === null);

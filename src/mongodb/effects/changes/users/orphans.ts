@@ -13,8 +13,9 @@ import { withTransitionTimes } from '../../../../engine/status.ts';
 import type { Store } from '../../../../engine/store.ts';
 import { isWatched, watchedText } from '../../../../model/kinds/watch.ts';
 import { USER_FINALIZER } from '../../core/names.ts';
-import { clusterKeyOf, type UserSecrets } from './userObjects.ts';
-import { orphanStatus } from './userStatus.ts';
+import { databaseKeyOf } from '../../protection/backup/catalog/objects.ts';
+import type { UserSecrets } from './userObjects.ts';
+import { userPhaseStatus } from './userStatus.ts';
 
 export function orphanedUsers(
   deps: { readonly store: Store; readonly clock: Clock; readonly userSecrets: UserSecrets },
@@ -24,7 +25,7 @@ export function orphanedUsers(
     const user = informer.byUid(uid, 'MongoDBUser');
     const fence = leases.fence(uid);
     if (user === null || fence === null) return null;
-    const cluster = informer.get(clusterKeyOf(user)) ?? (await deps.store.get(clusterKeyOf(user)));
+    const cluster = informer.get(databaseKeyOf(user)) ?? (await deps.store.get(databaseKeyOf(user)));
     if (cluster !== null && !isWatched(cluster)) {
       wake('MongoDB', cluster.metadata.uid);
       return null;
@@ -36,13 +37,10 @@ export function orphanedUsers(
       await deps.store.commit({ fence, releases, secretPrefixesToDelete: rows });
       return null;
     }
-    const { namespace, name } = clusterKeyOf(user);
-    const drafted = orphanStatus(
-      user,
-      cluster === null
-        ? `MongoDB ${namespace}/${name} does not exist; the user will be created once it does`
-        : watchedText(namespace, name),
-    );
+    const { namespace, name } = databaseKeyOf(user);
+    const missing = `MongoDB ${namespace}/${name} does not exist; the user will be created once it does`;
+    const message = cluster === null ? missing : watchedText(namespace, name);
+    const drafted = userPhaseStatus(user, { phase: 'Pending', reason: 'ClusterNotFound', message });
     const value = withTransitionTimes(drafted, user.status, deps.clock.now());
     if (!equalValues(value, user.status)) await deps.store.commit({ fence, status: [{ key, uid, value }] });
     return null;

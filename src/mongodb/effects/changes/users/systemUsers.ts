@@ -1,13 +1,14 @@
-/** Effects on the system users in the database. */
+/** Effects on the system users in the database, and the command that all changes of users share. */
 
+import { asBelayError } from '../../../../base/error.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
-import type { ManagedUser, MemberCommand } from '../../../../protocol/goalConfig.ts';
+import type { CommandOutcome, ManagedUser, MemberCommand } from '../../../../protocol/goalConfig.ts';
 import { oldestVersion, systemUsersHash } from '../../../plan/changes/users/users.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import type { Step } from '../../../plan/core/decisions.ts';
-import { command, commandAs } from '../../core/commands.ts';
+import { views } from '../../../plan/core/interpret.ts';
+import { command, outcomeOf, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
-import { stagedPasswords } from '../../core/names.ts';
 import {
   managedRoles,
   removedRoles,
@@ -15,8 +16,7 @@ import {
   systemUser,
   USER_ADMIN,
 } from '../../core/systemUsers.ts';
-import { done, member, type Work } from '../../core/work.ts';
-import { invalidateRouterCaches } from './userCaches.ts';
+import { failed, member, type Work } from '../../core/work.ts';
 
 export async function createFirstUser(work: Work, via: string): Promise<Effect> {
   const { password } = await work.credentials.login(work.state.uid, USER_ADMIN);
@@ -69,19 +69,38 @@ export async function rotateUsers(work: Work, step: Extract<Step, { kind: 'rotat
       return systemUser(user, version, next.password, systemPrefix(state));
     }),
   );
-  const effect = await commandAs(work, step.via, USER_ADMIN, (as) => ({
-    kind: 'reconcileUsers',
-    as,
-    roles: [],
-    users,
-    drop: [],
-  }));
+  const effect = { outcome: outcomeOf(await changeUsers(work, step.via, { users })) };
   // A router may accept only the old userAdmin password, which the next step discards.
   await refreshRouters(work, step.via, effect);
   return effect;
 }
 
-export async function keepLogins({ credentials, state }: Work, users: readonly string[]): Promise<Effect> {
-  await credentials.keep(state.uid, users);
-  return { ...done({}), also: { secretPrefixesToDelete: [stagedPasswords(state.uid)] } };
+/** The agent changes only the users and roles that `change` lists. */
+export const changeUsers = (
+  work: Work,
+  via: string,
+  change: Partial<Extract<MemberCommand, { kind: 'reconcileUsers' }>>,
+  user: SystemUsername = USER_ADMIN,
+): Promise<CommandOutcome> =>
+  runAs(work, via, user, (as) => ({ kind: 'reconcileUsers', as, roles: [], users: [], drop: [], ...change }));
+
+/**
+ * Routers cache users and roles for 30 seconds by default. Invalidates the cache of every reachable router but `via`, which
+ * made the change, and returns the first failure. An agent that predates `invalidateCache` does nothing.
+ */
+export async function invalidateRouterCaches(work: Work, via: string): Promise<Effect | null> {
+  const routers = views(work.state, work.reading).filter(
+    ({ member, database }) => member.role === 'router' && member.name !== via && database !== null,
+  );
+  const failures = await Promise.all(
+    routers.map(async ({ member }) => {
+      const cause = await changeUsers(work, member.name, { invalidateCache: true }).then(
+        (answer) => (answer.kind === 'done' ? null : answer.message),
+        (failure) => asBelayError(failure).message,
+      );
+      if (cause === null) return null;
+      return failed('LoginNotConfirmed', `router ${member.name} has not refreshed its user cache: ${cause}`);
+    }),
+  );
+  return failures.find((failure) => failure !== null) ?? null;
 }

@@ -7,8 +7,8 @@ import { createHmac } from 'node:crypto';
 import { pointOf } from '../../../../base/oplogPosition.ts';
 import { type Secret, secret } from '../../../../base/secret.ts';
 import { DAY, type Millis } from '../../../../base/units.ts';
-import { type Informer, isChangeOf, keyOf, type ObjectChanged } from '../../../../engine/informer.ts';
-import { isKind, type ObjectKey, type StoredObject } from '../../../../engine/store.ts';
+import { type Informer, keyOf } from '../../../../engine/informer.ts';
+import { isKind, type StoredObject } from '../../../../engine/store.ts';
 import { type DataSource, EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import type { Secrets } from '../../../../security/types.ts';
 import type { DesiredUser } from '../../../plan/changes/users/types.ts';
@@ -18,7 +18,10 @@ import { cloneRestoreName } from '../../../plan/protection/restore/source.ts';
 import { userConnectionString } from '../../core/connection.ts';
 import { newPassword } from '../../core/credentials.ts';
 import { FINGERPRINT_KEY, namedSecret, namedSecretPrefix } from '../../core/names.ts';
+import { byAge, type Named, ObjectIndex, pathOf } from '../../core/objectIndex.ts';
+import { databaseKeyOf } from '../../protection/backup/catalog/objects.ts';
 
+type User = StoredObject<'MongoDBUser'>;
 type UserSpec = MongoDBUser['spec'];
 
 /** The key in a connection string secret that holds its owner's uid. */
@@ -32,7 +35,7 @@ const createdAt = ({ metadata }: StoredObject): Millis => Date.parse(metadata.cr
 
 /** A MongoDBUser with derived data. */
 export interface UserObject {
-  readonly object: StoredObject<'MongoDBUser'>;
+  readonly object: User;
   readonly spec: UserSpec;
   readonly desired: DesiredUser;
   /** Why the user cannot be applied, or null. */
@@ -41,15 +44,9 @@ export interface UserObject {
   readonly ownedRows: readonly string[];
 }
 
-/** The key of the user's MongoDB. The namespace defaults to the user's. */
-export function clusterKeyOf(user: StoredObject<'MongoDBUser'>): ObjectKey<'MongoDB'> {
-  const { name, namespace } = user.spec.mongodbResourceRef;
-  return { kind: 'MongoDB', namespace: namespace ?? user.metadata.namespace, name };
-}
-
 /** Defaults to `<cluster>-<user>-<db>`, reduced to DNS characters. */
 export function connectionSecretName(
-  user: StoredObject<'MongoDBUser'>,
+  user: User,
   asked: string | null = user.spec.connectionStringSecretName ?? null,
 ): string {
   const { spec } = user;
@@ -58,7 +55,7 @@ export function connectionSecretName(
 }
 
 /** The name of the password secret; null for users without a known password. */
-export function passwordSecret(user: StoredObject<'MongoDBUser'>): string | null {
+export function passwordSecret(user: User): string | null {
   const { spec } = user;
   if (spec.db === EXTERNAL_DB || spec.scramSecretKeyRef !== undefined) return null;
   const reference = spec.passwordSecretKeyRef;
@@ -68,7 +65,7 @@ export function passwordSecret(user: StoredObject<'MongoDBUser'>): string | null
 }
 
 /** The name of the secret with the password or the precomputed credentials. */
-export function credentialSecret(user: StoredObject<'MongoDBUser'>): string | null {
+export function credentialSecret(user: User): string | null {
   const scram = user.spec.scramSecretKeyRef;
   return scram === undefined
     ? passwordSecret(user)
@@ -93,22 +90,20 @@ export function plannedUser({ desired, refused }: UserObject): readonly DesiredU
 }
 
 /** An in-memory index of users by cluster. */
-export class UserIndex {
-  readonly #byCluster = new Map<string, Map<string, StoredObject<'MongoDBUser'>>>();
+export class UserIndex extends ObjectIndex<'MongoDBUser'> {
   readonly #informer: Informer;
 
   constructor(informer: Informer) {
+    super(informer, ['MongoDBUser'], (user) => [pathOf(databaseKeyOf(user))]);
     this.#informer = informer;
-    informer.onChange((change) => this.#learn(change));
-    for (const object of informer.all('MongoDBUser')) this.#learn({ before: null, after: object });
   }
 
-  of(cluster: { readonly namespace: string; readonly name: string }): readonly StoredObject<'MongoDBUser'>[] {
-    return [...(this.#byCluster.get(`${cluster.namespace}/${cluster.name}`)?.values() ?? [])];
+  of(cluster: Named): readonly User[] {
+    return this.group(pathOf(cluster));
   }
 
   /** Whether `cluster` is a clone, and its source had a MongoDBUser for the same database user. */
-  inherits(cluster: StoredObject, user: StoredObject<'MongoDBUser'>): boolean {
+  inherits(cluster: StoredObject, user: User): boolean {
     const source = this.#dataSourceOf(cluster);
     const namespace = source?.namespace ?? cluster.metadata.namespace;
     const backup = source && this.#informer.get({ kind: 'Backup', namespace, name: source.backup });
@@ -141,22 +136,6 @@ export class UserIndex {
     const { backup, backupNamespace: namespace, pointInTime, oplogPosition } = restore?.spec ?? {};
     return backup === undefined ? undefined : { backup, namespace, pointInTime, oplogPosition };
   }
-
-  #learn(change: ObjectChanged): void {
-    if (!isChangeOf(change, 'MongoDBUser')) return;
-    const { before, after } = change;
-    if (before !== null) this.#byCluster.get(clusterText(before))?.delete(before.metadata.uid);
-    if (after === null) return;
-    const text = clusterText(after);
-    const users = this.#byCluster.get(text) ?? new Map<string, StoredObject<'MongoDBUser'>>();
-    users.set(after.metadata.uid, after);
-    this.#byCluster.set(text, users);
-  }
-}
-
-function clusterText(user: StoredObject<'MongoDBUser'>): string {
-  const { namespace, name } = clusterKeyOf(user);
-  return `${namespace}/${name}`;
 }
 
 /** Reads and writes users' passwords and connection string secrets. */
@@ -182,13 +161,13 @@ export class UserSecrets {
   }
 
   /** The cached password fingerprint; undefined if it must be read. */
-  known(user: StoredObject<'MongoDBUser'>): string | null | undefined {
+  known(user: User): string | null | undefined {
     const reference = credentialSecret(user);
     return reference === null ? null : this.#fingerprints.get(reference);
   }
 
   /** Generates a password, once, if the document refers to none. */
-  async desired(user: StoredObject<'MongoDBUser'>, fresh: boolean): Promise<DesiredUser> {
+  async desired(user: User, fresh: boolean): Promise<DesiredUser> {
     const { spec } = user;
     const reference = credentialSecret(user);
     const deleting = user.metadata.deletionTimestamp !== null;
@@ -242,10 +221,7 @@ export class UserSecrets {
   }
 
   /** Whether the connection string secret is unused or belongs to this user. */
-  async ownsConnectionSecret(
-    user: StoredObject<'MongoDBUser'>,
-    name = connectionSecretName(user),
-  ): Promise<boolean> {
+  async ownsConnectionSecret(user: User, name = connectionSecretName(user)): Promise<boolean> {
     const { uid, namespace } = user.metadata;
     if (this.#owners.has(`${uid}/${name}`)) return true;
     const prefix = namedSecretPrefix(namespace, name);
@@ -257,7 +233,7 @@ export class UserSecrets {
   }
 
   /** Writes the changed keys of the connection string secret. Call it once the database user is confirmed. */
-  async publishConnection(user: StoredObject<'MongoDBUser'>, desired: Desired, state: State): Promise<void> {
+  async publishConnection(user: User, desired: Desired, state: State): Promise<void> {
     const { spec } = user;
     const reference = passwordSecret(user);
     const password = reference === null ? null : await this.#secrets.get(reference);
@@ -279,7 +255,7 @@ export class UserSecrets {
   }
 
   /** The rows of the previous connection string secret after a rename, if this user owns it. */
-  async formerRows(user: StoredObject<'MongoDBUser'>, asked: string | null): Promise<readonly string[]> {
+  async formerRows(user: User, asked: string | null): Promise<readonly string[]> {
     const name = connectionSecretName(user, asked);
     if (name === connectionSecretName(user)) return [];
     const owner = await this.#secrets.get(`${namedSecretPrefix(user.metadata.namespace, name)}${OWNER_KEY}`);
@@ -287,10 +263,7 @@ export class UserSecrets {
   }
 
   /** The rows to delete with the user: its connection string secret, but never a supplied password. */
-  async ownedRows(
-    user: StoredObject<'MongoDBUser'>,
-    name = connectionSecretName(user),
-  ): Promise<readonly string[]> {
+  async ownedRows(user: User, name = connectionSecretName(user)): Promise<readonly string[]> {
     const prefix = namedSecretPrefix(user.metadata.namespace, name);
     if (!(await this.ownsConnectionSecret(user, name))) return [];
     const given = user.spec.passwordSecretKeyRef;
@@ -311,7 +284,7 @@ export async function userObjects(
   fresh: boolean,
 ): Promise<readonly UserObject[]> {
   const objects = [...index.of(cluster.metadata)].sort(byAge);
-  const seen = new Map<string, StoredObject<'MongoDBUser'>>();
+  const seen = new Map<string, User>();
   const users: UserObject[] = [];
   for (const object of objects) {
     const { spec } = object;
@@ -334,17 +307,9 @@ export async function userObjects(
   return users;
 }
 
-function byAge(
-  { metadata: a }: StoredObject<'MongoDBUser'>,
-  { metadata: b }: StoredObject<'MongoDBUser'>,
-): number {
-  if (a.creationTimestamp !== b.creationTimestamp) return a.creationTimestamp < b.creationTimestamp ? -1 : 1;
-  return a.uid < b.uid ? -1 : a.uid > b.uid ? 1 : 0;
-}
-
 function refusal(
   spec: UserSpec,
-  other: StoredObject<'MongoDBUser'> | undefined,
+  other: User | undefined,
   state: Pick<State, 'adoption'>,
 ): UserObject['refused'] {
   if (
@@ -362,11 +327,7 @@ function refusal(
 }
 
 /** A name that an existing document used is free only after that database user is dropped; see also `transferUsers`. */
-function notDropped(
-  user: StoredObject<'MongoDBUser'>,
-  all: readonly StoredObject<'MongoDBUser'>[],
-  state: Pick<State, 'users'>,
-): UserObject['refused'] {
+function notDropped(user: User, all: readonly User[], state: Pick<State, 'users'>): UserObject['refused'] {
   const { username, db } = user.spec;
   const holder = state.users.find(
     (u) => u.username === username && u.db === db && u.uid !== user.metadata.uid,
@@ -376,10 +337,7 @@ function notDropped(
     : { reason: 'NameTaken', message: `${db}.${username} is pending deletion by another MongoDBUser` };
 }
 
-async function foreignSecret(
-  secrets: UserSecrets,
-  user: StoredObject<'MongoDBUser'>,
-): Promise<UserObject['refused']> {
+async function foreignSecret(secrets: UserSecrets, user: User): Promise<UserObject['refused']> {
   if (user.metadata.deletionTimestamp !== null || (await secrets.ownsConnectionSecret(user))) return null;
   return {
     reason: 'SecretNotOurs',

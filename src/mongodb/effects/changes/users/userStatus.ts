@@ -2,19 +2,16 @@
 
 import type { StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
+import type { Loose } from '../../../../model/schema/paths.ts';
 import { enablesMechanism } from '../../../plan/changes/users/mechanisms.ts';
 import { unprovenOf } from '../../../plan/changes/users/steps.ts';
 import type { AppliedUser } from '../../../plan/changes/users/types.ts';
 import { userHash } from '../../../plan/changes/users/users.ts';
+import type { Configured } from '../../../plan/core/cluster.ts';
 import type { Plan } from '../../../plan/core/decisions.ts';
 import { UNCONFIRMED } from '../../../plan/core/limits.ts';
-import type { Desired, State } from '../../../plan/core/types.ts';
+import type { State } from '../../../plan/core/types.ts';
 import { connectionSecretName, type UserObject } from './userObjects.ts';
-
-export interface UserCluster {
-  readonly state: State;
-  readonly desired: Desired;
-}
 
 interface UserPhase {
   readonly phase: 'Pending' | 'Reconciling' | 'Ready' | 'Failed' | 'Deleting';
@@ -26,11 +23,7 @@ const KEPT =
   'Belay has no record of creating this user, so deleting the MongoDBUser leaves it in the database; remove it with dropUser';
 
 /** The engine adds `lastTransitionTime`. */
-export function userStatus(
-  user: UserObject,
-  cluster: UserCluster,
-  plan: Plan,
-): Readonly<Record<string, unknown>> {
+export function userStatus(user: UserObject, cluster: Configured, plan: Plan): Loose {
   const { state } = cluster;
   const applied =
     state.users.find((u) => u.uid === user.desired.uid && sameName(u, user) && u.hash !== UNCONFIRMED) ??
@@ -43,9 +36,15 @@ export function userStatus(
         `cannot authenticate with ${name.replace('MONGODB-', '')} until the database's spec.security.authentication.modes lists it`,
     );
   const kept = applied?.unproven ? [KEPT] : [];
+  const current = userPhase(user, applied, cluster, plan);
   return {
-    ...statusOf(user.object, userPhase(user, applied, cluster, plan), applied, user),
+    ...userPhaseStatus(user.object, current),
     warnings: [...warnings, ...kept],
+    ...(applied && { username: applied.username, db: applied.db }),
+    ...(current.phase === 'Ready' && {
+      roles: user.spec.roles,
+      connectionStringSecretName: connectionSecretName(user.object),
+    }),
   };
 }
 
@@ -55,7 +54,7 @@ const sameName = (applied: AppliedUser, user: UserObject): boolean =>
 function userPhase(
   user: UserObject,
   applied: AppliedUser | null,
-  cluster: UserCluster,
+  cluster: Configured,
   plan: Plan,
 ): UserPhase {
   const { state } = cluster;
@@ -107,37 +106,14 @@ export const userWarnings = (users: readonly UserObject[], state: State): readon
     return problem === null ? [] : [`MongoDBUser ${user.desired.name} is not ready: ${problem.message}`];
   });
 
-/** The status of a user whose MongoDB does not exist. */
-export const orphanStatus = (
-  user: StoredObject<'MongoDBUser'>,
-  message: string,
-): Readonly<Record<string, unknown>> =>
-  statusOf(user, { phase: 'Pending', reason: 'ClusterNotFound', message }, null, null);
-
-function statusOf(
-  object: StoredObject<'MongoDBUser'>,
-  { phase, reason, message }: UserPhase,
-  applied: AppliedUser | null,
-  user: UserObject | null,
-): Readonly<Record<string, unknown>> {
-  const ready = phase === 'Ready';
-  return {
-    observedGeneration: object.metadata.generation,
-    phase,
+export function userPhaseStatus({ metadata }: StoredObject, { phase, reason, message }: UserPhase): Loose {
+  const observedGeneration = metadata.generation;
+  const ready = {
+    type: 'Ready',
+    status: phase === 'Ready' ? 'True' : 'False',
+    reason,
     message,
-    conditions: [
-      {
-        type: 'Ready',
-        status: ready ? 'True' : 'False',
-        reason,
-        message,
-        observedGeneration: object.metadata.generation,
-      },
-    ],
-    warnings: [],
-    ...(applied === null ? {} : { username: applied.username, db: applied.db }),
-    ...(ready && user !== null
-      ? { roles: user.spec.roles, connectionStringSecretName: connectionSecretName(object) }
-      : {}),
+    observedGeneration,
   };
+  return { observedGeneration, phase, message, conditions: [ready], warnings: [] };
 }

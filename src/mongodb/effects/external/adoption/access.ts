@@ -5,7 +5,8 @@ import type { Millis } from '../../../../base/units.ts';
 import { podHostName } from '../../../../channel/dedicatedHosts.ts';
 import { parseKeyfile } from '../../../../model/mongodb/keyfile.ts';
 import type { ExternalAccess } from '../../../../protocol/external.ts';
-import type { Desired, MemberState, State } from '../../../plan/core/types.ts';
+import type { Configured } from '../../../plan/core/cluster.ts';
+import type { Desired, MemberState } from '../../../plan/core/types.ts';
 import type { ObservedAdoption } from '../../../plan/external/adoption/types.ts';
 import type { Chain } from '../../changes/tls/chain.ts';
 import { type PodFiles, readPodChains, usesPodFiles } from '../../changes/tls/podFiles.ts';
@@ -13,9 +14,7 @@ import { readChains } from '../../changes/tls/sources.ts';
 import type { Credentials } from '../../core/credentials.ts';
 import { namedSecret } from '../../core/names.ts';
 
-interface Subject {
-  readonly desired: Desired;
-  readonly state: State;
+interface Subject extends Configured {
   readonly credentials: Credentials;
   readonly agents: PodFiles;
 }

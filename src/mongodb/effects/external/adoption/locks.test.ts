@@ -4,7 +4,7 @@ import type { Informer } from '../../../../engine/informer.ts';
 import type { TaskView } from '../../../../maintenance/service/ports.ts';
 import { NEW_ADOPTION } from '../../../plan/core/activity/adoption.ts';
 import { initialState } from '../../../plan/core/state.ts';
-import { externalLocks } from './locks.ts';
+import { externalLocks } from './observe.ts';
 
 test('a lock on a watched member applies to the same process in an adoption', () => {
   const holder = { task: 'kernel', owner: 'eve', until: null };

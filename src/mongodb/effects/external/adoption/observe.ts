@@ -1,20 +1,28 @@
-/** Has an agent inspect the replica set of an adoption. The control plane may have no route to it. */
+/** Observes the replica set of an adoption, and the locks on its members. An agent inspects it, because the control plane may have no route to it. */
 
+import { hostPort } from '../../../../base/address.ts';
 import type { Clock } from '../../../../base/clock.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Agents } from '../../../../channel/agents.ts';
 import { sharedHosts } from '../../../../channel/dedicatedHosts.ts';
+import type { Informer } from '../../../../engine/informer.ts';
+import { memberKey } from '../../../../maintenance/availability/index.ts';
+import type { TaskView } from '../../../../maintenance/service/ports.ts';
+import { isWatched } from '../../../../model/kinds/watch.ts';
 import type { ExternalAccess, ExternalMemberFacts, InspectRequest } from '../../../../protocol/external.ts';
 import type { DatabaseFacts } from '../../../../protocol/facts.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { isAdoptionAt, isTakingOver } from '../../../plan/core/activity/adoption.ts';
+import type { Configured } from '../../../plan/core/cluster.ts';
 import { configOf, view } from '../../../plan/core/interpret.ts';
 import { memberHost } from '../../../plan/core/topology.ts';
-import type { Desired, Observed, State } from '../../../plan/core/types.ts';
+import type { InMaintenance, Observed } from '../../../plan/core/types.ts';
 import { minOplogWindow } from '../../../plan/external/adoption/oplogWindow.ts';
+import { sharesReplicaSet } from '../../../plan/external/adoption/state.ts';
 import { externalHosts } from '../../../plan/external/adoption/status.ts';
 import type { AdoptionState, ObservedAdoption } from '../../../plan/external/adoption/types.ts';
+import { knownStatus } from '../../../plan/status/status.ts';
 import type { Credentials } from '../../core/credentials.ts';
 import { externalAccess, podOf, type ReadNamed } from './access.ts';
 
@@ -24,9 +32,7 @@ interface Deps {
   readonly credentials: Credentials;
 }
 
-interface Cluster {
-  readonly desired: Desired;
-  readonly state: State;
+interface Cluster extends Configured {
   /** The agents' last reports. */
   readonly members: Observed['members'];
 }
@@ -205,4 +211,29 @@ async function readSettings(
     return settings === undefined ? [] : [[member.name, settings] as const];
   });
   return { settings: Object.fromEntries(entries) };
+}
+
+/** A lock is on the member itself, or on the same process in a database that watches the replica set. */
+export function externalLocks(
+  gate: TaskView,
+  informer: Informer,
+  { desired, state }: Configured,
+): readonly InMaintenance[] {
+  if (!sharesReplicaSet(state)) return [];
+  const watched = [...informer.all('MongoDB')].filter(isWatched).flatMap(({ metadata, status }) =>
+    (knownStatus(status)?.members ?? []).map(({ name, host = '', port = 0 }) => ({
+      host: hostPort(host, port),
+      key: memberKey(metadata.namespace, name),
+    })),
+  );
+  return (state.adoption?.original ?? []).flatMap(({ host }) => {
+    const keys = [
+      memberKey(desired.namespace, host),
+      ...watched.filter((w) => w.host === host).map((w) => w.key),
+    ];
+    return keys
+      .flatMap((key) => gate.holderOf(key) ?? [])
+      .slice(0, 1)
+      .map((holder) => ({ member: host, ...holder }));
+  });
 }

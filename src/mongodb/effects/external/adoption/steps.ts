@@ -64,20 +64,19 @@ async function send(
 ): Promise<Effect> {
   const { agents, reading, userSecrets, clock, fence } = work;
   const access = await externalAccess(work, (name) => userSecrets.password(name), clock.now());
-  if (!access.ok) throw new BelayError('SecretMissing', access.error.message, { retry: 'later' });
+  if (!access.ok) throw new BelayError('SecretMissing', access.error.message);
   const { login, ...tls } = access.value;
   const via = reading.adoption?.via;
   const request = { ...tls, host: primary, command: command(login) };
   const answer = via && (await agents.runExternal?.(via, request, { timeoutMillis: COMMAND_LIMIT, fence }));
-  if (!answer) throw new BelayError('AgentNotConnected', `no host reaches ${primary}`, { retry: 'later' });
-  return { outcome: outcomeOf(answer, {}) };
+  if (!answer) throw new BelayError('AgentNotConnected', `no host reaches ${primary}`);
+  return { outcome: outcomeOf(answer) };
 }
 
 /** Stores the existing key for the new members, and the prefix of the system users. */
 export async function prepareAdoption({ desired, state, credentials, userSecrets }: Work): Promise<void> {
   const keyfile = await readKeyfile(desired, (name) => userSecrets.password(name));
   if (keyfile !== null) await credentials.importKey(state.uid, keyfile);
-  else if (sharesKey(state))
-    throw new BelayError('SecretMissing', 'the Secret with the keyfile is missing', { retry: 'later' });
+  else if (sharesKey(state)) throw new BelayError('SecretMissing', 'the Secret with the keyfile is missing');
   await credentials.setUserPrefix(state.uid, ADOPTED_PREFIX);
 }

@@ -3,18 +3,30 @@ import { keyOf } from '../../../../engine/informer.ts';
 import { DELETED_SOURCE_ANNOTATION, keepsBackupsByDefault } from '../../../../model/kinds/deletion.ts';
 import type { RemovalStep } from '../../../plan/lifecycle/removal/types.ts';
 import type { Effect } from '../../core/effect.ts';
-import { deleteRuntime, deleteVolume } from '../../core/infrastructure.ts';
-import { CLUSTER_FINALIZER, clusterSecrets, databaseCaSecrets, KEPT_ANNOTATION } from '../../core/names.ts';
+import { platform, resource } from '../../core/infrastructure.ts';
+import {
+  CLUSTER_FINALIZER,
+  clusterSecrets,
+  databaseCaSecrets,
+  KEPT_ANNOTATION,
+  memberSecrets,
+} from '../../core/names.ts';
 import { isAbout } from '../../core/operationObjects.ts';
-import { done, type EffectTable, type Work } from '../../core/work.ts';
+import { done, type EffectTable, member, type Work } from '../../core/work.ts';
 import { recordDeletion } from './deletedDatabases.ts';
 
 export const REMOVAL_EFFECTS: EffectTable<RemovalStep> = {
   setSuspend: (work, step) => setSuspend(work, step.suspend),
-  deleteRuntime: (work, step) => deleteRuntime(work, step.member),
-  deleteVolume: (work, step) => deleteVolume(work, step.member),
+  deleteRuntime: async (work, step) =>
+    done(await platform(work).deleteRuntime(resource(work, step.member, 'serviceId'), work)),
+  // Also deletes a removed member's certificate. Deleting the database removes all secrets in a later step.
+  deleteVolume: async (work, { member: name }) => {
+    const started = done(await platform(work).deleteVolume(resource(work, name, 'volumeId'), work));
+    if (member(work, name).stage !== 'removing') return started;
+    return { ...started, also: { secretPrefixesToDelete: [memberSecrets(work.state.uid, name)] } };
+  },
   deleteSecrets: ({ state }) => ({
-    ...done({}),
+    ...done(),
     also: { secretPrefixesToDelete: [clusterSecrets(state.uid)] },
   }),
   forget,
@@ -24,11 +36,11 @@ export const REMOVAL_EFFECTS: EffectTable<RemovalStep> = {
 async function setSuspend({ store, informer, object }: Work, suspend: boolean): Promise<Effect> {
   const latest = await store.get(keyOf(object));
   if (latest === null || latest.metadata.uid !== object.metadata.uid)
-    throw new BelayError('NotFound', 'the MongoDB no longer exists', { retry: 'later' });
+    throw new BelayError('NotFound', 'the MongoDB no longer exists');
   const { spec } = latest;
   if (spec.suspend === suspend) return done({ generation: latest.metadata.generation });
   if (latest.metadata.generation !== object.metadata.generation)
-    throw new BelayError('Conflict', 'the object was modified concurrently', { retry: 'later' });
+    throw new BelayError('Conflict', 'the object was modified concurrently');
   const { [KEPT_ANNOTATION]: _, ...annotations } = latest.metadata.annotations;
   const change = { spec: { ...spec, suspend }, ...(suspend ? {} : { annotations }) };
   const changed = await store.update(keyOf(object), change, latest.metadata.resourceVersion);
@@ -43,14 +55,8 @@ async function forget(work: Work): Promise<Effect> {
   await recordSource(work);
   await recordDeletion(work);
   const release = { key: keyOf(object), uid: object.metadata.uid, finalizer: CLUSTER_FINALIZER };
-  return {
-    ...done({}),
-    also: {
-      releases: [release],
-      forgetState: true,
-      secretPrefixesToDelete: [clusterSecrets(work.state.uid), databaseCaSecrets(work.state.uid)],
-    },
-  };
+  const secretPrefixesToDelete = [clusterSecrets(work.state.uid), databaseCaSecrets(work.state.uid)];
+  return { ...done(), also: { releases: [release], forgetState: true, secretPrefixesToDelete } };
 }
 
 /** A later cluster with the same name must not inherit these operations. */

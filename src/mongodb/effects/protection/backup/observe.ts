@@ -19,9 +19,18 @@ import type {
 } from '../../../plan/protection/backup/types.ts';
 import { replicaSetKey } from '../../../plan/spec/nameClash.ts';
 import { CANCEL_ANNOTATION } from '../../core/names.ts';
-import { type BackupIndex, isBackupOf, sourceKeyOf, storageNamesOf } from './catalog/objects.ts';
+import {
+  type BackupIndex,
+  type BackupObject,
+  isBackupOf,
+  type Reader,
+  type StorageObject,
+  sourceKeyOf,
+  storageKeyOf,
+  storageNamesOf,
+} from './catalog/objects.ts';
 import { failuresOf } from './catalog/restoreMarks.ts';
-import { storageMarkersOf, storagePathsOf } from './storage/storagePaths.ts';
+import { observeDirectories } from './storage/storagePaths.ts';
 import { folderOf, type Storages, unreportedOf } from './storage/storages.ts';
 
 export interface BackupDeps {
@@ -81,8 +90,7 @@ export async function observeBackups(
       removedMembers: removedMembersOf(agents, state),
       replacedAt: replacedAt(informer, restoreObjects, state),
       caPem: [...new Set(cas)].sort().join('\n'),
-      ...storagePathsOf(deps, state, own),
-      storageMarkers: storageMarkersOf(informer, state, own, desired.backup?.storage),
+      ...observeDirectories(deps, { desired, state }, own),
       unsupportedHosts: hosts.filter((host) => lacks(host, 'backups')).map(({ name }) => name),
       hostsWithoutSnapshots: hosts.filter((host) => lacks(host, 'snapshots')).map(({ name }) => name),
       waitingTask:
@@ -99,7 +107,7 @@ const storagesToPrune = (
   namespace: string,
   { backup }: State,
   inUse: ReadonlySet<string>,
-): readonly StoredObject<'BackupStorage'>[] =>
+): readonly StorageObject[] =>
   Object.keys(backup?.archive?.pruned ?? {})
     .filter((name) => !inUse.has(name))
     .flatMap((name) => informer.get({ kind: 'BackupStorage', namespace, name }) ?? [])
@@ -131,23 +139,13 @@ function replacedAt(
   return timeOf(last?.status?.finishedAt);
 }
 
-function sourceStorageOf(
-  informer: Informer,
-  reader: StoredObject<'MongoDB' | 'Restore'>,
-): StoredObject<'BackupStorage'> | null {
+function sourceStorageOf(informer: Informer, reader: Reader): StorageObject | null {
   const key = sourceKeyOf(reader);
   const backup = key && informer.get(key);
-  return (
-    backup &&
-    informer.get({
-      kind: 'BackupStorage',
-      namespace: backup.metadata.namespace,
-      name: backup.status?.storage ?? '',
-    })
-  );
+  return backup && informer.get(storageKeyOf(backup));
 }
 
-function requestOf(backup: StoredObject<'Backup'>, index: BackupIndex): BackupRequest {
+function requestOf(backup: BackupObject, index: BackupIndex): BackupRequest {
   const { uid, name, creationTimestamp, deletionTimestamp, annotations } = backup.metadata;
   return {
     uid,
@@ -164,7 +162,7 @@ function requestOf(backup: StoredObject<'Backup'>, index: BackupIndex): BackupRe
 
 async function observeStorage(
   { storages }: BackupDeps,
-  storage: StoredObject<'BackupStorage'>,
+  storage: StorageObject,
   prefix: string,
 ): Promise<ObservedStorage> {
   const {

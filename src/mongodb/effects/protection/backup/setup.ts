@@ -3,11 +3,17 @@
 import { equalValues } from '../../../../base/equal.ts';
 import type { Engine } from '../../../../engine/engine.ts';
 import { isChangeOf, needsReconcile, type ObjectChanged } from '../../../../engine/informer.ts';
-import type { StoredObject } from '../../../../engine/store.ts';
-import { isKind } from '../../../../engine/store.ts';
+import { isKind, type StoredObject } from '../../../../engine/store.ts';
 import { isUnfinished } from '../../../plan/protection/backup/catalog/backups.ts';
 import { detachedBackups } from './catalog/detachedBackups.ts';
-import { databaseKeyOf, sourceKeyOf, storageNamesOf } from './catalog/objects.ts';
+import {
+  type BackupObject,
+  databaseKeyOf,
+  type StorageObject,
+  sourceKeyOf,
+  storageKeyOf,
+  storageNamesOf,
+} from './catalog/objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { backupActivity, StorageChecks } from './storage/storageChecks.ts';
 import { hostsOf, storageHosts } from './storage/storageHosts.ts';
@@ -21,11 +27,11 @@ export interface BackupEvents {
 export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): BackupEvents {
   const { informer, backupIndex, agents } = deps;
   const connected = new Set<string>();
-  const storages = new Map<string, StoredObject<'BackupStorage'>>();
+  const storages = new Map<string, StorageObject>();
   const wake = (object: StoredObject | null): void => {
     if (object !== null) engine.wake(object.kind, object.metadata.uid);
   };
-  const recheck = (matches: (storage: StoredObject<'BackupStorage'>) => boolean): void =>
+  const recheck = (matches: (storage: StorageObject) => boolean): void =>
     [...storages.values()].filter(matches).forEach(wake);
 
   function storageChanged({ before, after }: ObjectChanged<'BackupStorage'>, storage: StoredObject): void {
@@ -43,7 +49,7 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     }
   }
 
-  function backupChanged(change: ObjectChanged<'Backup'>, backup: StoredObject<'Backup'>): void {
+  function backupChanged(change: ObjectChanged<'Backup'>, backup: BackupObject): void {
     const { namespace } = backup.metadata;
     const status = backup.status ?? {};
     if (needsReconcile(change)) wake(informer.get(databaseKeyOf(backup)));
@@ -60,7 +66,7 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
       equalValues(change.before.metadata.annotations, backup.metadata.annotations);
     if (isUnfinished(status) || same) return;
     wake(backup);
-    wake(informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' }));
+    wake(informer.get(storageKeyOf(backup)));
   }
 
   function databaseChanged(
@@ -74,8 +80,7 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     for (const backup of backupIndex.backupsNaming(database.metadata)) {
       wake(backup);
       // It may be on an earlier storage, whose check must list the last writes.
-      const { namespace } = backup.metadata;
-      wake(informer.get({ kind: 'BackupStorage', namespace, name: backup.status?.storage ?? '' }));
+      wake(informer.get(storageKeyOf(backup)));
     }
   }
 

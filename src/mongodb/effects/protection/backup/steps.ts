@@ -9,7 +9,7 @@ import { backupState } from '../../../plan/protection/backup/state.ts';
 import type { BackupStep, JobTask } from '../../../plan/protection/backup/types.ts';
 import { command } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
-import { done, type EffectTable, type Work } from '../../core/work.ts';
+import { done, type EffectTable, failed, type Work } from '../../core/work.ts';
 import { METHOD_EFFECTS, methodGoalFields, methodJobOf } from '../methods.ts';
 import { findEarlierData } from './catalog/earlierData.ts';
 import { backupsInFolder, createBackup, searchStorage } from './catalog/laterBackups.ts';
@@ -48,7 +48,7 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
     const backup = work.informer.byUid(step.uid, 'Backup');
     if (backup !== null) await recordExpiry(work, work.object, backup);
     await changeBackup(work, step, { delete: true });
-    return done({});
+    return done();
   },
   purgeBackups,
 };
@@ -92,9 +92,9 @@ async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'
   } catch (failure) {
     const { code, message } = asBelayError(failure);
     // A BackupStorage can only be deleted when it holds no backups.
-    if (code !== 'StorageNotFound') return { outcome: { kind: 'failed', code, message, retry: 'later' } };
+    if (code !== 'StorageNotFound') return failed(code, message);
   }
   for (const backup of new Set([...own, ...folders.flatMap((folder) => backupsInFolder(work, name, folder))]))
     await changeBackup(work, backup.metadata, { finalizers: [], delete: true });
-  return done({});
+  return done();
 }

@@ -22,7 +22,7 @@ async function routerAccess({
   if (desired.sharded === null) return undefined;
   const router = workingRouter(views(state, reading));
   const address = router && memberHost(router.member);
-  if (address === null) throw new BelayError('NoAnswer', 'no router is available', { retry: 'later' });
+  if (address === null) throw new BelayError('NoAnswer', 'no router is available');
   return { address, as: await credentials.login(state.uid, 'backup') };
 }
 

@@ -5,11 +5,11 @@ import { SECOND } from '../../../../base/units.ts';
 import type { RecoveryJob } from '../../../../protocol/recovery.ts';
 import type { StepOf } from '../../../plan/core/decisions.ts';
 import { memberHost } from '../../../plan/core/topology.ts';
+import { millisOf } from '../../../plan/protection/backup/desired.ts';
 import { requestIdOf } from '../../../plan/protection/rehearsal/progress.ts';
 import type { RehearsalStep } from '../../../plan/protection/rehearsal/types.ts';
 import { command } from '../../core/commands.ts';
 import type { EffectTable, Work } from '../../core/work.ts';
-import { millisOf } from '../restore/objects.ts';
 import { recoverySource, startRecovery } from '../restore/snapshots/preparationEffects.ts';
 
 async function jobOf(work: Work, { uid, source }: StepOf<'startRehearsal'>): Promise<RecoveryJob> {

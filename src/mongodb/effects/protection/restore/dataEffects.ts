@@ -3,17 +3,20 @@
 import { lacks } from '../../../../protocol/features.ts';
 import { formatConfigHash, parseConfigHash } from '../../../plan/core/configHash.ts';
 import { configServerList } from '../../../plan/core/configInputs.ts';
+import type { StepOf } from '../../../plan/core/decisions.ts';
 import { isRouter } from '../../../plan/core/topology.ts';
 import type { MemberState, State } from '../../../plan/core/types.ts';
+import { keptBy } from '../../../plan/protection/restore/state.ts';
+import { recreatedStatus } from '../../../plan/protection/restore/status.ts';
 import type { DataStep } from '../../../plan/protection/restore/types.ts';
 import { command, commandAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { type MemberSettings, publish } from '../../core/memberConfigs.ts';
-import { done, type EffectTable, member } from '../../core/work.ts';
+import { MANAGER_ANNOTATION } from '../../core/names.ts';
+import { done, type EffectTable, factsOf, failed, member, type Work } from '../../core/work.ts';
 import { clearMethodSettings } from '../methods.ts';
-import { reopen, resetSystemUsers } from './access.ts';
-import { recreateRestore } from './keptEffects.ts';
 import { PREPARATION_EFFECTS } from './snapshots/preparationEffects.ts';
+import { reopen, resetSystemUsers } from './stage.ts';
 
 export const DATA_EFFECTS: EffectTable<DataStep> = {
   ...PREPARATION_EFFECTS,
@@ -22,13 +25,11 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
   startMember: async (work, { member: name, configVersion }) => {
     const target = member(work, name);
     const settings = currentSettings(work.state, target);
-    const facts = work.reading.members.find((each) => each.name === name)?.facts;
-    if (target.data === undefined || !lacks(facts, 'dataDirectories'))
+    if (target.data === undefined || !lacks(factsOf(work, name), 'dataDirectories'))
       return publish(work, name, configVersion, { settings });
     // An older agent would start the member on its old data.
     await publish(work, name, configVersion, { settings, run: 'stopped' });
-    const message = `the agent on ${target.host} needs an upgrade to switch data directories`;
-    return { outcome: { kind: 'failed', code: 'Unsupported', message, retry: 'later' } };
+    return failed('Unsupported', `the agent on ${target.host} needs an upgrade to switch data directories`);
   },
   stopMember: (work, { member: name, configVersion }) =>
     publish(work, name, configVersion, {
@@ -53,7 +54,7 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
       if (outcome.kind === 'failed' && (primary || outcome.code !== 'NotWritablePrimary'))
         return { outcome: { ...outcome, retry: 'later' } };
     }
-    return done({});
+    return done();
   },
   discardData: (work, { member: name, epoch, directories }) =>
     command(work, name, { kind: 'discardData', epoch, directories }),
@@ -73,4 +74,26 @@ function currentSettings(state: State, target: MemberState): MemberSettings | un
     limits: { memoryBytes, cpus },
     hash: formatConfigHash({ ...hashed, configServers }),
   };
+}
+
+/** The Restore has ended, so it never runs. If another one has taken its name, the data expires only by time. */
+async function recreateRestore(
+  { object, state, store, informer, clock }: Work,
+  { uid, name }: StepOf<'recreateRestore'>,
+): Promise<Effect> {
+  const { metadata } = object;
+  const key = { kind: 'Restore', namespace: metadata.namespace, name };
+  const kept = keptBy(state, uid);
+  if (kept === undefined || (await store.get(key)) !== null) return done();
+  const manager = metadata.annotations[MANAGER_ANNOTATION];
+  informer.upsert(
+    await store.create({
+      ...key,
+      annotations: manager === undefined ? {} : { [MANAGER_ANNOTATION]: manager },
+      spec: { mongodbResourceRef: { name: metadata.name }, namespaces: kept.namespaces },
+      status: { observedGeneration: 1, ...recreatedStatus(kept) },
+      original: { uid, generation: 1, creationTimestamp: new Date(clock.now()).toISOString() },
+    }),
+  );
+  return done();
 }

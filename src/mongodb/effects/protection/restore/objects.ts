@@ -1,22 +1,24 @@
 /** Translates Restore and Backup objects for the planner, and the planner's state into the status of Restores. */
 
 import { pointOf } from '../../../../base/oplogPosition.ts';
-import { type Millis, SECOND } from '../../../../base/units.ts';
+import { SECOND } from '../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import type { Report } from '../../../../engine/provider.ts';
-import type { ObjectKey, ObjectMetadata, StoredObject } from '../../../../engine/store.ts';
-import { type DataSource, parseDuration } from '../../../../model/index.ts';
+import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
+import type { DataSource } from '../../../../model/index.ts';
 import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/backup.ts';
 import type { Plan } from '../../../plan/core/decisions.ts';
-import type { PlannerInput } from '../../../plan/core/planner.ts';
-import { withViews } from '../../../plan/core/planner.ts';
+import { type PlannerInput, withViews } from '../../../plan/core/planner.ts';
 import type { Observed } from '../../../plan/core/types.ts';
 import { adviceAfter } from '../../../plan/protection/backup/catalog/failedRestores.ts';
+import { millisOf } from '../../../plan/protection/backup/desired.ts';
 import { collectionStatus } from '../../../plan/protection/collectionRestore/status.ts';
 import type { CollectionRequest } from '../../../plan/protection/collectionRestore/types.ts';
 import { sourceOf } from '../../../plan/protection/restore/source.ts';
 import { restoreStatus, statusWithoutUndo } from '../../../plan/protection/restore/status.ts';
 import type { RestoreRequest } from '../../../plan/protection/restore/types.ts';
+import type { Named } from '../../core/objectIndex.ts';
+import { type BackupObject, type StorageObject, storageKeyOf } from '../backup/catalog/objects.ts';
 import { nextBase } from '../backup/catalog/restoreMarks.ts';
 
 type Spec = Restore['spec'];
@@ -45,15 +47,10 @@ export const cloneSpec = (
 });
 
 export function restoreRequest(
-  {
-    uid,
-    namespace,
-    name,
-    creationTimestamp,
-  }: Pick<ObjectMetadata, 'uid' | 'namespace' | 'name'> & { readonly creationTimestamp?: string },
+  { uid, namespace, name, creationTimestamp }: Named & { uid: string; creationTimestamp?: string },
   spec: Spec,
-  backup: StoredObject<'Backup'> | null,
-  storage: StoredObject<'BackupStorage'> | null,
+  backup: BackupObject | null,
+  storage: StorageObject | null,
 ): RestoreRequest {
   const point = pointOf(spec);
   const found = backup && {
@@ -84,21 +81,10 @@ export function restoreRequest(
   };
 }
 
-const refusesWrites = (storage: StoredObject<'BackupStorage'>): boolean =>
+const refusesWrites = (storage: StorageObject): boolean =>
   storage.status?.conditions?.some(
     ({ type, reason }) => type === 'Ready' && reason === 'StorageAccessDenied',
   ) === true;
-
-export const storageKeyOf = (backup: StoredObject<'Backup'>): ObjectKey<'BackupStorage'> => ({
-  kind: 'BackupStorage',
-  namespace: backup.metadata.namespace,
-  name: backup.status?.storage ?? '',
-});
-
-export function millisOf(duration: string): Millis {
-  const parsed = parseDuration(duration);
-  return parsed.ok ? parsed.value : 0;
-}
 
 /** A Restore that is older than the database was meant for an earlier one of the same name. */
 const openRestores = (
@@ -144,11 +130,8 @@ export const restoreStatuses = (
     const scene = withViews(input);
     const copy = input.observed.collectionRestores?.find((request) => request.uid === uid);
     const status = copy ? collectionStatus(scene, copy) : restoreStatus(uid, scene, input.plan);
-    const {
-      nextBase: next,
-      source,
-      time,
-    } = input.observed.restores?.find((request) => request.uid === uid) ?? {};
+    const request = input.observed.restores?.find((each) => each.uid === uid);
+    const { nextBase: next, source, time } = request ?? {};
     const restoreTo = source && 'restoreTo' in source ? source.restoreTo : 0;
     const advice = adviceAfter({ spec: object.spec, status, time: time ?? 0, restoreTo }, next);
     const advised = advice !== null && { message: `${status.message}; ${advice}` };

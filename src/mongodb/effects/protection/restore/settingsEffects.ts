@@ -21,9 +21,7 @@ import type { ActiveRestore, RestoreSource } from '../../../plan/protection/rest
 import { command, outcomeOf, run, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { done, member, ref, type Work } from '../../core/work.ts';
-import { setUsers } from './access.ts';
-
-export const CHECK_FAILED = 'RestoreCheckFailed';
+import { CHECK_FAILED, inputOf, setUsers } from './stage.ts';
 
 const texts = z.array(z.string());
 const restoredSettings = z.object({ cluster: z.record(z.string(), z.string()), warnings: texts });
@@ -43,38 +41,27 @@ const runOn = (
  * The settings that a restore keeps come from the primaries' reports, which can be ten seconds old. An agent sends a new report
  * before it replies. A primary that does not reply must not prevent the restore.
  */
-export async function refreshSettings({ agents }: Work, { all }: PlannerInput): Promise<void> {
-  const primaries = all.filter((view) => stateOf(view) === 'PRIMARY');
-  await Promise.allSettled(primaries.map((view) => agents.observe(ref(view.member))));
+export async function refreshSettings(work: Work): Promise<void> {
+  const primaries = inputOf(work).all.filter((view) => stateOf(view) === 'PRIMARY');
+  await Promise.allSettled(primaries.map((view) => work.agents.observe(ref(view.member))));
 }
 
-export function restoreConfig(
-  work: Work,
-  via: string,
-  restore: ActiveRestore,
-  input: PlannerInput,
-): Promise<Effect> {
+export function restoreConfig(work: Work, via: string, restore: ActiveRestore): Promise<Effect> {
+  const input = inputOf(work);
   const { replicaSet } = member(work, via);
   const config = wantedConfig(input, restore, replicaSet);
-  return command(work, via, {
-    kind: 'restoreConfigSettings',
-    config,
-    absent: absentRows(input, replicaSet, []),
-  });
+  const absent = absentRows(input, replicaSet, []);
+  return command(work, via, { kind: 'restoreConfigSettings', config, absent });
 }
 
-export async function restoreSettings(
-  work: Work,
-  via: string,
-  restore: ActiveRestore,
-  input: PlannerInput,
-): Promise<Effect> {
+export async function restoreSettings(work: Work, via: string, restore: ActiveRestore): Promise<Effect> {
+  const input = inputOf(work);
   const { role } = member(work, via);
   if (role !== 'router') {
     const drop = foreignSystemUsers(input, restore.source).map((user) => ({ user, db: 'admin' }));
-    const dropped = drop.length === 0 ? done({}) : await setUsers(work, via, { drop });
+    const dropped = drop.length === 0 ? done() : await setUsers(work, via, { drop });
     if (dropped.outcome.kind !== 'done') return dropped;
-    const configured = await restoreConfig(work, via, restore, input);
+    const configured = await restoreConfig(work, via, restore);
     if (role !== 'replicaSet' || configured.outcome.kind !== 'done') return configured;
   }
   const reply = await runOn(work, via, {
@@ -83,7 +70,7 @@ export async function restoreSettings(
     capacity: writeCapacity(input, restore),
     ...(role === 'router' && hasDataFiles(restore) && { keepOthers: true }),
   });
-  if (reply.kind !== 'done') return { outcome: outcomeOf(reply, {}) };
+  if (reply.kind !== 'done') return { outcome: outcomeOf(reply) };
   const { cluster, warnings } = restoredSettings.parse(reply.result);
   return done({ restore: { restoredSettings: cluster, warnings } });
 }
@@ -105,12 +92,8 @@ const restoredShards = (input: PlannerInput, source: RestoreSource): readonly Li
       hosts: everyMember(input.state).flatMap((each) => (each.replicaSet === name && memberHost(each)) || []),
     }));
 
-export async function checkResult(
-  work: Work,
-  via: string,
-  restore: ActiveRestore,
-  input: PlannerInput,
-): Promise<Effect> {
+export async function checkResult(work: Work, via: string, restore: ActiveRestore): Promise<Effect> {
+  const input = inputOf(work);
   const { role, replicaSet } = member(work, via);
   const { namespaces, restoredSettings: cluster } = restore;
   const writeConcern =
@@ -127,11 +110,9 @@ export async function checkResult(
     ...((role === 'router' || role === 'replicaSet') && cluster && { cluster }),
     ...(role === 'shardServer' && writeConcern && { writeConcern }),
   });
-  if (reply.kind !== 'done') return { outcome: outcomeOf(reply, {}) };
+  if (reply.kind !== 'done') return { outcome: outcomeOf(reply) };
   const { pending, differences, warnings } = restoreCheck.parse(reply.result);
-  const failed = (code: string, message: string): Effect => ({
-    outcome: { kind: 'failed', code, message, retry: 'later' },
-  });
+  const failed = (code: string, message: string): Effect => failed(code, message);
   if (pending) return failed('CheckInProgress', `${via} is still checking`);
   if (differences.length === 0) return done({ restore: { warnings } });
   return failed(

@@ -1,41 +1,34 @@
-/** What the effects of a restore's stages share. */
+/** What the effects of a restore's stages share, such as giving Belay and the applications access to restored data. */
 import { asBelayError, check } from '../../../../base/error.ts';
+import type { MemberCommand } from '../../../../protocol/goalConfig.ts';
 import type { StorageTarget } from '../../../../protocol/storage.ts';
-import type { PlannerInput } from '../../../plan/core/planner.ts';
-import { withViews } from '../../../plan/core/planner.ts';
+import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
+import { type PlannerInput, withViews } from '../../../plan/core/planner.ts';
 import type { ActiveRestore, RestoreSource, StageStep } from '../../../plan/protection/restore/types.ts';
-import { commandAs } from '../../core/commands.ts';
+import { systemUsers } from '../../changes/users/systemUsers.ts';
+import { command, commandAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
-import type { StepEffect, Work } from '../../core/work.ts';
-import { CHECK_FAILED } from './settingsEffects.ts';
+import { managedRoles } from '../../core/systemUsers.ts';
+import { done, failed, member, type StepEffect, type Work } from '../../core/work.ts';
 
-type StageEffect = (work: Work, via: string, restore: ActiveRestore) => Promise<Effect>;
+type StageEffect = (work: Work, via: string, restore: ActiveRestore, target: string) => Promise<Effect>;
 
 export const NOT_RESTORABLE = 'BackupNotRestorable';
+export const CHECK_FAILED = 'RestoreCheckFailed';
 
 /** Every stage is idempotent, so errors and lost replies alike are retried until its time limit. */
 export const stage =
   (effect: StageEffect): StepEffect<StageStep> =>
-  async (work, { via }) => {
+  async (work, { via, target }) => {
     const restore = work.state.restore?.active;
     check(restore !== undefined, 'restore', 'a restore step needs an active restore');
-    const failed = (code: string, message: string): Effect => ({
-      outcome: {
-        kind: 'failed',
-        code,
-        message,
-        retry: [NOT_RESTORABLE, CHECK_FAILED].includes(code) ? 'never' : 'later',
-      },
-    });
+    const failure = ({ code = 'NoAnswer', message }: { code?: string; message: string }): Effect =>
+      failed(code, message, [NOT_RESTORABLE, CHECK_FAILED].includes(code) ? 'never' : 'later');
     try {
-      const result = await effect(work, via, restore);
-      const { outcome } = result;
-      return outcome.kind === 'done'
-        ? result
-        : failed(outcome.kind === 'failed' ? outcome.code : 'NoAnswer', outcome.message);
-    } catch (failure) {
-      const { code, message } = asBelayError(failure);
-      return failed(code, message);
+      const result = await effect(work, via, restore, target);
+      return result.outcome.kind === 'done' ? result : failure(result.outcome);
+    } catch (error) {
+      return failure(asBelayError(error));
     }
   };
 
@@ -47,3 +40,25 @@ export const inputOf = ({ state, desired, reading, clock }: Work): PlannerInput 
 
 export const sourceStorageOf = (work: Work, source: RestoreSource): Promise<StorageTarget> =>
   work.storages.resolve(source.namespace, source.storage, source.prefix);
+
+/** Also for shards and config servers: a process that restarts first can still see another replica set's previous primary. */
+export function reopen(work: Work, via: string): Promise<Effect> {
+  const { replicaSet } = member(work, via);
+  const { reopening, epoch = 0 } = work.state.restore ?? {};
+  const remove = reopening?.find(({ name }) => name === replicaSet)?.gone ?? [];
+  return command(work, via, { kind: 'reopenReplicaSet', remove, epoch });
+}
+
+export const setUsers = (
+  work: Work,
+  via: string,
+  change: Partial<Extract<MemberCommand, { kind: 'resetUsers' }>>,
+): Promise<Effect> => command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
+
+export async function resetSystemUsers(work: Work, via: string): Promise<Effect> {
+  const { state, desired } = work;
+  const users = await systemUsers(work);
+  const effect = await setUsers(work, via, { roles: managedRoles(desired, systemPrefix(state)), users });
+  // The users are set even if a declared role is invalid, which the user planner reports.
+  return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done() : effect;
+}

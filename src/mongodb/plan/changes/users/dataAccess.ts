@@ -1,14 +1,10 @@
 /** The users of the MCP server. They take the steps of a MongoDBUser, and appear in no member's configuration. */
 import type { MongoDBStatus } from '../../../../model/index.ts';
 import { MCP_READER, MCP_WRITER } from '../../../../model/kinds/dataAccess.ts';
+import type { Configured } from '../../core/cluster.ts';
 import { UNCONFIRMED } from '../../core/limits.ts';
-import type { Desired, State } from '../../core/types.ts';
+import type { State } from '../../core/types.ts';
 import type { AppliedUser, DesiredUser } from './types.ts';
-
-interface Cluster {
-  readonly desired: Desired;
-  readonly state: State;
-}
 
 const UID_PREFIX = 'data-access/';
 
@@ -19,7 +15,7 @@ export const dataAccessSecrets = (state: State, userUid: string): string =>
   `clusters/${state.uid}/${userUid}/`;
 
 /** A name that a MongoDBUser already has is left to it. */
-export function dataAccessUsers({ desired: { dataAccess }, state }: Cluster): readonly DesiredUser[] {
+export function dataAccessUsers({ desired: { dataAccess }, state }: Configured): readonly DesiredUser[] {
   if (dataAccess === undefined) return [];
   const databases = [...new Set(dataAccess.databases)].sort();
   return (dataAccess.readWrite ? [MCP_READER, MCP_WRITER] : [MCP_READER])
@@ -67,7 +63,7 @@ export const withGrantUnconfirmed = (state: State, user: { readonly uid: string 
     ? { ...state, users: state.users.map((u) => (u.uid === user.uid ? { ...u, hash: UNCONFIRMED } : u)) }
     : state;
 
-export function dataAccessStatus({ desired, state }: Cluster): Pick<MongoDBStatus, 'dataAccess'> {
+export function dataAccessStatus({ desired, state }: Configured): Pick<MongoDBStatus, 'dataAccess'> {
   const users = state.users.flatMap(({ username, grant }) =>
     grant ? [{ username, roles: grant.roles }] : [],
   );

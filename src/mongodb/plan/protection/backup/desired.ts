@@ -20,7 +20,7 @@ export const keepsBackups = (
 /** The snapshots of a recovery window, if no schedule takes any. No user's schedule can have this name. */
 export const DAILY_SCHEDULE = '@daily';
 
-function millisOf(text: string | undefined, otherwise: Millis): Millis {
+export function millisOf(text: string | undefined, otherwise: Millis = 0): Millis {
   const duration = parseDuration(text ?? '');
   return duration.ok ? duration.value : otherwise;
 }

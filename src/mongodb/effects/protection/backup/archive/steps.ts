@@ -4,8 +4,7 @@ import type { BackupGoal } from '../../../../../protocol/backups.ts';
 import type { StepOf } from '../../../../plan/core/decisions.ts';
 import type { ArchiveTarget, MemberGoal } from '../../../../plan/protection/backup/types.ts';
 import type { Effect } from '../../../core/effect.ts';
-import type { Work } from '../../../core/work.ts';
-import { done } from '../../../core/work.ts';
+import { done, type Work } from '../../../core/work.ts';
 import { recordPruning } from '../catalog/retentionEvents.ts';
 import { repositoryOf } from '../snapshots/jobs.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
@@ -28,8 +27,8 @@ export async function archiveGoalFields(
 /** An attempt that runs out of time leaves less for the next one. */
 export async function pruneOplog(work: Work, step: StepOf<'pruneOplog'>): Promise<Effect> {
   const { storages, desired, state } = work;
-  await recordPruning(work, work.object, state.backupPrefix, step.before);
+  await recordPruning(work, step.before);
   const storage = await storages.resolve(desired.namespace, step.storage, state.backupPrefix);
   succeeded(await storages.run({ ...step, storage }, storageHosts({ state })));
-  return done({});
+  return done();
 }

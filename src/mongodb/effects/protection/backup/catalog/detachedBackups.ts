@@ -22,7 +22,14 @@ import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../../../core/names.ts';
 import type { ReconcilerDeps } from '../observe.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
 import { succeeded } from '../storage/storages.ts';
-import { backupsAmong, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
+import {
+  type BackupObject,
+  backupsAmong,
+  databaseKeyOf,
+  hasSnapshots,
+  isBackupOf,
+  storageKeyOf,
+} from './objects.ts';
 import { failuresOf, updateMarks } from './restoreMarks.ts';
 import { recordExpiry } from './retentionEvents.ts';
 
@@ -72,7 +79,7 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
 }
 
 /** The newest good snapshot of a recovery window may be the only way to the last writes, so it does not expire. */
-function isLastBase({ backupIndex }: ReconcilerDeps, backup: StoredObject<'Backup'>): boolean {
+function isLastBase({ backupIndex }: ReconcilerDeps, backup: BackupObject): boolean {
   if (!backup.status?.continuous || backup.spec.expireAfter === undefined) return false;
   const last = backupIndex
     .backupsNaming(databaseKeyOf(backup))
@@ -87,21 +94,17 @@ function isLastBase({ backupIndex }: ReconcilerDeps, backup: StoredObject<'Backu
 async function writesTo(
   { store }: ReconcilerDeps,
   database: StoredObject,
-  { status }: StoredObject<'Backup'>,
+  { status }: BackupObject,
 ): Promise<boolean> {
   const state = (await store.loadState(database.metadata.uid))?.value as State | undefined;
   return state === undefined || state.backupPrefix === status?.prefix;
 }
 
-function detachedStatus(
-  { informer, clock }: ReconcilerDeps,
-  backup: StoredObject<'Backup'>,
-): Partial<BackupStatus> {
+function detachedStatus({ informer, clock }: ReconcilerDeps, backup: BackupObject): Partial<BackupStatus> {
   const { lastWritesPending, ...status } = backup.status ?? {};
   const { namespace, uid, annotations } = backup.metadata;
   if (!isUnfinished(status)) {
-    const storage = informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' });
-    const checks = storage?.status ?? {};
+    const checks = informer.get(storageKeyOf(backup))?.status ?? {};
     const known = { uid, status, ...failuresOf(backup) };
     const listed = checks.findings?.find((finding) => finding.uid === uid);
     const range = withoutFuture(withListedRange(status, listed), status, clock.now());
@@ -115,7 +118,7 @@ function detachedStatus(
 }
 
 /** A prune locks the repository, which a running snapshot needs between its two passes. */
-function pruneWait(backup: StoredObject<'Backup'>, database: StoredObject<'MongoDB'> | null): string | null {
+function pruneWait(backup: BackupObject, database: StoredObject<'MongoDB'> | null): string | null {
   const { running, member } = database?.status?.backup ?? {};
   return hasSnapshots([backup]) && member !== undefined ? `waiting for snapshot ${running}` : null;
 }
@@ -123,7 +126,7 @@ function pruneWait(backup: StoredObject<'Backup'>, database: StoredObject<'Mongo
 /** Returns the error, if any. The oplog in a folder that is no longer in use goes with its last backup. */
 async function deleteFiles(
   { storages, backupIndex }: ReconcilerDeps,
-  backup: StoredObject<'Backup'>,
+  backup: BackupObject,
   inUse: boolean,
 ): Promise<string | null> {
   const { storage: name, prefix } = backup.status ?? {};

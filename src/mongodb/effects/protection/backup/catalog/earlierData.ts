@@ -11,8 +11,7 @@ import { latestHistories } from '../../../../plan/protection/backup/catalog/stor
 import type { RecoveryPoint } from '../../../../plan/protection/backup/types.ts';
 import type { Effect } from '../../../core/effect.ts';
 import { done, type Work } from '../../../core/work.ts';
-import { listFolders } from './folders.ts';
-import { candidateOf, importBackup, type ListedBackup, withObjects } from './imports.ts';
+import { candidateOf, importBackup, type ListedBackup, listFolders, withObjects } from './imports.ts';
 import { backupsAmong } from './objects.ts';
 
 /** Keeps the status short for a database without volumes, which starts empty again and again. */
@@ -23,7 +22,7 @@ export async function findEarlierData(work: Work, { storages }: StepOf<'findEarl
   const kept = listed.flat().filter(({ existing }) => !existing?.metadata.deletionTimestamp);
   const source = work.state.earlierData?.source?.directory;
   const histories = latestHistories(kept.map(candidateOf), work.desired.namespace);
-  if (histories.some(({ directory }) => directory === source)) return done({});
+  if (histories.some(({ directory }) => directory === source)) return done();
   const recoveryPoints: RecoveryPoint[] = [];
   for (const { directory, backups } of histories.slice(0, MAX_OFFERED)) {
     const best = bestOf(backups);

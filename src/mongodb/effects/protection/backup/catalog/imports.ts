@@ -1,25 +1,64 @@
-/** Relates the backups in a listing of a storage to Backup objects. */
+/** Lists the directories of a storage, and relates the backups in them to Backup objects. */
+
+import { posix } from 'node:path';
 import { keyOf } from '../../../../../engine/informer.ts';
-import type { Store, StoredObject } from '../../../../../engine/store.ts';
+import type { Store } from '../../../../../engine/store.ts';
 import { storedNameOf } from '../../../../../model/kinds/backup.ts';
+import { storageLocation } from '../../../../../protocol/storage.ts';
+import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import type { DiscoveredBackup } from '../../../../plan/protection/backup/catalog/discovery.ts';
 import { withListedRange, withRange } from '../../../../plan/protection/backup/catalog/rangeEnds.ts';
 import type { Candidate } from '../../../../plan/protection/backup/catalog/selection.ts';
+import type { Work } from '../../../core/work.ts';
+import { storageHosts } from '../storage/storageHosts.ts';
+import { succeeded } from '../storage/storages.ts';
+import type { BackupObject } from './objects.ts';
+
+export interface Folder extends StoredBackups {
+  readonly destination: string;
+}
+
+/** Lists the directories of a storage whose path begins with `start`, such as `default/orders-`. */
+export async function listFolders(
+  { storages, desired, state }: Work,
+  name: string,
+  start: string,
+): Promise<readonly Folder[]> {
+  const parent = posix.dirname(start);
+  const storage = await storages.resolve(desired.namespace, name, parent);
+  const command = { kind: 'list', storage, startingWith: posix.basename(start) } as const;
+  const { found } = succeeded(await storages.run(command, storageHosts({ state })));
+  return found.map((folder) => ({
+    ...folder,
+    prefix: `${parent}/${folder.prefix}`,
+    destination: `${storageLocation(storage)}/${folder.prefix}`,
+  }));
+}
+
+export const highestTermIn = (folders: readonly StoredBackups[]): number =>
+  Math.max(
+    0,
+    ...folders.flatMap(({ highestTerm = 0, backups }) => [
+      highestTerm,
+      // An agent of 0.4.0 reports only these.
+      ...backups.map(({ snapshot }) => snapshot?.lastWrite.term ?? 0),
+    ]),
+  );
 
 export interface ListedBackup extends DiscoveredBackup {
   readonly namespace: string;
-  readonly existing: StoredObject<'Backup'> | undefined;
+  readonly existing: BackupObject | undefined;
 }
 
 /** Identifies the files of a backup on its storage. */
-export const filesIdOf = ({ status }: { readonly status: StoredObject<'Backup'>['status'] }): string =>
+export const filesIdOf = ({ status }: { readonly status: BackupObject['status'] }): string =>
   `${status?.prefix}/${storedNameOf(status ?? {})}`;
 
 /** `objects` are the Backups on the same storage. */
 export function withObjects(
   backups: readonly DiscoveredBackup[],
   namespace: string,
-  objects: readonly StoredObject<'Backup'>[],
+  objects: readonly BackupObject[],
 ): readonly ListedBackup[] {
   const known = new Map(objects.map((backup) => [filesIdOf(backup), backup]));
   return backups.map((backup) => ({ ...backup, namespace, existing: known.get(filesIdOf(backup)) }));
@@ -39,7 +78,7 @@ export function candidateOf(listed: ListedBackup): Candidate & { readonly listed
 export async function importBackup(
   store: Store,
   { existing, ...backup }: ListedBackup,
-): Promise<StoredObject<'Backup'> | null> {
+): Promise<BackupObject | null> {
   if (existing === undefined) return store.create<'Backup'>({ kind: 'Backup', ...backup });
   const known = existing.status ?? {};
   const wasImported = known.source?.uid === backup.status.source?.uid;

@@ -3,7 +3,6 @@
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import { listAll } from '../../../../../engine/listAll.ts';
-import type { StoredObject } from '../../../../../engine/store.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { parseDirectory } from '../../../../plan/core/backupDirectory.ts';
 import type { StepOf } from '../../../../plan/core/decisions.ts';
@@ -21,11 +20,8 @@ import type { Effect } from '../../../core/effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../../core/names.ts';
 import { done, type Work } from '../../../core/work.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
-import { type Folder, highestTermIn, listFolders } from './folders.ts';
-import { filesIdOf } from './imports.ts';
-import { backupsAmong, isBackupOf } from './objects.ts';
-
-type BackupObject = StoredObject<'Backup'>;
+import { type Folder, filesIdOf, highestTermIn, listFolders } from './imports.ts';
+import { type BackupObject, backupsAmong, isBackupOf } from './objects.ts';
 
 /** Describes a backup in one of the database's directories as its own. Null if Belay cannot restore it. */
 function describe(
@@ -51,7 +47,7 @@ export async function createBackup(
   const labels = { [OPERATION_TARGET_LABEL]: desired.name };
   const object = { ...key, spec, ...(status && { status }), labels, finalizers: [BACKUP_FINALIZER] };
   informer.upsert((await store.get(key)) ?? (await store.create(object)));
-  return done({});
+  return done();
 }
 
 /** Removes the object, and leaves the storage alone. */
@@ -151,7 +147,7 @@ export const backupsInFolder = (
   { backupIndex, desired, state }: Work,
   name: string,
   folder = state.backupPrefix,
-): readonly StoredObject<'Backup'>[] =>
+): readonly BackupObject[] =>
   backupsAmong(backupIndex.usersOf({ namespace: desired.namespace, name })).filter(
     ({ status }) => status?.prefix === folder,
   );

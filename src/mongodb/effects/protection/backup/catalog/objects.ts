@@ -1,23 +1,26 @@
 /** Backup and Restore objects, and how they relate to databases. */
 
-import type { Informer, ObjectChanged } from '../../../../../engine/informer.ts';
-import type { ObjectKey, StoredObject } from '../../../../../engine/store.ts';
-import { isKind } from '../../../../../engine/store.ts';
+import type { Informer } from '../../../../../engine/informer.ts';
+import { isKind, type ObjectKey, type StoredObject } from '../../../../../engine/store.ts';
+import { type Named, ObjectIndex, pathOf } from '../../../core/objectIndex.ts';
+
+export type BackupObject = StoredObject<'Backup'>;
+export type StorageObject = StoredObject<'BackupStorage'>;
 
 /** The objects that name a BackupStorage. */
 export type StorageUser = StoredObject<'MongoDB' | 'Backup'>;
 /** The objects that restore from a Backup. */
-type Reader = StoredObject<'MongoDB' | 'Restore'>;
+export type Reader = StoredObject<'MongoDB' | 'Restore'>;
 
-export const backupsAmong = (users: readonly StorageUser[]): readonly StoredObject<'Backup'>[] =>
+export const backupsAmong = (users: readonly StorageUser[]): readonly BackupObject[] =>
   users.filter((user) => user.kind === 'Backup');
 
-export const hasSnapshots = (backups: readonly StoredObject<'Backup'>[]): boolean =>
+export const hasSnapshots = (backups: readonly BackupObject[]): boolean =>
   backups.some((backup) => backup.spec.type === 'snapshot');
 
-/** The MongoDB that a Backup, Restore, RestoreDrill or Rehearsal names. */
+/** The MongoDB that an object names. The namespace defaults to the object's. */
 export function databaseKeyOf(
-  object: StoredObject<'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal' | 'Operation'>,
+  object: StoredObject<'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal' | 'Operation' | 'MongoDBUser'>,
 ): ObjectKey<'MongoDB'> {
   const { name, namespace } = { namespace: undefined, ...object.spec.mongodbResourceRef };
   return { kind: 'MongoDB', namespace: namespace ?? object.metadata.namespace, name };
@@ -37,11 +40,8 @@ export function sourceKeyOf({ kind, metadata, spec }: Reader): ObjectKey<'Backup
     : { kind: 'Backup', namespace: dataSource.namespace ?? metadata.namespace, name: dataSource.backup };
 }
 
-type Named = Pick<ObjectKey, 'namespace' | 'name'>;
-const pathOf = ({ namespace, name }: Named): string => `${namespace}/${name}`;
-
 /** A database does not inherit the backups of an earlier one with its name. */
-export const isBackupOf = (backup: StoredObject<'Backup'>, { metadata }: StoredObject): boolean =>
+export const isBackupOf = (backup: BackupObject, { metadata }: StoredObject): boolean =>
   pathOf(databaseKeyOf(backup)) === pathOf(metadata) &&
   (backup.status?.source?.uid ?? metadata.uid) === metadata.uid;
 
@@ -96,7 +96,7 @@ export const describeDependent = (dependent: StoredObject, { namespace }: Named)
 
 /** The members of each kind of group. */
 interface Relations {
-  Backup: StoredObject<'Backup'>;
+  Backup: BackupObject;
   Restore: StoredObject<'Restore'>;
   Rehearsal: StoredObject<'Rehearsal'>;
   storage: StorageUser;
@@ -104,19 +104,16 @@ interface Relations {
 }
 
 /** Looks up related objects in memory, at no cost to databases without backups. */
-export class BackupIndex {
+export class BackupIndex extends ObjectIndex<string> {
   readonly #informer: Informer;
-  readonly #groups = new Map<string, Map<string, StoredObject>>();
 
   constructor(informer: Informer) {
+    super(informer, ['MongoDB', 'Backup', 'Restore', 'Rehearsal'], groupsOf);
     this.#informer = informer;
-    informer.onChange((change) => this.#update(change));
-    for (const kind of ['MongoDB', 'Backup', 'Restore', 'Rehearsal'])
-      for (const after of informer.all(kind)) this.#update({ before: null, after });
   }
 
   /** Including those of earlier databases with this name. */
-  backupsNaming(database: Named): readonly StoredObject<'Backup'>[] {
+  backupsNaming(database: Named): readonly BackupObject[] {
     return this.#group('Backup', database);
   }
 
@@ -146,19 +143,8 @@ export class BackupIndex {
   /** Oldest first. */
   #group<Relation extends keyof Relations>(relation: Relation, of: Named): readonly Relations[Relation][] {
     const order = ({ metadata }: StoredObject): string => `${metadata.creationTimestamp} ${metadata.name}`;
-    const group = [...(this.#groups.get(`${relation}/${pathOf(of)}`)?.values() ?? [])];
+    const group = this.group(`${relation}/${pathOf(of)}`);
     return (group as Relations[Relation][]).sort((a, b) => (order(a) < order(b) ? -1 : 1));
-  }
-
-  #update({ before, after }: ObjectChanged): void {
-    if (before !== null)
-      for (const key of groupsOf(before)) {
-        this.#groups.get(key)?.delete(before.metadata.uid);
-        if (this.#groups.get(key)?.size === 0) this.#groups.delete(key);
-      }
-    if (after !== null)
-      for (const key of groupsOf(after))
-        this.#groups.set(key, (this.#groups.get(key) ?? new Map()).set(after.metadata.uid, after));
   }
 }
 
@@ -178,3 +164,9 @@ function groupsOf(object: StoredObject): readonly string[] {
     ...(source === null ? [] : [`source/${pathOf(source)}`]),
   ];
 }
+
+export const storageKeyOf = (backup: BackupObject): ObjectKey<'BackupStorage'> => ({
+  kind: 'BackupStorage',
+  namespace: backup.metadata.namespace,
+  name: backup.status?.storage ?? '',
+});

@@ -2,7 +2,7 @@
 import { pointOf } from '../../../../../base/oplogPosition.ts';
 import type { Millis } from '../../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../../engine/informer.ts';
-import type { ObjectKey, Store, StoredObject } from '../../../../../engine/store.ts';
+import type { ObjectKey, Store } from '../../../../../engine/store.ts';
 import type { RestoreCause } from '../../../../../model/kinds/restoreCause.ts';
 import {
   correctedMark,
@@ -17,24 +17,22 @@ import { startPointOf } from '../../../../plan/protection/backup/catalog/restore
 import { selectBackup } from '../../../../plan/protection/backup/catalog/selection.ts';
 import type { BackupRequest } from '../../../../plan/protection/backup/types.ts';
 import { DRILL_FAILURE_ANNOTATION } from '../../../core/names.ts';
-import { type BackupIndex, databaseKeyOf } from './objects.ts';
+import { type BackupIndex, type BackupObject, databaseKeyOf } from './objects.ts';
 
 const ANNOTATION = 'belay.dev/restore-result';
 
-type Backup = StoredObject<'Backup'>;
-
-const marked = ({ status }: Backup): MarkedBackup => ({
+const marked = ({ status }: BackupObject): MarkedBackup => ({
   restoreTo: startPointOf(status ?? {}).time,
   continuous: status?.continuous === true,
 });
 
-function markOf(backup: Backup): RestoreMark | undefined {
+function markOf(backup: BackupObject): RestoreMark | undefined {
   const text = backup.metadata.annotations[ANNOTATION];
   return text === undefined ? undefined : correctedMark(JSON.parse(text), marked(backup));
 }
 
 export function failuresOf(
-  backup: Backup,
+  backup: BackupObject,
 ): Pick<BackupRequest, 'drillFailure' | 'restoreFailure' | 'replayLimit' | 'damageFoundAt'> {
   const { failure, replayLimit, damageFoundAt } = markOf(backup) ?? {};
   const drillFailure = backup.metadata.annotations[DRILL_FAILURE_ANNOTATION];
@@ -46,10 +44,10 @@ export function failuresOf(
   };
 }
 
-const isStored = ({ metadata }: Backup, mark: RestoreMark | undefined): boolean =>
+const isStored = ({ metadata }: BackupObject, mark: RestoreMark | undefined): boolean =>
   JSON.stringify(mark) === metadata.annotations[ANNOTATION];
 
-async function saveMark(store: Store, backup: Backup, mark: RestoreMark | undefined): Promise<void> {
+async function saveMark(store: Store, backup: BackupObject, mark: RestoreMark | undefined): Promise<void> {
   if (isStored(backup, mark)) return;
   const { annotations, resourceVersion } = backup.metadata;
   const changed = { ...annotations, [ANNOTATION]: JSON.stringify(mark) };
@@ -57,7 +55,7 @@ async function saveMark(store: Store, backup: Backup, mark: RestoreMark | undefi
 }
 
 /** The users of another namespace can only read the backup, so their restores do not count. */
-function resultsOf(index: BackupIndex, backup: Backup): readonly RestoreResult[] {
+function resultsOf(index: BackupIndex, backup: BackupObject): readonly RestoreResult[] {
   const { namespace, creationTimestamp } = backup.metadata;
   return index
     .restoresFrom(backup)
@@ -74,7 +72,7 @@ function resultsOf(index: BackupIndex, backup: Backup): readonly RestoreResult[]
 }
 
 /** The other backups that the same saved oplog continues. */
-const sharingOplog = (index: BackupIndex, backup: Backup): readonly Backup[] =>
+const sharingOplog = (index: BackupIndex, backup: BackupObject): readonly BackupObject[] =>
   index
     .backupsNaming(databaseKeyOf(backup))
     .filter(
@@ -87,8 +85,8 @@ const sharingOplog = (index: BackupIndex, backup: Backup): readonly Backup[] =>
     );
 
 /** Applies the results of the backup's restores, also to the backups that share its oplog. Returns whether it has changed. */
-export async function updateMarks(store: Store, index: BackupIndex, backup: Backup): Promise<boolean> {
-  const markWith = (target: Backup, others: readonly RestoreResult[]): RestoreMark | undefined =>
+export async function updateMarks(store: Store, index: BackupIndex, backup: BackupObject): Promise<boolean> {
+  const markWith = (target: BackupObject, others: readonly RestoreResult[]): RestoreMark | undefined =>
     markAfter(markOf(target), marked(target), [
       ...resultsOf(index, target).map((result) => ({ ...result, own: true })),
       ...others.map((result) => ({ ...result, own: false })),
@@ -117,7 +115,11 @@ export async function markDamaged(
 }
 
 /** The newest other backup of the same database that has no problem and reaches `time`. */
-export function nextBase(informer: Informer, backup: Backup, time: number | undefined): string | undefined {
+export function nextBase(
+  informer: Informer,
+  backup: BackupObject,
+  time: number | undefined,
+): string | undefined {
   const source = backup.status?.source;
   const others = [...informer.all('Backup')].flatMap(({ metadata: { name, namespace }, status }) =>
     namespace === backup.metadata.namespace && name !== backup.metadata.name && status && !status.problem

@@ -1,7 +1,9 @@
 /** Events for the deletions by retention. Each is written before its deletion, so that a crash cannot hide one. */
 import { formatMoment, type Millis } from '../../../../../base/units.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
+import type { Work } from '../../../core/work.ts';
 import type { ReconcilerDeps } from '../observe.ts';
+import type { BackupObject } from './objects.ts';
 
 type Deps = Pick<ReconcilerDeps, 'store' | 'clock'>;
 
@@ -20,21 +22,13 @@ async function record(
 export function recordExpiry(
   deps: Deps,
   subject: StoredObject,
-  { metadata, status }: StoredObject<'Backup'>,
+  { metadata, status }: BackupObject,
 ): Promise<void> {
   const contents = status?.restoreTo ? `with data as of ${status.restoreTo}` : 'which did not succeed';
   return record(deps, subject, 'BackupExpired', `retention deletes backup ${metadata.name}, ${contents}`);
 }
 
-export const recordPruning = (
-  deps: Deps,
-  database: StoredObject,
-  directory: string,
-  olderThan: Millis,
-): Promise<void> =>
-  record(
-    deps,
-    database,
-    'OplogExpired',
-    `retention deletes the oplog before ${formatMoment(olderThan)} in ${directory}`,
-  );
+export function recordPruning(work: Work, olderThan: Millis): Promise<void> {
+  const message = `retention deletes the oplog before ${formatMoment(olderThan)} in ${work.state.backupPrefix}`;
+  return record(work, work.object, 'OplogExpired', message);
+}

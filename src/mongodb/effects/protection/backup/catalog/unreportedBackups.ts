@@ -5,14 +5,12 @@ import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { timeOf } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import type { UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
+import type { BackupObject } from './objects.ts';
 
 const CLOCK_SKEW: Millis = 5 * SECOND;
 
 /** It has started, and either was given up or runs in a database that cannot report it. */
-export function mayHaveFinished(
-  backup: StoredObject<'Backup'>,
-  database: StoredObject<'MongoDB'> | null,
-): boolean {
+export function mayHaveFinished(backup: BackupObject, database: StoredObject<'MongoDB'> | null): boolean {
   const { state, startedAt } = backup.status ?? {};
   if (startedAt === undefined || backup.metadata.deletionTimestamp !== null) return false;
   const conditions = database?.status?.conditions ?? [];
@@ -22,8 +20,8 @@ export function mayHaveFinished(
 
 /** `known` are all Backups of the folder. One whose name was never reported is recognised by its type and start. */
 export function unreportedBackups(
-  candidates: readonly StoredObject<'Backup'>[],
-  known: readonly StoredObject<'Backup'>[],
+  candidates: readonly BackupObject[],
+  known: readonly BackupObject[],
   stored: readonly BackupInfo[],
 ): readonly UnreportedBackup[] {
   const claimed = new Set(known.map((backup) => storedNameOf(backup.status ?? {})));

@@ -3,8 +3,7 @@ import { BelayError } from '../../../../../base/error.ts';
 import { profileName } from '../../../../../model/mongodb/pbm/support.ts';
 import type { BackupGoal, BackupJob } from '../../../../../protocol/backups.ts';
 import type { SnapshotSource } from '../../../../../protocol/snapshot.ts';
-import type { StorageTarget } from '../../../../../protocol/storage.ts';
-import { storageLocation } from '../../../../../protocol/storage.ts';
+import { type StorageTarget, storageLocation } from '../../../../../protocol/storage.ts';
 import { inPhysicalRestore, recoveryLogin } from '../../../../plan/core/activity/restore.ts';
 import type { StepOf } from '../../../../plan/core/decisions.ts';
 import { discoveredBackups, ownBackup } from '../../../../plan/protection/backup/catalog/discovery.ts';
@@ -13,8 +12,7 @@ import { backupState } from '../../../../plan/protection/backup/state.ts';
 import type { JobTask, MemberGoal } from '../../../../plan/protection/backup/types.ts';
 import { command } from '../../../core/commands.ts';
 import type { Effect } from '../../../core/effect.ts';
-import type { EffectTable, Work } from '../../../core/work.ts';
-import { done } from '../../../core/work.ts';
+import { done, type EffectTable, type Work } from '../../../core/work.ts';
 import { backupsInFolder, createBackup } from '../catalog/laterBackups.ts';
 import { recordPruning } from '../catalog/retentionEvents.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
@@ -24,8 +22,7 @@ async function loginOf({ state, credentials, userSecrets }: Work): Promise<Backu
   const recovery = recoveryLogin(state);
   if (recovery === null) return credentials.login(state.uid, 'backup');
   const password = await userSecrets.password(recovery.secret);
-  if (password === null)
-    throw new BelayError('SecretMissing', `the password of ${recovery.user} is missing`, { retry: 'later' });
+  if (password === null) throw new BelayError('SecretMissing', `the password of ${recovery.user} is missing`);
   return { user: recovery.user, db: 'admin', password };
 }
 
@@ -75,7 +72,7 @@ export async function pbmJobOf(
         ...origin,
       };
     case 'deletePitr':
-      await recordPruning(work, work.object, state.backupPrefix, task.olderThan);
+      await recordPruning(work, task.olderThan);
       return task;
     default:
       return task;
@@ -88,7 +85,7 @@ async function adoptBackup(work: Work, { storage, backup }: StepOf<'adoptBackup'
   const location = storageLocation(await storages.resolve(desired.namespace, storage, prefix));
   const [found] = discoveredBackups(storage, location, { prefix, backups: [backup], ranges: [] });
   const isKnown = backupsInFolder(work, storage).some(({ status }) => status?.pbmName === backup.name);
-  if (found === undefined || isKnown) return done({});
+  if (found === undefined || isKnown) return done();
   const { name, spec, status } = ownBackup(found, desired, storageHosts({ state }));
   return createBackup(work, name, spec, status);
 }

@@ -1,10 +1,9 @@
 /** The part of a storage's check that only snapshots and the oplog archive depend on: restic, and the password. */
 import type { Secret } from '../../../../../base/secret.ts';
-import type { StoredObject } from '../../../../../engine/store.ts';
 import { windowOf } from '../../../../../model/kinds/recoveryWindow.ts';
 import { flawedPasswordText, passwordFlaw } from '../../../../../model/kinds/storagePassword.ts';
 import type { ResticTrial } from '../../../../../protocol/storageCommands.ts';
-import type { StorageUser } from '../catalog/objects.ts';
+import type { StorageObject, StorageUser } from '../catalog/objects.ts';
 
 export interface SnapshotEvidence {
   readonly name: string;
@@ -24,7 +23,7 @@ export const flawOf = (password: Secret<string> | undefined): string | null =>
   password === undefined ? null : passwordFlaw(password.reveal());
 
 /** A release before 0.5.0 accepted any password, and did not record this field. */
-export const wasPasswordInUse = ({ status }: StoredObject<'BackupStorage'>): boolean =>
+export const wasPasswordInUse = ({ status }: StorageObject): boolean =>
   status?.keepsUnsuitablePassword ?? status?.lastChecked !== undefined;
 
 /** Logical and physical backups need neither restic nor the password, so a storage that may hold them only gets warnings. */

@@ -5,7 +5,6 @@ import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../../engine/status.ts';
-import type { StoredObject } from '../../../../../engine/store.ts';
 import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import { lacks, supports } from '../../../../../protocol/features.ts';
 import type { StorageTarget } from '../../../../../protocol/storage.ts';
@@ -15,7 +14,14 @@ import { listedRangeOf } from '../../../../plan/protection/backup/catalog/ranges
 import { compareEnds, timeOf, timeText } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { NOT_MOUNTED, notMountedText } from '../../../../plan/protection/backup/mounts.ts';
 import type { StorageFinding } from '../../../../plan/protection/backup/types.ts';
-import { backupsAmong, databaseKeyOf, hasSnapshots, type StorageUser } from '../catalog/objects.ts';
+import {
+  type BackupObject,
+  backupsAmong,
+  databaseKeyOf,
+  hasSnapshots,
+  type StorageObject,
+  type StorageUser,
+} from '../catalog/objects.ts';
 import { mayHaveFinished, unreportedBackups } from '../catalog/unreportedBackups.ts';
 import type { ReconcilerDeps } from '../observe.ts';
 import { flawOf, snapshotVerdict, wasPasswordInUse } from '../snapshots/storageSnapshots.ts';
@@ -185,7 +191,7 @@ export class StorageChecks implements Reconciler {
     return succeeded(result).found.some(({ backups }) => backups.some(({ type }) => type === 'snapshot'));
   }
 
-  #limitWarnings({ spec }: StoredObject<'BackupStorage'>, users: readonly StorageUser[]): readonly string[] {
+  #limitWarnings({ spec }: StorageObject, users: readonly StorageUser[]): readonly string[] {
     if (spec.type !== 'SFTP' || spec.maxConnections === undefined) return [];
     return [...new Set(storageHosts({ users }))]
       .filter((host) => lacks(this.#deps.agents.host(host)?.facts, 'sftpConnections'))
@@ -194,9 +200,9 @@ export class StorageChecks implements Reconciler {
 
   /** Asks every host, unless they all saw the marker a moment ago. */
   async #survey(
-    object: StoredObject<'BackupStorage'>,
+    object: StorageObject,
     users: readonly StorageUser[],
-    backups: readonly StoredObject<'Backup'>[],
+    backups: readonly BackupObject[],
     now: Millis,
   ): Promise<Survey> {
     const { storages, agents } = this.#deps;
@@ -216,15 +222,15 @@ export class StorageChecks implements Reconciler {
     const last = this.#surveys.get(uid);
     if (last?.inputs === inputs && Math.abs(now - last.at) < CHECK_INTERVAL) return last.survey;
     this.#surveys.delete(uid);
-    const survey = await surveyStorage(storages, { object, root, users, backups, hosts });
+    const survey = await surveyStorage({ storages, object, root, users, backups, hosts });
     if (survey.seeing.length === hosts.length) this.#surveys.set(uid, { inputs, at: now, survey });
     return survey;
   }
 
   async #list(
-    object: StoredObject<'BackupStorage'>,
-    backups: readonly StoredObject<'Backup'>[],
-    doubtful: readonly StoredObject<'Backup'>[],
+    object: StorageObject,
+    backups: readonly BackupObject[],
+    doubtful: readonly BackupObject[],
     resolve: (folder: string) => Promise<StorageTarget>,
     now: Millis,
   ): Promise<readonly FolderResult[]> {
@@ -268,7 +274,7 @@ export class StorageChecks implements Reconciler {
   }
 
   /** The uids of the Backups whose database is gone, and whose range awaits a listing from after that. */
-  #awaitingLastWrites(backups: readonly StoredObject<'Backup'>[]): readonly string[] {
+  #awaitingLastWrites(backups: readonly BackupObject[]): readonly string[] {
     const { informer } = this.#deps;
     return backups
       .filter(({ status }) => status?.lastWritesPending && informer.byUid(status.source?.uid ?? '') === null)
@@ -276,10 +282,10 @@ export class StorageChecks implements Reconciler {
   }
 
   async #listFolder(
-    object: StoredObject<'BackupStorage'>,
+    object: StorageObject,
     storage: StorageTarget,
-    expected: readonly StoredObject<'Backup'>[],
-    candidates: readonly StoredObject<'Backup'>[],
+    expected: readonly BackupObject[],
+    candidates: readonly BackupObject[],
   ): Promise<Listing> {
     const { metadata } = object;
     const { storages, backupIndex, agents } = this.#deps;
@@ -308,8 +314,8 @@ export class StorageChecks implements Reconciler {
   }
 }
 
-const folderOf = (backup: StoredObject<'Backup'> | undefined): string => backup?.status?.prefix ?? '';
-const uidOf = ({ metadata }: StoredObject<'Backup'>): string => metadata.uid;
+const folderOf = (backup: BackupObject | undefined): string => backup?.status?.prefix ?? '';
+const uidOf = ({ metadata }: BackupObject): string => metadata.uid;
 
 /** A change is a reason to list the database's folder: the members may have saved oplog that they can no longer report. */
 export function backupActivity(database: StorageUser | null): string {
@@ -341,10 +347,7 @@ function folderIn(result: StorageResult | null): StoredBackups | null | undefine
 }
 
 /** What the storage's status says, which outlasts the control plane's process. */
-function previousListing(
-  storage: StoredObject<'BackupStorage'>,
-  backups: readonly StoredObject<'Backup'>[],
-): Listing {
+function previousListing(storage: StorageObject, backups: readonly BackupObject[]): Listing {
   const {
     missing = [],
     findings = [],
@@ -360,13 +363,13 @@ function previousListing(
 }
 
 /** The database keeps its last results, and does not stop the backups of the others. */
-const notListed = (
-  storage: StoredObject<'BackupStorage'>,
-  backups: readonly StoredObject<'Backup'>[],
-  failure: string,
-): Listing => ({ ...previousListing(storage, backups), checked: [], failure });
+const notListed = (storage: StorageObject, backups: readonly BackupObject[], failure: string): Listing => ({
+  ...previousListing(storage, backups),
+  checked: [],
+  failure,
+});
 
-function resultOf(listing: Listing, backups: readonly StoredObject<'Backup'>[]): FolderResult {
+function resultOf(listing: Listing, backups: readonly BackupObject[]): FolderResult {
   const [uids, checked] = [new Set(backups.map(uidOf)), new Set(listing.checked)];
   return {
     ...listing,
@@ -383,7 +386,7 @@ const listingWarnings = (results: readonly FolderResult[]): readonly string[] =>
   });
 
 function compare(
-  expected: readonly StoredObject<'Backup'>[],
+  expected: readonly BackupObject[],
   awaited: readonly string[],
   folder?: StoredBackups,
 ): Pick<Listing, 'missing' | 'findings'> {

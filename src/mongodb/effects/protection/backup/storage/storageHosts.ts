@@ -1,17 +1,15 @@
 /** Chooses the hosts through which a storage is reached. */
 
 import { isDedicatedHost } from '../../../../../channel/dedicatedHosts.ts';
-import type { StoredObject } from '../../../../../engine/store.ts';
 import type { State } from '../../../../plan/core/types.ts';
-import type { StorageUser } from '../catalog/objects.ts';
-import { databaseKeyOf } from '../catalog/objects.ts';
+import { type BackupObject, databaseKeyOf, type StorageUser } from '../catalog/objects.ts';
 
 /** What a storage command is about. */
 export type StorageScope =
   /** The work of one database, such as a restore. */
   | { readonly state: State }
   /** The whole storage, or only these backups in one folder. `users` are the storage's MongoDBs and Backups. */
-  | { readonly users: readonly StorageUser[]; readonly backups?: readonly StoredObject<'Backup'>[] };
+  | { readonly users: readonly StorageUser[]; readonly backups?: readonly BackupObject[] };
 
 /** Of a Backup, the hosts at its time; of a database, the current ones. */
 export const hostsOf = (user: StorageUser): readonly string[] =>
@@ -33,10 +31,7 @@ export function storageHosts(scope: StorageScope): readonly string[] {
 }
 
 /** The database may have moved since its backups. A dedicated host gets a storage's credentials only if its database uses it. */
-function folderHosts(
-  backups: readonly StoredObject<'Backup'>[],
-  users: readonly StorageUser[],
-): readonly string[] {
+function folderHosts(backups: readonly BackupObject[], users: readonly StorageUser[]): readonly string[] {
   const key = backups[0] && databaseKeyOf(backups[0]);
   const databases = users.filter(({ kind }) => kind === 'MongoDB');
   const own = databases.filter(

@@ -71,19 +71,17 @@ async function runOn(host: string, command: StorageCommand): Promise<StorageResu
 }
 
 const survey = (users: readonly StorageUser[], identity?: StorageIdentity, name = 'disk'): Promise<Survey> =>
-  surveyStorage(
-    { runOn, resolve: async (_, __, folder) => ({ type: 'filesystem', path: join(PATH, folder) }) },
-    {
-      object: object('BackupStorage', name, {
-        spec: { type: 'Filesystem', path: PATH },
-        status: { identity },
-      }),
-      root: { type: 'filesystem', path: PATH },
-      users,
-      backups: backupsAmong(users),
-      hosts: Object.keys(disks),
-    },
-  );
+  surveyStorage({
+    storages: { runOn, resolve: async (_, __, folder) => ({ type: 'filesystem', path: join(PATH, folder) }) },
+    object: object('BackupStorage', name, {
+      spec: { type: 'Filesystem', path: PATH },
+      status: { identity },
+    }),
+    root: { type: 'filesystem', path: PATH },
+    users,
+    backups: backupsAmong(users),
+    hosts: Object.keys(disks),
+  });
 
 const ORDERS = database('orders', ['a', 'b', 'c']);
 
@@ -157,19 +155,17 @@ test('a read-only storage keeps its marker, and gets none', async () => {
 test('a bucket gets its marker again when no host sees it, and not while one does', async () => {
   const root = { type: 's3', bucket: 'b', region: 'r', prefix: '', forcePathStyle: true } as const;
   const inBucket = (identity?: StorageIdentity): Promise<Survey> =>
-    surveyStorage(
-      {
+    surveyStorage({
+      storages: {
         runOn: (host, command) => runOn(host, { ...command, storage: { type: 'filesystem', path: PATH } }),
         resolve: async () => root,
       },
-      {
-        object: object('BackupStorage', 's3', { spec: { ...root, type: 'S3' }, status: { identity } }),
-        root,
-        users: [ORDERS],
-        backups: [],
-        hosts: Object.keys(disks),
-      },
-    );
+      object: object('BackupStorage', 's3', { spec: { ...root, type: 'S3' }, status: { identity } }),
+      root,
+      users: [ORDERS],
+      backups: [],
+      hosts: Object.keys(disks),
+    });
   const identity = { ...((await inBucket()).identity ?? expect.unreachable()), confirmed: true };
   expect(await inBucket(identity)).toMatchObject({ seeing: ['b', 'c'], lacking: ['a'] });
   disks = { a: 'emptied', b: 'emptied' };

@@ -7,7 +7,7 @@ import type { Secret } from '../../../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import type { Agents } from '../../../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../../../channel/dedicatedHosts.ts';
-import type { Store, StoredObject } from '../../../../../engine/store.ts';
+import type { Store } from '../../../../../engine/store.ts';
 import type { BackupStorage } from '../../../../../model/index.ts';
 import { CAPABILITIES } from '../../../../../model/kinds/platforms.ts';
 import { noPasswordText } from '../../../../../model/kinds/snapshotRules.ts';
@@ -21,11 +21,12 @@ import type { StorageIdentity, UnreportedBackup } from '../../../../plan/protect
 import type { UserSecrets } from '../../../changes/users/userObjects.ts';
 import { namedSecret } from '../../../core/names.ts';
 import { isDeclaredLost } from '../../../repair/lostHosts.ts';
+import type { StorageObject } from '../catalog/objects.ts';
 
 /** Below the time limit of an effect. */
 const STORAGE_LIMIT: Millis = 25 * SECOND;
 
-export const unreportedOf = (storage: StoredObject<'BackupStorage'>): readonly UnreportedBackup[] =>
+export const unreportedOf = (storage: StorageObject): readonly UnreportedBackup[] =>
   (storage.status?.unreported ?? []) as unknown as readonly UnreportedBackup[];
 
 /** A folder of the storage, without credentials. */
@@ -60,7 +61,7 @@ export function folderOf(spec: BackupStorage['spec'], folder: string): StorageTa
 }
 
 /** The sealed secrets with the credentials: for S3, the access key id and the secret access key. */
-export function keySecretsOf(storage: StoredObject<'BackupStorage'> | BackupStorage): readonly string[] {
+export function keySecretsOf(storage: StorageObject | BackupStorage): readonly string[] {
   const { spec } = storage;
   const keys = spec.type === 'Filesystem' ? undefined : spec.credentialsSecretRef;
   return keys === undefined
@@ -82,22 +83,19 @@ export function withKeys(
 }
 
 /** The sealed secret with the password of the snapshots. */
-export function passwordSecretOf(storage: StoredObject<'BackupStorage'>): string | null {
+export function passwordSecretOf(storage: StorageObject): string | null {
   const reference = storage.spec.encryption?.passwordSecretKeyRef;
   return reference ? namedSecret(storage.metadata.namespace, reference.name, reference.key) : null;
 }
 
 /** Absent until a host has written the marker, and again after the storage has moved. */
-export function identityOf(storage: StoredObject<'BackupStorage'>): StorageIdentity | undefined {
+export function identityOf(storage: StorageObject): StorageIdentity | undefined {
   const { identity } = storage.status ?? {};
   return identity?.location === storageLocation(folderOf(storage.spec, '')) ? identity : undefined;
 }
 
 /** The path of the marker file of a filesystem storage. */
-export function markerFileOf(
-  storage: StoredObject<'BackupStorage'>,
-  identity = identityOf(storage),
-): string | undefined {
+export function markerFileOf(storage: StorageObject, identity = identityOf(storage)): string | undefined {
   const { spec } = storage;
   return spec.type === 'Filesystem' && identity ? path.posix.resolve(spec.path, identity.marker) : undefined;
 }
@@ -123,7 +121,7 @@ function noHostText({ storage }: StorageCommand, preferred: readonly string[]): 
 
 /** Runs storage commands in the control plane's own process. */
 export interface LocalAccess {
-  serves(storage: StoredObject<'BackupStorage'>): boolean;
+  serves(storage: StorageObject): boolean;
   run(command: StorageCommand, timeoutMillis: Millis): Promise<StorageResult>;
 }
 
@@ -160,7 +158,7 @@ export class Storages {
   /** Like `resolve`, with the password of the snapshots. SecretMissing also means that the storage names none. */
   async resolveRepository(namespace: string, name: string, folder: string): Promise<SnapshotRepository> {
     const secret = passwordSecretOf(await this.#object(namespace, name));
-    if (secret === null) throw new BelayError('SecretMissing', noPasswordText(name), { retry: 'later' });
+    if (secret === null) throw new BelayError('SecretMissing', noPasswordText(name));
     return { password: await this.#key(secret), storage: await this.resolve(namespace, name, folder) };
   }
 
@@ -171,12 +169,10 @@ export class Storages {
     return password === null ? {} : { password };
   }
 
-  async #object(namespace: string, name: string): Promise<StoredObject<'BackupStorage'>> {
+  async #object(namespace: string, name: string): Promise<StorageObject> {
     const object = await this.#store.get({ kind: 'BackupStorage', namespace, name });
     if (object !== null) return object;
-    throw new BelayError('StorageNotFound', `BackupStorage ${namespace}/${name} does not exist`, {
-      retry: 'later',
-    });
+    throw new BelayError('StorageNotFound', `BackupStorage ${namespace}/${name} does not exist`);
   }
 
   async #key(secret: string): Promise<Secret<string>> {
@@ -186,18 +182,17 @@ export class Storages {
     throw new BelayError(
       'SecretMissing',
       `Secret ${namespace}/${name} with key ${key} does not exist; apply it`,
-      { retry: 'later' },
     );
   }
 
   /** Changes with the spec and the keys, and reveals neither. */
-  async revision(storage: StoredObject<'BackupStorage'>): Promise<string> {
+  async revision(storage: StorageObject): Promise<string> {
     const keys = await Promise.all(keySecretsOf(storage).map((secret) => this.#secrets.fingerprint(secret)));
     return [storage.metadata.uid, storage.metadata.generation, ...keys].join('/');
   }
 
   /** Changes with the password of the snapshots; null without one. */
-  async passwordRevision(storage: StoredObject<'BackupStorage'>): Promise<string | null> {
+  async passwordRevision(storage: StorageObject): Promise<string | null> {
     const secret = passwordSecretOf(storage);
     return secret === null ? null : this.#secrets.fingerprint(secret);
   }
@@ -260,7 +255,7 @@ export class Storages {
 
   async runOn(host: string, command: StorageCommand, timeoutMillis: Millis): Promise<StorageResult> {
     if (this.#agents.storage === undefined)
-      throw new BelayError('AgentNotConnected', noHostText(command, []), { retry: 'later' });
+      throw new BelayError('AgentNotConnected', noHostText(command, []));
     return this.#agents.storage(host, command, { timeoutMillis });
   }
 
@@ -283,5 +278,5 @@ export function usableOn(platform: keyof typeof CAPABILITIES, storage: StorageTa
 /** Throws the error of a failed storage command. */
 export function succeeded(result: StorageResult): Extract<StorageResult, { ok: true }> {
   if (result.ok) return result;
-  throw new BelayError(result.code, result.message, { retry: 'later' });
+  throw new BelayError(result.code, result.message);
 }

@@ -15,14 +15,20 @@ import { filesNameOf, replicaSetMapping } from '../../../../plan/protection/rest
 import { jobId } from '../../../../plan/protection/restore/stages.ts';
 import { recoveryUserOf } from '../../../../plan/protection/restore/state.ts';
 import type { ActiveRestore, StageStep } from '../../../../plan/protection/restore/types.ts';
-import { invalidateRouterCaches } from '../../../changes/users/userCaches.ts';
+import { invalidateRouterCaches } from '../../../changes/users/systemUsers.ts';
 import { command, commandAs } from '../../../core/commands.ts';
 import { systemUser } from '../../../core/systemUsers.ts';
-import type { EffectTable, StepEffect, Work } from '../../../core/work.ts';
-import { member } from '../../../core/work.ts';
-import { reopen, resetSystemUsers, setUsers } from '../access.ts';
+import { type EffectTable, member, type StepEffect, type Work } from '../../../core/work.ts';
 import { restoreConfig } from '../settingsEffects.ts';
-import { inputOf, setWriteBlock, sourceStorageOf, stage } from '../stage.ts';
+import {
+  inputOf,
+  reopen,
+  resetSystemUsers,
+  setUsers,
+  setWriteBlock,
+  sourceStorageOf,
+  stage,
+} from '../stage.ts';
 import { backupOf, reportDamage, verifyBackup } from './verify.ts';
 
 const job = (
@@ -61,22 +67,17 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
   ),
   createUsers: stage(resetSystemUsers),
   announceConfigPrimary: stage(reopen),
-  addShards: (work, step) =>
-    stage((_, via) => {
-      // addShard discovers the other members from the primary.
-      const primary = primaryOf(viewsOfSet(inputOf(work), step.target))?.member;
-      const shard = `${step.target}/${primary && memberHost(primary)}`;
-      return commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'addShard', as, shard }));
-    })(work, step),
+  addShards: stage((work, via, _, target) => {
+    // addShard discovers the other members from the primary.
+    const primary = primaryOf(viewsOfSet(inputOf(work), target))?.member;
+    const shard = `${target}/${primary && memberHost(primary)}`;
+    return commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'addShard', as, shard }));
+  }),
   createRecoveryUser: stage(async (work, via, restore) => {
     const user = recoveryUserOf(restore);
     const password = await work.credentials.ensurePassword(recoverySecret(work.state, user));
-    const backup = systemUser(
-      'backup',
-      oldestVersion(work.state, work.desired),
-      password,
-      systemPrefix(work.state),
-    );
+    const version = oldestVersion(work.state, work.desired);
+    const backup = systemUser('backup', version, password, systemPrefix(work.state));
     return setUsers(work, via, { users: [{ ...backup, user }] });
   }),
   stopPitr: job(() => ({ kind: 'setPitr', enabled: false })),
@@ -115,9 +116,8 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
   resetUsers: stage(resetSystemUsers),
   announcePrimary: stage(async (work, via, restore) => {
     // An agent of 0.3.0 leaves PBM's configuration, which cannot be changed while it lacks the mode of the default write concern.
-    const input = inputOf(work);
-    if (restore.source?.physical && supports(findView(input, via)?.facts, 'restoreChecks')) {
-      const configured = await restoreConfig(work, via, restore, input);
+    if (restore.source?.physical && supports(findView(inputOf(work), via)?.facts, 'restoreChecks')) {
+      const configured = await restoreConfig(work, via, restore);
       if (configured.outcome.kind !== 'done') return configured;
     }
     return reopen(work, via);

@@ -15,8 +15,7 @@ import type {
 } from '../../../../plan/protection/restore/types.ts';
 import { runAs } from '../../../core/commands.ts';
 import type { Effect } from '../../../core/effect.ts';
-import type { Work } from '../../../core/work.ts';
-import { done, member, ref } from '../../../core/work.ts';
+import { done, member, ref, type Work } from '../../../core/work.ts';
 import { storageHosts } from '../../backup/storage/storageHosts.ts';
 import { refreshSettings } from '../settingsEffects.ts';
 import { inputOf, NOT_RESTORABLE, sourceStorageOf } from '../stage.ts';
@@ -57,17 +56,9 @@ export async function checkFiles(
       `host ${unsupported} cannot restore backups: it runs the simulator or an older Belay`,
     );
   const storage = await sourceStorageOf(work, source);
-  const result = await work.storages.run(
-    {
-      kind: 'verify',
-      storage,
-      backup: filesNameOf(source),
-      namespaces,
-      skipChecks,
-      ...(time === null ? {} : { time }),
-    },
-    hosts,
-  );
+  const backup = filesNameOf(source);
+  const request = { storage, backup, namespaces, skipChecks, ...(time !== null && { time }) };
+  const result = await work.storages.run({ kind: 'verify', ...request }, hosts);
   if (!result.ok && result.pending) throw new BelayError('CheckInProgress', result.message);
   if (!result.ok && ['BackupIncomplete', 'OplogMissing'].includes(result.code))
     throw new Refusal(result.message, result.cause ?? UNKNOWN);
@@ -90,7 +81,7 @@ export async function verifyBackup(work: Work, via: string, restore: ActiveResto
   if (absent.length > 0 && (failure ?? undo) === undefined)
     throw new BelayError(NOT_RESTORABLE, `backup ${source.name} does not contain ${absent.join(', ')}`);
   if (failure === undefined) await checkSelection(work, via, restore, source, result.uuids ?? {});
-  if (failure === undefined && namespaces.length === 0) await refreshSettings(work, inputOf(work));
+  if (failure === undefined && namespaces.length === 0) await refreshSettings(work);
   const found = {
     location: storageLocation(await sourceStorageOf(work, source)),
     dropOnly: absent.length > 0 && absent.length === namespaces.length,

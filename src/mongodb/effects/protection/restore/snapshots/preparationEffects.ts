@@ -22,7 +22,7 @@ import {
 import type { PreparationStep, RestoreSource } from '../../../../plan/protection/restore/types.ts';
 import { command } from '../../../core/commands.ts';
 import type { Effect } from '../../../core/effect.ts';
-import { type EffectTable, member as memberNamed, type Work } from '../../../core/work.ts';
+import { type EffectTable, failed, member as memberNamed, type Work } from '../../../core/work.ts';
 import { storageHosts } from '../../backup/storage/storageHosts.ts';
 import { succeeded } from '../../backup/storage/storages.ts';
 import { NOT_RESTORABLE, sourceStorageOf } from '../stage.ts';
@@ -86,13 +86,12 @@ export async function startRecovery(
       'source' in job && usesRclone(job.source.storage) && lacks(own[0]?.facts, 'rcloneStorages')
         ? `the agent of ${member} cannot use this type of storage; upgrade it`
         : agentProblems(own, job.kind === 'seed' ? {} : job)[0]?.message;
-    if (message !== undefined)
-      return { outcome: { kind: 'failed', code: 'Refused', message, retry: 'never' } };
+    if (message !== undefined) return failed('Refused', message, 'never');
     return await command(work, member, { kind: 'startRecovery', requestId, job });
   } catch (failure) {
     if (!(failure instanceof BelayError && ['SecretMissing', 'StorageNotFound'].includes(failure.code)))
       throw failure;
-    return { outcome: { kind: 'failed', code: failure.code, message: failure.message, retry: 'never' } };
+    return failed(failure.code, failure.message, 'never');
   }
 }
 
