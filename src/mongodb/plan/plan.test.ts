@@ -532,7 +532,7 @@ test('A4.9 L2 L3 a chosen port that somebody else took is given up while no set 
     expect.objectContaining({
       kind: 'blocked',
       by: 'PortTaken',
-      needs: 'person',
+
       detail: 'orders-0 on host db1 cannot start: port taken',
       fix: 'stop the process that uses the port; the member then starts automatically within 30 s',
     }),

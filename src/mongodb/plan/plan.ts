@@ -210,7 +210,6 @@ export function planSequential(input: PlannerInput): Plan {
 const pausedBlock = (desired: Desired): Decision =>
   blocked(
     'Paused',
-    'person',
     'spec.paused is true: reconciliation is paused',
     editSpec(`set spec.paused of ${desired.name} to false`, 'spec.paused'),
   );

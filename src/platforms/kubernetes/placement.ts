@@ -30,7 +30,7 @@ export const placeInPods: Observed['place'] = ({ observed, desired, state, now }
       const detail = `the pods do not have ${product} ${version} and cannot install it (available: ${offered.sort().join(', ') || 'none'})`;
       const fix =
         'change spec.version, use an image with that version, or set BELAY_INSTALL_MIRROR in the pods';
-      return err(blocked('NoExecutables', 'person', detail, editSpec(fix, 'spec.version')));
+      return err(blocked('NoExecutables', detail, editSpec(fix, 'spec.version')));
     }
     placed.set(member.name, { host, address: hostname, port, portFixed: true });
   }

@@ -85,7 +85,6 @@ export class ZeropsPlatform implements Platform {
       return err(
         blocked(
           'NoHosts',
-          'spec',
           'Zerops chooses the machine of a member',
           manual('replace the member instead of moving it'),
         ),

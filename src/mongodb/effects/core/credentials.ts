@@ -333,11 +333,11 @@ const derive = (key: Secret<string>, purpose: string): Secret<string> =>
   new Secret(createHmac('sha512', key.reveal()).update(purpose).digest('hex'));
 
 /** The subject alternative names of a member's certificate. */
-function certificateNames(desired: Desired, member: MemberState): readonly string[] {
+export function certificateNames(desired: Desired, member: MemberState): readonly string[] {
   const hostname = serviceHostname(desired, member.name);
   const all = [
     hostname,
-    ...requiredNames(member),
+    ...requiredNames(desired, member),
     ...(member.publicIps ?? []),
     'localhost',
     '127.0.0.1',

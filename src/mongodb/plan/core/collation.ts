@@ -61,7 +61,6 @@ function blockFor(
     { members: [member.name], cause },
     blocked(
       'IncompatibleCollation',
-      'person',
       running === version ? `${member.name}${where} was not started: ${cause}` : cause,
       running === version
         ? manual(

@@ -181,7 +181,6 @@ export type Decision =
   | (Subject & {
       readonly kind: 'blocked';
       readonly by: BlockReason;
-      readonly needs: 'person' | 'spec' | 'capacity';
       /** The cause in one or two short sentences. Commands belong in the advice. */
       readonly detail: string;
       /** Alternatives, least destructive first. */

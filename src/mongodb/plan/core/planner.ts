@@ -15,8 +15,7 @@ import type {
   Wait,
   WaitReason,
 } from './decisions.ts';
-import type { MemberView } from './interpret.ts';
-import { views } from './interpret.ts';
+import { type MemberView, views } from './interpret.ts';
 import { RETRY_CAP } from './limits.ts';
 import { memberOf, retryOf } from './state.ts';
 import { stepName, stepText } from './stepNames.ts';
@@ -61,14 +60,18 @@ export const wait = (on: WaitReason, until: Millis, detail: string, member?: str
   ...(member === undefined ? {} : { member }),
 });
 
-export const blocked = (
-  by: BlockReason,
-  needs: Block['needs'],
-  detail: string,
-  ...advice: Block['advice']
-): Block => ({ kind: 'blocked', by, needs, detail, advice });
+export const blocked = (by: BlockReason, detail: string, ...advice: Block['advice']): Block => ({
+  kind: 'blocked',
+  by,
+  detail,
+  advice,
+});
 
 export const about = (subject: Subject, block: Block): Block => ({ ...block, ...subject });
+
+/** A block that concerns one member. */
+export const memberBlocked = (member: string, ...block: Parameters<typeof blocked>): Block =>
+  about({ members: [member] }, blocked(...block));
 
 /** The target of a step is a member, a replica set or something else. */
 export function subjectOf(state: State, target: string): Subject {
@@ -109,7 +112,6 @@ const refusedFor = ({ state }: PlannerInput, retry: RetryState): Decision =>
     },
     blocked(
       'Refused',
-      'person',
       `${stepText(retry.action, retry.member)} was refused: ${retry.message}`,
       manual('correct the spec or the reported cause; Belay retries after any change, or within ten minutes'),
     ),
@@ -173,22 +175,18 @@ function lostVolume(input: PlannerInput, name: string): Block {
   const restore = inPod
     ? LOST_CLAIM
     : manual(`restore ${volumeId ? `volume ${volumeId}` : 'the volume'} of ${name} on its host`);
-  return about(
-    { cause },
-    blocked('VolumeLost', 'person', `${name} cannot start: ${cause}`, restore, recover(name)),
-  );
+  return about({ cause }, blocked('VolumeLost', `${name} cannot start: ${cause}`, restore, recover(name)));
 }
 
 function failureBlock(input: PlannerInput, code: string, target: string, detail: string): Block | null {
   const { version } = input.desired;
   if (input.observed.capabilities.externalRuntimes && (code === 'NoExecutables' || code === 'InstallFailed'))
-    return blocked('NoExecutables', 'person', detail, POD_VERSION);
+    return blocked('NoExecutables', detail, POD_VERSION);
   switch (code) {
     // The failure was committed under the same epoch, so the agent has seen leases that the store has lost.
     case 'StaleEpoch':
       return blocked(
         'StoreRolledBack',
-        'person',
         `the control plane's store is older than the agent of ${target}: ${detail}`,
         manual(
           "run belay state adopt --force --data DIR on a control plane's machine; this pauses every database",
@@ -197,7 +195,6 @@ function failureBlock(input: PlannerInput, code: string, target: string, detail:
     case 'PortTaken':
       return blocked(
         code,
-        'spec',
         detail,
         manual('free the port'),
         editSpec('choose another with spec.port', 'spec.port'),
@@ -205,7 +202,6 @@ function failureBlock(input: PlannerInput, code: string, target: string, detail:
     case 'NoExecutables':
       return blocked(
         code,
-        'person',
         detail,
         { action: 'InstallVersion', version, description: 'install the version on the host' },
         manual("point the agent's --bin-dir at it"),
@@ -213,7 +209,6 @@ function failureBlock(input: PlannerInput, code: string, target: string, detail:
     case 'InstallFailed':
       return blocked(
         'NoExecutables',
-        'person',
         detail,
         manual('repair the install source; the installation is retried'),
         { action: 'InstallVersion', version, description: 'install it on the host' },
@@ -222,14 +217,12 @@ function failureBlock(input: PlannerInput, code: string, target: string, detail:
     case 'OwnershipConflict':
       return blocked(
         code,
-        'person',
         detail,
         manual('move the conflicting service or volume elsewhere, or choose another cluster name'),
       );
     case 'ForeignData':
       return blocked(
         code,
-        'person',
         detail,
         manual('move that data directory elsewhere, or give the member an empty volume'),
         recover(target),
@@ -239,12 +232,11 @@ function failureBlock(input: PlannerInput, code: string, target: string, detail:
     case 'DataIsNewer':
       return blocked(
         'VersionStep',
-        'spec',
         detail,
         editSpec('set spec.version to the release series that last opened the data files', 'spec.version'),
       );
     case 'DiskFull':
-      return blocked(code, 'capacity', detail, freeDisk(input, target));
+      return blocked(code, detail, freeDisk(input, target));
     default:
       return null;
   }
@@ -264,7 +256,7 @@ export function mergeActions(decisions: readonly (Decision | null)[]): readonly 
 }
 
 /** Null if there are no decisions. */
-export function verdict(decisions: readonly (Decision | null)[], barrier: boolean): Verdict | null {
+export function verdict(decisions: readonly (Decision | null)[], barrier = false): Verdict | null {
   const some = decisions.filter((d): d is Decision => d !== null);
   return some.length === 0 ? null : { decisions: some, barrier };
 }

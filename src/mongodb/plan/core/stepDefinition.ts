@@ -122,7 +122,7 @@ export const unchanged = <T>(value: T): T => value;
 export const clusterTarget = (): string => 'cluster';
 export const memberTarget = (step: { readonly member: string }): string => step.member;
 export const replicaSetTarget = (step: { readonly replicaSet: string }): string => step.replicaSet;
-const alwaysAllowed = (): null => null;
+export const alwaysAllowed = (): null => null;
 export const notDisruptive = (): readonly Disruption[] => [];
 export const strongLock = (member: string, why: string): Disruption => ({ member, why, mode: 'strong' });
 export const NO_IMPACT = { impact: 'nothing goes down', effect: 'None' } as const;

@@ -85,7 +85,6 @@ export function lostMemberDecision(input: PlannerInput, member: MemberState): De
       { members: [name] },
       blocked(
         'HostLost',
-        'person',
         `${lost}, but ${peer} still reaches the member`,
         manual(`shut down host ${host}, or start its agent`),
       ),
@@ -97,7 +96,6 @@ export function lostMemberDecision(input: PlannerInput, member: MemberState): De
     },
     blocked(
       'HostLost',
-      'person',
       `${lost}, and the member cannot be replaced while ${replicaSet} has no primary`,
       manual(`recover a majority of the members of ${replicaSet}`),
       recover(name),

@@ -98,7 +98,6 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
       { members: [name], cause: failure.message },
       blocked(
         'MemberUnresponsive',
-        'person',
         `${name}${onHost(input, member)} is running but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`,
         { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
       ),
@@ -116,7 +115,6 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
     { members: [name], cause: 'the oplog entries needed to catch up have been overwritten' },
     blocked(
       'TooStale',
-      'person',
       `${name} cannot catch up, because the oplog entries that it needs have been overwritten`,
       { action: 'ResyncMember', member: name, description: `copy the data to ${name} again` },
     ),

@@ -154,7 +154,7 @@ test('A7.4 a cluster that is blocked has not failed while something is still bei
     {
       kind: 'blocked',
       by: 'PortTaken',
-      needs: 'spec',
+
       detail: '',
       advice: [{ recover: 'data' }],
       remedies: [],

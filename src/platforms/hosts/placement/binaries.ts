@@ -41,7 +41,6 @@ export function noBinaries(
     return wait('NoHostAvailable', input.now, `choosing a build of series ${version}`);
   return blocked(
     'NoExecutables',
-    'person',
     `no connected host has ${product} ${needed.join(' and ')} (found: ${list(installed)}) or can install it (installable: ${list(installable)})`,
     editSpec('change spec.version', 'spec.version'),
     { action: 'InstallVersion', version: needed[0] ?? version, description: 'install it on a host' },

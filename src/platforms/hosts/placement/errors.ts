@@ -17,11 +17,6 @@ export function wait(on: Wait['on'], now: Millis, detail: string, member?: strin
   };
 }
 
-export function blocked(
-  by: Blocked['by'],
-  needs: Blocked['needs'],
-  detail: string,
-  ...advice: Blocked['advice']
-): Blocked {
-  return { kind: 'blocked', by, needs, detail, advice };
+export function blocked(by: Blocked['by'], detail: string, ...advice: Blocked['advice']): Blocked {
+  return { kind: 'blocked', by, detail, advice };
 }

@@ -111,19 +111,11 @@ function chooseHost(
   const hosts = machinesOf(input.observed);
   const replacement = member.replacement ?? null;
   if (hosts.length === 0) {
-    return err(
-      blocked(
-        'NoHosts',
-        'capacity',
-        'no host has joined',
-        ADD_HOST,
-        manual('use this machine with belay up'),
-      ),
-    );
+    return err(blocked('NoHosts', 'no host has joined', ADD_HOST, manual('use this machine with belay up')));
   }
   const eligible = hosts.filter((h) => isEligible(input, h, own, replacement));
   if (eligible.length === 0) {
-    return err(blocked('NoHosts', 'spec', ...explainNoHost(input, own, replacement)));
+    return err(blocked('NoHosts', ...explainNoHost(input, own, replacement)));
   }
   const peers = own.filter((u) => u.name !== replacement?.of);
   const apart = spreadHosts(input, eligible, peers, member);
@@ -339,7 +331,6 @@ function choosePort(
   return err(
     blocked(
       'PortTaken',
-      'spec',
       `port ${port} on host ${host.name} is in use by ${holder}`,
       editSpec(`set spec.port to a free port${example}, or remove it`, 'spec.port'),
     ),
@@ -347,7 +338,7 @@ function choosePort(
 }
 
 const noPortLeft = (host: Machine, from: number, fix: Remedy): PlacementError =>
-  blocked('PortTaken', 'spec', `no free port from ${from} to ${LAST_PORT} on host ${host.name}`, fix);
+  blocked('PortTaken', `no free port from ${from} to ${LAST_PORT} on host ${host.name}`, fix);
 
 function firstFree(
   from: number,

@@ -39,7 +39,6 @@ export function spreadHosts(
     err(
       blocked(
         'NoHosts',
-        'capacity',
         `${member.name} cannot be placed with required spreading: ${cause}`,
         { action: 'AddHost', description: `add a host${where}` },
         editSpec('set spec.placement.spread to preferred', 'spec.placement.spread'),

@@ -3,8 +3,7 @@
 import type { Decision, Step } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
-import type { Planner, PlannerInput } from '../../core/planner.ts';
-import { act, backingOff, soon, verdict, wait } from '../../core/planner.ts';
+import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import type { MemberState, SavedBalancer, State } from '../../core/types.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
@@ -148,7 +147,7 @@ function restore(input: PlannerInput, router: MemberView): ReturnType<Planner> {
     [{ kind: 'startBalancer', via: router.member.name, enable, ...apart }],
     enable ? 'restart the balancer' : 'leave the balancer stopped, as it was before',
   );
-  return verdict([backingOff(input, 'startBalancer', 'balancer') ?? step], false);
+  return verdict([backingOff(input, 'startBalancer', 'balancer') ?? step]);
 }
 
 /** A mongod has a change pending or in progress. Routers count once the balancer is stopped. */

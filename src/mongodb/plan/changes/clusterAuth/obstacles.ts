@@ -10,7 +10,7 @@ import { certificateNeed } from '../../core/certificates/need.ts';
 import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { hasUnacknowledgedConfig, type MemberView } from '../../core/interpret.ts';
-import { about, blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { blocked, memberBlocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 
@@ -54,7 +54,7 @@ export function x509Obstacle(input: PlannerInput): Decision | null {
   const { state, observed, all } = input;
   const [impostor] = impostors(input);
   if (impostor !== undefined)
-    return blocked('X509Unavailable', 'person', impostor.message, impostor.remedy, KEEP_KEYFILE);
+    return blocked('X509Unavailable', impostor.message, impostor.remedy, KEEP_KEYFILE);
   const stale = state.retired?.find(
     (member) => missedRestore(state, member) && !isOnLostHost(observed, member),
   );
@@ -79,7 +79,7 @@ function memberObstacle(input: PlannerInput, { member, facts }: MemberView): Dec
         ? 'set database.image of the Helm release to the current version'
         : `upgrade Belay on host ${member.host}`,
     );
-    return about({ members: [name] }, blocked('X509Unavailable', 'person', detail, upgrade, KEEP_KEYFILE));
+    return memberBlocked(name, 'X509Unavailable', detail, upgrade, KEEP_KEYFILE);
   }
   const rejected = certificateRejection(input, member);
   if (rejected !== null || activated === null) return rejected;

@@ -17,11 +17,11 @@ export const planClusterAuth: Planner = (input) => {
   const confirmed = state.clusterAuth?.from === undefined;
   if (desired.deleting !== null || desired.suspend || (confirmed && mode === wantedAuthMode(input)))
     return null;
-  if (confirmed && mode === 'keyFile') return verdict([x509Obstacle(input)], false);
+  if (confirmed && mode === 'keyFile') return verdict([x509Obstacle(input)]);
   const waits = unconfirmedMembers(input).map(({ member: { name } }) =>
     wait('WaitingForMembers', soon(input), `${name} has not reported clusterAuthMode ${mode} yet`, name),
   );
-  return verdict(waits.slice(0, 1), false);
+  return verdict(waits.slice(0, 1));
 };
 
 function broadAttributes({ observed }: PlannerInput): readonly string[] {

@@ -24,23 +24,14 @@ export const planHorizons: Planner = (input) => {
   if (conflict !== null) {
     const fix =
       "use different DNS names for a host's address, its public address and each of spec.connectivity.replicaSetHorizons";
-    return verdict(
-      [
-        blocked(
-          'ExposureUnavailable',
-          'spec',
-          conflict,
-          editSpec(fix, 'spec.connectivity.replicaSetHorizons'),
-        ),
-      ],
-      false,
-    );
+    return verdict([
+      blocked('ExposureUnavailable', conflict, editSpec(fix, 'spec.connectivity.replicaSetHorizons')),
+    ]);
   }
   if (!keepsMajority(managedSet(state, all, config), members))
-    return verdict(
-      [wait('WouldLoseMajority', soon(input), 'the horizons will change when a majority is healthy')],
-      false,
-    );
+    return verdict([
+      wait('WouldLoseMajority', soon(input), 'the horizons will change when a majority is healthy'),
+    ]);
   const names = Object.keys(members[0]?.horizons ?? {});
   const change = names.length === 0 ? 'remove the horizons' : `set the horizons: ${names.join(', ')}`;
   const step: Step = {
@@ -50,5 +41,5 @@ export const planHorizons: Planner = (input) => {
     config: { ...config, version: config.version + 1, members },
     change,
   };
-  return verdict([backingOff(input, 'reconfig', set.name) ?? act('ExposureChanged', [step], change)], false);
+  return verdict([backingOff(input, 'reconfig', set.name) ?? act('ExposureChanged', [step], change)]);
 };

@@ -7,10 +7,10 @@ import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
 import type { Decision } from '../../core/decisions.ts';
 import {
-  about,
   act,
   backingOff,
   blocked,
+  memberBlocked,
   type Planner,
   type PlannerInput,
   soon,
@@ -123,16 +123,14 @@ export function routeBlocks(cluster: Cluster): readonly Block[] {
   if (!isExposed(state)) return [];
   if (!observed.capabilities.publicRoutes) {
     const detail = `platform ${desired.platform} does not support public routes`;
-    return [
-      blocked('ExposureUnavailable', 'spec', detail, editSpec('remove spec.exposure', 'spec.exposure')),
-    ];
+    return [blocked('ExposureUnavailable', detail, editSpec('remove spec.exposure', 'spec.exposure'))];
   }
   return state.members.flatMap((member) => memberBlock(cluster, member) ?? []);
 }
 
 function memberBlock(cluster: Cluster, member: MemberState): Block | null {
   const block = (detail: string, remedy: Remedy): Block =>
-    about({ members: [member.name] }, blocked('ExposureUnavailable', 'person', detail, remedy));
+    memberBlocked(member.name, 'ExposureUnavailable', detail, remedy);
   const { state, observed } = cluster;
   const facts = exposureFacts(cluster, member);
   const host = observed.hosts.find((h) => h.name === member.host);
@@ -180,14 +178,11 @@ function awaitSuppliedNames({ observed, now }: PlannerInput, member: MemberState
     return null;
   if (observed.certificates.problems[name] !== undefined) {
     const detail = `${name} has no valid certificate for ${member.publicNames?.join(', ')}`;
-    return about(
-      { members: [name] },
-      blocked(
-        'InvalidCertificate',
-        'person',
-        detail,
-        manual('supply one; the TLSCertificate condition gives the cause'),
-      ),
+    return memberBlocked(
+      name,
+      'InvalidCertificate',
+      detail,
+      manual('supply one; the TLSCertificate condition gives the cause'),
     );
   }
   return holdsOffer(observed, member)
@@ -202,11 +197,8 @@ function awaitSuppliedNames({ observed, now }: PlannerInput, member: MemberState
 
 /** Runs last, so that the status reports problems of the database itself first. */
 export const planExposureObstacles: Planner = (input) =>
-  verdict(
-    [
-      ...routeBlocks(input),
-      ...input.state.members.map((member) => awaitSuppliedNames(input, member)),
-      deferral(input),
-    ],
-    false,
-  );
+  verdict([
+    ...routeBlocks(input),
+    ...input.state.members.map((member) => awaitSuppliedNames(input, member)),
+    deferral(input),
+  ]);

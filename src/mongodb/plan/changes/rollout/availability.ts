@@ -19,7 +19,7 @@ import {
   replicaSetOf,
   stateOf,
 } from '../../core/interpret.ts';
-import { about, blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { about, blocked, memberBlocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
 import { groupsOf, isRouter } from '../../core/topology.ts';
 import type { Desired, DesiredMember } from '../../core/types.ts';
 
@@ -69,7 +69,6 @@ function writeConcernBlock({ all, desired }: PlannerInput, view: MemberView): Bl
     { members: [view.member.name], cause: `writes would stall during a restart: ${problem}` },
     blocked(
       'WouldInterrupt',
-      'spec',
       `writes would stall while ${view.member.name} restarts: ${problem}`,
       manual('add data-bearing members, or lower the default write concern with setDefaultRWConcern'),
       editSpec('set spec.maintenance.interruption: Allowed', 'spec.maintenance.interruption'),
@@ -165,14 +164,11 @@ function interruption(input: PlannerInput, view: MemberView, members: readonly M
             `${name} is one of ${voters} voting members, and no primary can be elected without it`,
             'add a voting member',
           ];
-  return about(
-    { members: [name] },
-    blocked(
-      'WouldInterrupt',
-      'spec',
-      what,
-      editSpec(`set spec.maintenance.interruption: Allowed, or ${remedy}`, 'spec.maintenance.interruption'),
-    ),
+  return memberBlocked(
+    name,
+    'WouldInterrupt',
+    what,
+    editSpec(`set spec.maintenance.interruption: Allowed, or ${remedy}`, 'spec.maintenance.interruption'),
   );
 }
 
@@ -190,14 +186,11 @@ export function noElectableSecondary(
 function noSuccessor(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Blocked | null {
   const able = wantedOf(input, view).filter((m) => m.votes === 1 && m.priority > 0).length;
   if (!hasNoElectablePeer(view, members) || able > 1) return null;
-  return about(
-    { members: [view.member.name] },
-    blocked(
-      'WouldInterrupt',
-      'spec',
-      `${view.member.name} is the only electable member, so there would be no primary while it restarts`,
-      editSpec('give another member a vote and a priority above 0 in spec.memberConfig', 'spec.memberConfig'),
-    ),
+  return memberBlocked(
+    view.member.name,
+    'WouldInterrupt',
+    `${view.member.name} is the only electable member, so there would be no primary while it restarts`,
+    editSpec('give another member a vote and a priority above 0 in spec.memberConfig', 'spec.memberConfig'),
   );
 }
 

@@ -40,21 +40,18 @@ export const planFcv: Planner = (input) => {
   if (lacking.length === 0) return null;
   const differs = notOfSeries(input.all, version);
   if (differs !== null)
-    return verdict(
-      [
-        wait(
-          'WaitingForMembers',
-          soon(input),
-          `waiting to set feature compatibility version ${version}: ${differs}`,
-        ),
-      ],
-      false,
-    );
+    return verdict([
+      wait(
+        'WaitingForMembers',
+        soon(input),
+        `waiting to set feature compatibility version ${version}: ${differs}`,
+      ),
+    ]);
   const decisions =
     input.desired.sharded === null
       ? lacking.map((set) => raise(input, operation, set, primaryOf(membersOf(input, set))))
       : [raise(input, operation, lacking[0] as ReplicaSetState, workingRouter(input.all))];
-  return verdict(decisions, false);
+  return verdict(decisions);
 };
 
 const membersOf = (input: PlannerInput, set: ReplicaSetState): readonly MemberView[] =>

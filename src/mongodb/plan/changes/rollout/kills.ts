@@ -4,7 +4,7 @@ import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import { editSpec } from '../../../../model/remedies/remedy.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import { views } from '../../core/interpret.ts';
-import { about, blocked, type PlannerInput } from '../../core/planner.ts';
+import { memberBlocked, type PlannerInput } from '../../core/planner.ts';
 import { pendingOf, withMember } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 
@@ -41,5 +41,5 @@ export function haltedByKill({ state, desired }: PlannerInput): Decision | null 
   } as const;
   const raise = editSpec('raise spec.timing.shutdownTimeout', 'spec.timing.shutdownTimeout');
   const advice: Block['advice'] = capabilitiesOf(desired).externalRuntimes ? [restart] : [raise, restart];
-  return about({ members: [member] }, blocked('ShutdownTimedOut', 'person', detail, ...advice));
+  return memberBlocked(member, 'ShutdownTimedOut', detail, ...advice);
 }

@@ -48,5 +48,5 @@ export const planOplog: Planner = (input) => {
   const steps = batch.map(({ name, sizeMB }): Step => ({ kind: 'resizeOplog', member: name, sizeMB }));
   const detail = `resize the oplog of ${batch.map(({ name, sizeMB }) => `${name} to ${sizeMB} MB`).join(', ')}`;
   const resize = steps.length === 0 ? null : act('ConfigurationChanged', steps, detail);
-  return verdict([resize, ...due.map(({ held }) => held)], false);
+  return verdict([resize, ...due.map(({ held }) => held)]);
 };

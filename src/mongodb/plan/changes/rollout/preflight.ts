@@ -5,7 +5,15 @@ import type { ConfigInputs } from '../../../../protocol/goalConfig.ts';
 import { parseConfigHash } from '../../core/configHash.ts';
 import { configInputs, goalHash, goalOf, stable } from '../../core/configInputs.ts';
 import type { Decision } from '../../core/decisions.ts';
-import { about, blocked, blockForFailure, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import {
+  about,
+  blocked,
+  blockForFailure,
+  memberBlocked,
+  type PlannerInput,
+  soon,
+  wait,
+} from '../../core/planner.ts';
 import { isBeingReplaced } from '../../core/topology.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { awaitResources } from '../../lifecycle/provisioning/runtimes.ts';
@@ -72,7 +80,6 @@ export function preflightHold(input: PlannerInput): Decision | null {
         },
         blocked(
           'SnapshotRejected',
-          'spec',
           `MongoDB ${input.desired.version} rejects the configuration of ${member}: ${facts.message}`,
           CORRECT_OPTION,
         ),
@@ -80,14 +87,11 @@ export function preflightHold(input: PlannerInput): Decision | null {
     const detail = `${placeOf(input, member, host)}: ${facts.message}`;
     return (
       blockForFailure(input, facts.code, member, detail) ??
-      about(
-        { members: [member] },
-        blocked(
-          'Refused',
-          'person',
-          detail,
-          manual('repair the host, or revert the change; the check is retried'),
-        ),
+      memberBlocked(
+        member,
+        'Refused',
+        detail,
+        manual('repair the host, or revert the change; the check is retried'),
       )
     );
   }

@@ -87,10 +87,7 @@ export const planRollout: Planner = (input) => {
     const continued = input.state.parallelRollout
       ? busy.filter(({ role }) => role === busy[0]?.role)
       : busy.slice(0, 1);
-    return verdict(
-      [...together(continued.flatMap((group) => roll(input, group))), repairBeside(input)],
-      false,
-    );
+    return verdict([...together(continued.flatMap((group) => roll(input, group))), repairBeside(input)]);
   }
   const dead = input.all.find((v) => needsRepair(input, v));
   for (const group of groups) {
@@ -98,11 +95,11 @@ export const planRollout: Planner = (input) => {
     const later = decisions.length === 0 ? awaitReplacement(input, group) : null;
     if (decisions.length === 0 && later === null) continue;
     if (dead !== undefined && dead.member.replicaSet !== group.name)
-      return verdict([restart(input, dead, 'reload')], false);
+      return verdict([restart(input, dead, 'reload')]);
     if (input.state.parallelRollout === undefined || group.role === 'configServer' || later !== null)
-      return verdict([...decisions, later], false);
+      return verdict([...decisions, later]);
     const candidates = groups.filter(({ role }) => role === group.role);
-    return verdict(nextWave(input, new Map(candidates.map((g) => [g.name, roll(input, g)]))), false);
+    return verdict(nextWave(input, new Map(candidates.map((g) => [g.name, roll(input, g)]))));
   }
   return null;
 };

@@ -71,7 +71,7 @@ export const planSettings: Planner = (input) => {
   const refusing = due.find(({ member }) => settingsRetry(state, member)?.code === SETTING_REFUSED);
   if (refusing !== undefined) {
     const retry = isReady(refusing) ? apply(input, refusing) : null;
-    return verdict([refusal(input, refusing), retry?.kind === 'act' ? retry : null], false);
+    return verdict([refusal(input, refusing), retry?.kind === 'act' ? retry : null]);
   }
   // The change may have crashed a member, so that member is asked again before any other is touched.
   const failed = due.filter(({ member }) => isRecent(settingsRetry(state, member), input.now));
@@ -83,7 +83,7 @@ export const planSettings: Planner = (input) => {
   );
   const next = decisions.find(({ kind }) => kind === 'act');
   const absent = due.filter((view) => !isReady(view)).map((view) => awaitMember(input, view));
-  return verdict([...(next === undefined ? decisions : [next]), ...absent], false);
+  return verdict([...(next === undefined ? decisions : [next]), ...absent]);
 };
 
 function apply(input: PlannerInput, view: MemberView): Decision {
@@ -108,7 +108,7 @@ function refusal({ state }: PlannerInput, { member }: MemberView): Decision {
   const setting = settingsRetry(state, member)?.message;
   return about(
     { members: [member.name], cause: `MongoDB rejects ${setting}` },
-    blocked('SnapshotRejected', 'spec', `${member.name} rejects ${setting}`, CORRECT_OPTION),
+    blocked('SnapshotRejected', `${member.name} rejects ${setting}`, CORRECT_OPTION),
   );
 }
 

@@ -9,7 +9,7 @@ import type { StepDownRequest } from '../../core/types.ts';
 export const planStepDown: Planner = (input) => {
   if (input.desired.deleting !== null || input.desired.suspend) return null;
   const decisions = (input.observed.handOvers ?? []).flatMap((asked) => stepDown(input, asked) ?? []);
-  return decisions.length === 0 ? null : verdict(decisions, false);
+  return decisions.length === 0 ? null : verdict(decisions);
 };
 
 function stepDown(input: PlannerInput, { member, task, owner }: StepDownRequest): Decision | null {

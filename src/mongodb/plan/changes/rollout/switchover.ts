@@ -129,7 +129,7 @@ export const planSwitchover: Planner = (input) => {
   const operation = runningWork(input.state, 'Switchover');
   const view = findView(input, operation?.members[0] ?? '');
   if (operation === undefined || view === undefined || input.desired.suspend) return null;
-  return verdict([decide(input, view, operation)], false);
+  return verdict([decide(input, view, operation)]);
 };
 
 function decide(input: PlannerInput, { member }: MemberView, operation: RunningOperation): Decision {

@@ -60,7 +60,6 @@ function seriesObstacle(input: PlannerInput, set: Group, members: readonly Membe
         : `${from} → ${desired.version} skips a release series`;
     return blocked(
       'VersionStep',
-      'spec',
       detail,
       step === 'down'
         ? editSpec(
@@ -90,7 +89,6 @@ function seriesObstacle(input: PlannerInput, set: Group, members: readonly Membe
     };
   return blocked(
     'FcvTooOld',
-    'person',
     `${desired.version} requires feature compatibility version ${series}, but the current value is ${fcv ?? 'unknown'}`,
     { action: 'RaiseFCV', description: 'raise it first' },
   );

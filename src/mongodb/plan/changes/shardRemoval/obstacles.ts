@@ -36,7 +36,6 @@ export function cannotRemove(
   const revert = reversible ? [editSpec('raise spec.shardCount again', 'spec.shardCount')] : [];
   return blocked(
     'CannotRemoveShard',
-    'person',
     `${leavingText(input)} cannot be removed: ${cause}`,
     ...remedies,
     ...revert,
@@ -101,7 +100,7 @@ export function spaceBlock(
   if (free >= needed) return null;
   const names = formatList(to.map(({ name }) => name));
   const cause = `${what} needs about ${formatBytes(needed)}, and ${formatBytes(free)} is free on ${names}`;
-  return { ...cannotRemove(input, cause, manual(`add disk space to ${names}`)), needs: 'capacity' };
+  return cannotRemove(input, cause, manual(`add disk space to ${names}`));
 }
 
 export const orphanText = ({ shard, collection, delaySeconds }: NonNullable<DrainFacts['orphans']>): string =>

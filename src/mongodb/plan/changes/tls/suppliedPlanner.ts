@@ -33,7 +33,7 @@ export const planSuppliedCertificates: Planner = (input) => {
   const waiting = state.members.filter(
     (m) => usesTls(m) && (m.process !== undefined || m.activated?.certificate?.suppliedChain === undefined),
   );
-  return verdict([...together(updates), ...waiting.map((m) => certificateRejection(input, m))], false);
+  return verdict([...together(updates), ...waiting.map((m) => certificateRejection(input, m))]);
 };
 
 function update({ state, now }: PlannerInput, member: MemberState): Decision {

@@ -34,17 +34,17 @@ export const planPasswordRotation: Planner = (input) => {
   const { users } = work;
   if (!work.staged) return clusterStep(input, { kind: 'stageLogins', users }, 'generate new passwords');
   const given = updateNextAgents(input);
-  if (given.length > 0) return verdict(together(given), false);
+  if (given.length > 0) return verdict(together(given));
   const remaining = state.replicaSets.filter((r) => !work.sets.includes(r.name));
   const sets = nextBatch(input, remaining, (set) => set.shardIndex);
-  if (sets.length > 0) return verdict(changeAll(input, sets, users), false);
+  if (sets.length > 0) return verdict(changeAll(input, sets, users));
   if (!work.kept)
     return clusterStep(input, { kind: 'keepLogins', users }, 'store the new passwords as current');
   return null;
 };
 
 const clusterStep = (input: PlannerInput, step: Step, detail: string): ReturnType<Planner> =>
-  verdict([backingOff(input, step.kind, 'cluster') ?? act('PasswordRotation', [step], detail)], false);
+  verdict([backingOff(input, step.kind, 'cluster') ?? act('PasswordRotation', [step], detail)]);
 
 /** Updates one agent of a replica set at a time, after the previous ones have acknowledged. */
 function updateNextAgents(input: PlannerInput): readonly Decision[] {
@@ -129,7 +129,6 @@ function change(input: PlannerInput, set: ReplicaSetState, users: readonly strin
       { replicaSet: set.name },
       blocked(
         'CredentialRepairRequired',
-        'person',
         retry.message,
         manual(
           `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,

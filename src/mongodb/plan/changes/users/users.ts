@@ -73,7 +73,6 @@ function systemUsers(input: PlannerInput, set: ReplicaSetState, hash: string): D
       { replicaSet: set.name },
       blocked(
         'CredentialRepairRequired',
-        'person',
         retry.message,
         manual(
           `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
@@ -84,7 +83,6 @@ function systemUsers(input: PlannerInput, set: ReplicaSetState, hash: string): D
   if (retry?.code === 'RoleRejected' && !isDue(retry, input.now))
     return blocked(
       'Refused',
-      'spec',
       retry.message,
       editSpec('correct the role in spec.security.roles', 'spec.security.roles'),
     );
@@ -135,14 +133,14 @@ export const planUsers: Planner = (input) => {
   const removed = drops(input, users).filter((u) => mayTry('dropUser', `${u.db}.${u.username}`));
   if (changed.length + removed.length === 0) return null;
   const endpoint = input.desired.sharded === null ? primaryOf(input.all) : workingRouter(input.all);
-  if (endpoint === null) return verdict([noEndpoint(input)], false);
+  if (endpoint === null) return verdict([noEndpoint(input)]);
   const via = endpoint.member.name;
   const steps = [
     ...changed.map((user): Step => ({ kind: 'applyUser', via, user, hash: userHash(user, input) })),
     ...removed.map(({ uid, username, db }): Step => ({ kind: 'dropUser', via, uid, username, db })),
   ];
   const because = changed.length > 0 ? 'UserChanged' : 'UserRemoved';
-  return verdict([act(because, steps, formatCount(steps.length, 'user'))], false);
+  return verdict([act(because, steps, formatCount(steps.length, 'user'))]);
 };
 
 /**

@@ -14,7 +14,7 @@ export function certificateRejection(input: PlannerInput, { name, process }: Mem
   const fix = `apply a Secret with a valid certificate${process ? '' : ', or remove spec.security.tls.certsSecretPrefix'}`;
   return problem === undefined
     ? null
-    : about({ members: [name] }, blocked('InvalidCertificate', 'person', problem.message, manual(fix)));
+    : about({ members: [name] }, blocked('InvalidCertificate', problem.message, manual(fix)));
 }
 
 /** Withholds the config of a member that has no certificate to start with. */

@@ -40,7 +40,7 @@ export function certificateNeed(
 }
 
 /** The running RotateTLS operation has yet to replace this member's certificate. */
-function isAskedFor({ operation }: Pick<State, 'operation'>, member: MemberState): boolean {
+export function isAskedFor({ operation }: Pick<State, 'operation'>, member: MemberState): boolean {
   if (operation?.work.kind !== 'RotateTLS') return false;
   const before = operation.work.before[member.name];
   return before !== undefined && (member.activated?.certificate?.fingerprint ?? null) === before;

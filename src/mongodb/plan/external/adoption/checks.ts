@@ -13,7 +13,15 @@ import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { checkAvailability, majority, type SetMember } from '../../core/availability/check.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import { about, blocked, freeDisk, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import {
+  about,
+  blocked,
+  freeDisk,
+  memberBlocked,
+  type PlannerInput,
+  soon,
+  wait,
+} from '../../core/planner.ts';
 import { memberHost, replicaSetName } from '../../core/topology.ts';
 import { votersOf } from '../../lifecycle/membership/reconfiguration.ts';
 import { externalRows, fingerprintOf, isDown, reportsOf, type SharedSet } from './sharedSet.ts';
@@ -33,7 +41,7 @@ export const FORCE_MANUALLY: Remedy = {
 const EDIT_SEEDS = editSpec('correct spec.adoption.seeds', 'spec.adoption.seeds');
 
 const cannotAdopt = (detail: string, ...advice: Block['advice']): Block =>
-  blocked('CannotAdopt', 'spec', detail, ...advice);
+  blocked('CannotAdopt', detail, ...advice);
 
 export const messageOf = ({ database }: ExternalMemberFacts): string =>
   database.kind === 'unreachable' ? database.message : 'it belongs to another replica set';
@@ -57,7 +65,6 @@ function lostMajority(input: PlannerInput): Block | null {
     { replicaSet: config._id, members },
     blocked(
       'QuorumLost',
-      'person',
       `${config._id} has lost its majority: ${list} unreachable`,
       manual(`bring back ${list}`),
       FORCE_MANUALLY,
@@ -84,7 +91,6 @@ export function withoutPrimary(input: PlannerInput): Decision {
     return wait('WaitingForPrimary', recheck(input), `${name} has no primary${reasons && ` (${reasons})`}`);
   return blocked(
     'MembersUnreachable',
-    'person',
     `host ${via} cannot connect to the primary of ${name} (${reasons})`,
     manual(
       'check that the members run, that their names resolve on that host, and that no firewall is between',
@@ -258,7 +264,7 @@ export function unreachableMember(
   const detail = `host ${from} cannot connect to ${failed.host}: ${messageOf(failed)}`;
   // The member may have failed a moment ago.
   return failed.problem === 'unresolved'
-    ? blocked('MembersUnreachable', 'person', detail, manual(RESOLVE_NAMES), ABORT)
+    ? blocked('MembersUnreachable', detail, manual(RESOLVE_NAMES), ABORT)
     : (refusalOf(input, failed) ?? wait('WaitingForMembers', input.now + 2000, detail));
 }
 
@@ -272,26 +278,20 @@ export function joinObstacle(
   const isLocal = (address: string): boolean =>
     address.startsWith('127.') || isLoopback(splitHostPort(address).address);
   if (isLocal(host) !== isLocal(set.primary))
-    return about(
-      { members: [member.name] },
-      blocked(
-        'MembersUnreachable',
-        'person',
-        `${member.name} has the address ${host}, and MongoDB does not mix localhost with other names such as ${set.primary}`,
-        manual(`abort the adoption, and start the agent on host ${member.host} with another --address`),
-      ),
+    return memberBlocked(
+      member.name,
+      'MembersUnreachable',
+      `${member.name} has the address ${host}, and MongoDB does not mix localhost with other names such as ${set.primary}`,
+      manual(`abort the adoption, and start the agent on host ${member.host} with another --address`),
     );
   const needed = (input.state.adoption?.dataBytes ?? 0) * SPACE_MARGIN + JOURNAL_BYTES;
   if (facts?.volume && facts.volume.freeBytes < needed)
-    return about(
-      { members: [member.name] },
-      blocked(
-        'DiskFull',
-        'capacity',
-        `${member.name} needs ${formatBytes(needed)} for its copy of the data, more than is free on host ${member.host}`,
-        freeDisk(input, member.name),
-        ABORT,
-      ),
+    return memberBlocked(
+      member.name,
+      'DiskFull',
+      `${member.name} needs ${formatBytes(needed)} for its copy of the data, more than is free on host ${member.host}`,
+      freeDisk(input, member.name),
+      ABORT,
     );
   return unreachableMember(
     input,
@@ -307,7 +307,7 @@ export function conflict({ state, config }: SharedSet): Block | null {
   if (known === undefined || known.fingerprint === fingerprintOf(config.members)) return null;
   const detail = `another tool changed the members of ${config._id} after configuration version ${known.version}`;
   const abort = { ...ABORT, description: 'stop that tool, then give the replica set back' };
-  if (state.adoption?.stage === 'Aborting') return blocked('ConfigurationConflict', 'person', detail, abort);
+  if (state.adoption?.stage === 'Aborting') return blocked('ConfigurationConflict', detail, abort);
   const resume = { action: 'ResumeAdoption', description: 'stop that tool, then continue' } as const;
-  return blocked('ConfigurationConflict', 'person', detail, resume, ABORT);
+  return blocked('ConfigurationConflict', detail, resume, ABORT);
 }

@@ -47,7 +47,6 @@ export function lastingFinishObstacle(before: PlannerInput): Block | null {
   if (writeProblem !== null)
     return blocked(
       'WouldInterrupt',
-      'spec',
       `writes need the seed: ${writeProblem}`,
       editSpec('add members or tags in spec.members and spec.memberConfig', 'spec.memberConfig'),
       manual('lower the default write concern with setDefaultRWConcern'),
@@ -64,7 +63,6 @@ function delayedVoter(view: MemberView, all: readonly MemberView[]): Block | nul
   const detail = `no member restarts while the delayed member ${view.member.name} has a vote`;
   return blocked(
     'WouldInterrupt',
-    'spec',
     detail,
     editSpec('give it votes: 0 in spec.memberConfig', 'spec.memberConfig'),
   );
@@ -80,7 +78,7 @@ function failedMember({ all, observed }: PlannerInput): Block | null {
   const failed = all.filter(hasFailed);
   if (failed.length === 0) return null;
   const detail = `${RESTARTS}, which would wait for ${unhealthyText(failed, all)}`;
-  return blocked('MemberUnresponsive', 'person', detail, manual('repair or replace it first'));
+  return blocked('MemberUnresponsive', detail, manual('repair or replace it first'));
 }
 
 /** What would hold up the removal of the seed or a restart. */

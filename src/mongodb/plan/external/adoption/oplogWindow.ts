@@ -57,7 +57,6 @@ function tooSmall(members: readonly string[], window: Millis): Decision {
     { members },
     blocked(
       'OplogTooSmall',
-      'spec',
       `at the current write rate, the oplog of ${formatList(members)} is too small for the ${formatLimit(window)} of ${WINDOW_FIELD}`,
       editSpec(`raise ${size}, to at least ${MIN_OPLOG_RESIZE_MB}; this needs no restart`, size),
       editSpec(`lower ${WINDOW_FIELD}`, WINDOW_FIELD),

@@ -16,12 +16,12 @@ export const planAdoptionChecks: Planner = (input) => {
   if (isAdoptionAt(state, 'Aborted')) {
     const detail = `the adoption was aborted, and ${replicaSetName(desired)} has its original members`;
     const remedy = { action: 'DeleteDatabase', description: "delete Belay's unused members" } as const;
-    return verdict([blocked('AdoptionAborted', 'person', detail, remedy)], true);
+    return verdict([blocked('AdoptionAborted', detail, remedy)], true);
   }
   if (desired.suspend && sharesReplicaSet(state)) {
     const detail = 'the external members need the managed ones until the adoption ends';
     const remedy = editSpec('set spec.suspend to false', 'spec.suspend');
-    return verdict([blocked('CannotAdopt', 'spec', detail, remedy)], true);
+    return verdict([blocked('CannotAdopt', detail, remedy)], true);
   }
   if (desired.suspend || !isAdoptionAt(state, 'Checking')) return null;
   const set = sharedSetOf(input);

@@ -8,7 +8,15 @@ import { findView } from '../../core/cluster.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import { runsAssignedConfig } from '../../core/interpret.ts';
 import { holderOf, maintenanceText } from '../../core/maintenanceLocks.ts';
-import { about, act, backingOff, blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  memberBlocked,
+  type PlannerInput,
+  soon,
+  wait,
+} from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import { configRow, isBeingReplaced, memberHost, wantedMember } from '../../core/topology.ts';
 import { closedWindow } from '../../core/windows.ts';
@@ -157,7 +165,7 @@ function awaitMember(input: PlannerInput, set: SharedSet, host: string): Decisio
     set.managed.get(link?.to ?? '')?.process !== undefined && !set.reports.has(link?.to ?? '');
   if (link?.misconfigured && !isAbsentPod) {
     const fix = link.misconfigured === 'name' ? RESOLVE_NAMES : 'check the certificates and the keyfile';
-    return about({ members: [name] }, blocked('MembersUnreachable', 'person', detail, manual(fix), ABORT));
+    return memberBlocked(name, 'MembersUnreachable', detail, manual(fix), ABORT);
   }
   if (database?.state === 'STARTUP2') {
     const percent = database.initialSyncPercent === null ? '' : ` ${database.initialSyncPercent} %`;
@@ -227,7 +235,7 @@ function giveBack(input: PlannerInput, set: SharedSet): Next {
   const direction = { incoming, outgoing, votes, ready: true };
   if (!isSettled(set, direction)) {
     const obstacle = abortObstacle(set);
-    if (obstacle !== null) return blocked('CannotAbort', 'person', obstacle, ...abortRemedies(input));
+    if (obstacle !== null) return blocked('CannotAbort', obstacle, ...abortRemedies(input));
     const late = incoming.find((row) => !row.arbiterOnly && canReturn(set, row) && !isUp(set, row.host));
     if (late !== undefined) return awaitMember(input, set, late.host);
     return moveVotes(input, set, direction, true) ?? stuck(input, set);

@@ -43,7 +43,6 @@ export const planIdentity: Planner = (input) => {
             { members: strays },
             blocked(
               'SplitIdentity',
-              'person',
               detail,
               manual('stop that member and move its data directory elsewhere'),
             ),
@@ -62,7 +61,7 @@ export const planIdentity: Planner = (input) => {
         [
           about(
             { replicaSet: set.name, members: members.map((v) => v.member.name) },
-            blocked('ForeignData', 'person', detail, manual('restore the volumes'), recoverData()),
+            blocked('ForeignData', detail, manual('restore the volumes'), recoverData()),
           ),
         ],
         true,
@@ -108,7 +107,6 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
       { members: strangers },
       blocked(
         'ForeignData',
-        'person',
         detail,
         manual('move the existing data elsewhere; Belay initiates only empty members'),
       ),

@@ -76,10 +76,7 @@ export const planRepairsDuringBootstrap: Planner = (input) => {
   const { replicaSets } = input.state;
   const ready = replicaSets.filter(({ stage }) => stage === 'ready');
   if (ready.length === replicaSets.length) return null;
-  return verdict(
-    ready.flatMap((set) => change(input, set, repairWork)),
-    false,
-  );
+  return verdict(ready.flatMap((set) => change(input, set, repairWork)));
 };
 
 /** One replica set's members and configuration. */

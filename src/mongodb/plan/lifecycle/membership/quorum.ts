@@ -78,7 +78,7 @@ export function quorumLost(input: PlannerInput, set: string, lost: LostQuorum): 
     });
   return about(
     { replicaSet: set, members: lost.down },
-    blocked('QuorumLost', 'person', detail, first, ...more, { recover: 'replicaSet', name: set }),
+    blocked('QuorumLost', detail, first, ...more, { recover: 'replicaSet', name: set }),
   );
 }
 
@@ -117,7 +117,7 @@ export const planForcedReconfig: Planner = (input) => {
   if (primaryOf(members) !== null) return null;
   const config = members.find((v) => v.member.name === via)?.database?.config ?? null;
   if (config === null)
-    return verdict([wait('AgentNotConnected', soon(input), `the state of ${via} is unknown`, via)], false);
+    return verdict([wait('AgentNotConnected', soon(input), `the state of ${via} is unknown`, via)]);
   if (isReduced(config, keep))
     return verdict(
       [

@@ -4,11 +4,10 @@ import type { Decision, Reason } from '../../core/decisions.ts';
 import { isHealthy, isOutsideSet } from '../../core/interpret.ts';
 import { hasPendingChange } from '../../core/pendingChange.ts';
 import {
-  about,
   act,
   backingOff,
-  blocked,
   blockForRetry,
+  memberBlocked,
   type Planner,
   type PlannerInput,
   soon,
@@ -47,7 +46,7 @@ export const planRetirement: Planner = (input) => {
             : 'ScaleDown',
         ),
     );
-  return verdict(decisions, false);
+  return verdict(decisions);
 };
 
 /** Dedicated runtimes are billed, so surplus ones that never started are deleted even while the others cannot start. */
@@ -59,7 +58,7 @@ export const planUnusedRuntimes: Planner = (input) => {
     .filter((m) => m.stage === 'removing' && m.deployedVersion === null)
     .filter((m) => pendingOf(state, m.name) === null && isOutsideSet(input, m))
     .flatMap((member) => takeDown(input, member, 'ScaleDown'));
-  return verdict(decisions, false);
+  return verdict(decisions);
 };
 
 /** A sole router is not restarted, so the remaining router gets its changes before the others leave. */
@@ -90,12 +89,7 @@ function takeDown(input: PlannerInput, member: MemberState, because: Reason): re
   const kind = member.serviceId !== null ? 'deleteRuntime' : 'deleteVolume';
   const strange = kind === 'deleteVolume' ? foreignVolume(input, member) : null;
   if (strange !== null)
-    return [
-      about(
-        { members: [member.name] },
-        blocked('OwnershipConflict', 'person', strange, removeByHand(member)),
-      ),
-    ];
+    return [memberBlocked(member.name, 'OwnershipConflict', strange, removeByHand(member))];
   const held = backingOff(input, kind, member.name) ?? awaitHost(input, member);
   const help = blockForRetry(input, kind, member.name);
   if (held !== null) return help === null ? [held] : [held, help];

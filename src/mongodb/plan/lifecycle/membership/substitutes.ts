@@ -52,7 +52,7 @@ function settingsOf({ state, desired, all }: PlannerInput, old: MemberState): De
   return { votes, priority, hidden, secondaryDelaySecs, tags };
 }
 
-const withNewMember = (state: State, member: MemberState): State => ({
+export const withNewMember = (state: State, member: MemberState): State => ({
   ...state,
   members: [...state.members, member],
   nextMemberIndex: { ...state.nextMemberIndex, [member.replicaSet]: member.index + 1 },

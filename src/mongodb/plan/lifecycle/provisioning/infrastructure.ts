@@ -26,6 +26,7 @@ import {
   blockForFailure,
   blockForRetry,
   freeDisk,
+  memberBlocked,
   onHost,
   type Planner,
   type PlannerInput,
@@ -74,7 +75,7 @@ export const planPending: Planner = (input) => {
         p.member,
       );
     });
-  return verdict(waits, false);
+  return verdict(waits);
 };
 
 /** A retired member on an unreachable host is not waited for. */
@@ -90,13 +91,13 @@ export const planProvisioning: Planner = (input) => {
   const held = todo.map((m) => backingOff(input, 'import', m.name) ?? awaitOwnHost(input, m));
   const ready = todo.filter((_, i) => held[i] === null);
   const help = todo.map((m) => blockForRetry(input, 'import', m.name));
-  if (ready.length === 0) return verdict([...held, ...help], false);
+  if (ready.length === 0) return verdict([...held, ...help]);
   const places = input.observed.place(input, ready);
-  if (!places.ok) return verdict([places.error, ...held], false);
+  if (!places.ok) return verdict([places.error, ...held]);
   const steps = ready.map(
     (m): Step => ({ kind: 'import', member: m.name, placement: places.value.get(m.name) ?? null }),
   );
-  return verdict([act(reasonFor(input, ready), steps, names(ready)), ...held, ...help], false);
+  return verdict([act(reasonFor(input, ready), steps, names(ready)), ...held, ...help]);
 };
 
 function awaitOwnHost(input: PlannerInput, member: MemberState): Decision | null {
@@ -178,7 +179,7 @@ export const planDeploy: Planner = (input) => {
     (m): Step => ({ kind: 'deploy', member: m.name, version: firstVersion(desired, state, m) }),
   );
   const go = steps.length > 0 ? act(reasonFor(input, ready), steps, names(ready)) : null;
-  return verdict([go, ...held, ...help], false);
+  return verdict([go, ...held, ...help]);
 };
 
 /** A member that has a config restarts on the new binary at once. */
@@ -194,7 +195,6 @@ export function olderThanData(input: PlannerInput, { name, newestRun }: MemberSt
     { members: [name], cause: `${version} cannot open data files that ${newestRun} has opened` },
     blocked(
       'VersionStep',
-      'spec',
       `${name} cannot run ${version} because its data files have been opened by ${newestRun}`,
       editSpec(`set spec.version to a ${newestRun} release`, 'spec.version'),
     ),
@@ -230,7 +230,7 @@ export const planFirstPublish: Planner = (input) => {
     (m): Step => ({ kind: 'publish', member: m.name, configVersion: input.state.configVersion }),
   );
   const go = steps.length > 0 ? act(reasonFor(input, ready), steps, names(ready)) : null;
-  return verdict([go, ...held], false);
+  return verdict([go, ...held]);
 };
 
 /**
@@ -286,7 +286,7 @@ const wantsRuntime = (input: PlannerInput): boolean =>
 const free = (input: PlannerInput, stage: MemberState['stage']): readonly MemberState[] =>
   input.state.members.filter((m) => m.stage === stage && !m.lost && pendingOf(input.state, m.name) === null);
 
-const names = (members: readonly { readonly name: string }[]): string =>
+export const names = (members: readonly { readonly name: string }[]): string =>
   members.map((m) => m.name).join(', ');
 
 /** What will be done about a member that no agent reports, as a suffix for its wait. */
@@ -294,10 +294,7 @@ type AbsenceNote = (input: PlannerInput, view: MemberView) => string;
 
 /** Reports why deployed members are not running yet: the process, its config or its agent. */
 export const planStarting = (input: PlannerInput, absenceNote: AbsenceNote): Verdict | null =>
-  verdict(
-    input.all.flatMap((view) => starting(input, view, absenceNote)),
-    false,
-  );
+  verdict(input.all.flatMap((view) => starting(input, view, absenceNote)));
 
 function starting(
   input: PlannerInput,
@@ -364,7 +361,6 @@ const rejected = (name: string, error: string): Block =>
     { members: [name], cause: `MongoDB rejected the configuration: ${error}` },
     blocked(
       'SnapshotRejected',
-      'spec',
       `${name} rejected its configuration: ${error}`,
       editSpec(
         'correct the reported option or revert the last change; a failed member is updated first, and the others only after it starts',
@@ -385,14 +381,11 @@ function failureBlock(
   if (failure.rejectsConfig) return rejected(name, message);
   // The agent retries at least every 30 seconds, so freeing the port is enough.
   if (failure.exitCode === EXIT_PORT)
-    return about(
-      { members: [name] },
-      blocked(
-        'PortTaken',
-        'person',
-        `${name}${where} cannot start: ${message}`,
-        manual('stop the process that uses the port; the member then starts automatically within 30 s'),
-      ),
+    return memberBlocked(
+      name,
+      'PortTaken',
+      `${name}${where} cannot start: ${message}`,
+      manual('stop the process that uses the port; the member then starts automatically within 30 s'),
     );
   // With a code, the process never ran and the message is the agent's.
   const refused = `${name}${where} was not started: ${message}`;
@@ -403,10 +396,7 @@ function failureBlock(
       : help;
   if (!failure.persistent || cause === 'Unresponsive') return null;
   const stopped = (by: BlockReason, ...advice: Block['advice']): Block =>
-    about(
-      { members: [name], cause: message },
-      blocked(by, 'person', `${name} stopped: ${message}`, ...advice),
-    );
+    about({ members: [name], cause: message }, blocked(by, `${name} stopped: ${message}`, ...advice));
   const readLog = (description: string): Remedy => ({ action: 'ReadLogs', member: name, description });
   switch (cause) {
     case 'DiskFull':

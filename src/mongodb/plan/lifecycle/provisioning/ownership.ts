@@ -2,9 +2,8 @@ import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../../protocol/facts.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import {
-  about,
   act,
-  blocked,
+  memberBlocked,
   onHost,
   type Planner,
   type PlannerInput,
@@ -50,15 +49,12 @@ export function conflict(
   for (const service of services) {
     if (service.hostname !== hostname) continue;
     if (service.masked && member.serviceId !== service.id) {
-      return about(
-        { members: [member.name] },
-        blocked(
-          'OwnershipUnreadable',
-          'person',
-          `service ${hostname} exists, but its owner cannot be read`,
-          manual(
-            'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
-          ),
+      return memberBlocked(
+        member.name,
+        'OwnershipUnreadable',
+        `service ${hostname} exists, but its owner cannot be read`,
+        manual(
+          'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
         ),
       );
     }
@@ -68,20 +64,17 @@ export function conflict(
       service.id !== member.serviceId
     ) {
       const owner = service.owner === null ? 'has no owner marker' : 'belongs to another database';
-      return about(
-        { members: [member.name] },
-        blocked(
-          'OwnershipConflict',
-          'person',
-          `a ${service.kind} named ${hostname} exists and ${owner}`,
-          member.process === undefined
-            ? manual(
-                `move ${service.kind} ${service.id} elsewhere or choose another name; Belay does not adopt resources by name`,
-              )
-            : manual(
-                `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
-              ),
-        ),
+      return memberBlocked(
+        member.name,
+        'OwnershipConflict',
+        `a ${service.kind} named ${hostname} exists and ${owner}`,
+        member.process === undefined
+          ? manual(
+              `move ${service.kind} ${service.id} elsewhere or choose another name; Belay does not adopt resources by name`,
+            )
+          : manual(
+              `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
+            ),
       );
     }
   }

@@ -59,7 +59,7 @@ export const planResources: Planner = (input) => {
     ready.length === 0
       ? null
       : act(reason, steps, `set the CPU and memory of ${ready.map((m) => m.name).join(', ')}`);
-  return verdict([go, ...held, ...todo.map((m) => blockForRetry(input, 'resize', m.name))], false);
+  return verdict([go, ...held, ...todo.map((m) => blockForRetry(input, 'resize', m.name))]);
 };
 
 /** Holds a rollout while a runtime is being resized or is too small for its new cache. */
@@ -73,7 +73,7 @@ export function awaitResources(input: PlannerInput): Decision | null {
 }
 
 /** The runtime was deleted outside Belay, or an interrupted deletion has removed its member. */
-function isRuntimeLost(
+export function isRuntimeLost(
   { serviceId, deployedVersion, stage }: MemberState,
   services: readonly ServiceFacts[],
 ): boolean {

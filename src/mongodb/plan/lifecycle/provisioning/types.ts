@@ -45,7 +45,6 @@ export type PlacementError =
   | {
       readonly kind: 'blocked';
       readonly by: 'NoHosts' | 'NoExecutables' | 'PortTaken';
-      readonly needs: 'person' | 'spec' | 'capacity';
       readonly detail: string;
       readonly advice: readonly [Remedy, ...Remedy[]];
     };

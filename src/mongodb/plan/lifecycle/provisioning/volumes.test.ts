@@ -53,7 +53,7 @@ test('A6.6 A3.2 no room is a case for a person, with the agent’s own words, an
   );
   const told = plan(set.reading(), set.desired, set.state, 1);
   expect(told.act?.steps.map((s) => 'member' in s && s.member)).toEqual(['orders-0', 'orders-2']);
-  expect(told.blocks).toMatchObject([{ by: 'DiskFull', needs: 'capacity', detail: message }]);
+  expect(told.blocks).toMatchObject([{ by: 'DiskFull', detail: message }]);
   expect(told.waits.some((w) => w.on === 'Backoff')).toBe(true);
   expect(plan(set.reading(), set.desired, set.state, 31_000).act?.steps).toHaveLength(3);
 });

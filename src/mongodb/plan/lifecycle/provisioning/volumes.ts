@@ -28,9 +28,9 @@ export const planVolumes: Planner = (input) => {
   const todo = state.members.filter((m) => sizeFor(input, m) !== null);
   if (todo.length === 0) return null;
   const small = todo.filter((m) => capacityFor(input, m) === 'none');
-  if (small.length > 0) return verdict([tooSmall(input, small)], false);
+  if (small.length > 0) return verdict([tooSmall(input, small)]);
   const doubtful = todo.filter((m) => capacityFor(input, m) === 'unsure');
-  return verdict(grow(input, doubtful.length > 0 ? doubtful : todo), false);
+  return verdict(grow(input, doubtful.length > 0 ? doubtful : todo));
 };
 
 function grow(input: PlannerInput, members: readonly MemberState[]): readonly (Decision | null)[] {
@@ -48,7 +48,7 @@ function grow(input: PlannerInput, members: readonly MemberState[]): readonly (D
 }
 
 /** The target size; null unless the volume is known to be smaller. */
-function sizeFor({ desired }: Pick<PlannerInput, 'desired'>, member: MemberState): number | null {
+export function sizeFor({ desired }: Pick<PlannerInput, 'desired'>, member: MemberState): number | null {
   if (member.volumeId === null || member.stage === 'removing') return null;
   const wanted = componentOf(desired, member)?.volumeBytes ?? null;
   const has = member.volumeBytes ?? null;
@@ -90,7 +90,6 @@ function tooSmall(input: PlannerInput, members: readonly MemberState[]): Decisio
     { members: members.map((m) => m.name) },
     blocked(
       'DiskFull',
-      'capacity',
       `${volumes} of ${who} cannot be expanded to ${wanted}: the ${disks} only ${hosts.join(', ')}; no volume is expanded until this is fixed`,
       editSpec(
         "expand the hosts' disks, or revert spec.storage.size to the current volume size",

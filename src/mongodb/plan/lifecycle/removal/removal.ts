@@ -1,11 +1,10 @@
 import type { ServiceFacts } from '../../../../protocol/facts.ts';
 import type { Decision, Reason, Step } from '../../core/decisions.ts';
 import {
-  about,
   act,
   backingOff,
-  blocked,
   blockForRetry,
+  memberBlocked,
   type Planner,
   type PlannerInput,
   soon,
@@ -128,10 +127,7 @@ function each(
       unreachable(input, member) ??
       (strange === null
         ? null
-        : about(
-            { members: [member.name] },
-            blocked('OwnershipConflict', 'person', strange, removeByHand(member)),
-          ));
+        : memberBlocked(member.name, 'OwnershipConflict', strange, removeByHand(member)));
     if (held !== null) decisions.push(held);
     else steps.push(step(member));
     const help = blockForRetry(input, action, member.name);

@@ -25,12 +25,9 @@ export const planShards: Planner = (input) => {
   if (router === null) {
     const names = todo.map((r) => r.name).join(', ');
     const detail = `${names} will be added as a shard when a router reaches the config servers`;
-    return verdict([wait('WaitingForRouter', soon(input), detail)], false);
+    return verdict([wait('WaitingForRouter', soon(input), detail)]);
   }
-  return verdict(
-    todo.map((set) => register(input, set, router)),
-    false,
-  );
+  return verdict(todo.map((set) => register(input, set, router)));
 };
 
 function register(input: PlannerInput, set: ReplicaSetState, router: MemberView): Decision {

@@ -29,7 +29,6 @@ function heldDeletion(input: PlannerInput): Decision {
   const cause = continuedLag(input)?.message ?? 'the upload failed, or the restorable range has ended';
   return blocked(
     'BackupCleanup',
-    'person',
     `the deletion waits, because the last writes are not archived: ${cause}`,
     manual('repair the storage or the members, and the deletion continues'),
     { ...KEEP, description: 'to lose those writes, repeat the deletion and keep the backups' },
@@ -85,7 +84,6 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
   if (needed !== undefined)
     return blocked(
       'BackupCleanup',
-      'person',
       `${needed.neededBy} needs backup ${needed.name}`,
       manual('wait for it to finish'),
       KEEP,
@@ -95,7 +93,6 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
   const failure = retryOf(input.state, 'purgeBackups', storage);
   return blocked(
     'BackupCleanup',
-    'person',
     `the backups on ${storage} could not be deleted: ${failure?.message}`,
     manual(
       failure?.code === 'AgentNotConnected'

@@ -11,8 +11,7 @@ import {
 import { stable } from '../../core/configInputs.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
-import type { Model } from '../../core/prediction/model.ts';
-import { updateFacts } from '../../core/prediction/model.ts';
+import { type Model, updateFacts } from '../../core/prediction/model.ts';
 import { pendingOf } from '../../core/state.ts';
 import { GOAL_STEP } from '../../core/stepNames.ts';
 import type { State } from '../../core/types.ts';
@@ -105,7 +104,7 @@ export const planBackupGoals: Planner = (input) => {
   const waits = steps.map(({ member }) => backingOff(input, GOAL_STEP, member));
   const due = steps.filter((_, i) => waits[i] === null);
   const detail = `${goalText(steps[0])} on ${due.map(({ member }) => member).join(', ')}`;
-  return verdict([due.length === 0 ? null : act('Backup', due, detail), ...waits], false);
+  return verdict([due.length === 0 ? null : act('Backup', due, detail), ...waits]);
 };
 
 export function hasAcknowledged(input: PlannerInput, view: MemberView): boolean {

@@ -30,9 +30,8 @@ import type { ActiveRestore, RestoreHold, StageStep, StageStepKind } from './typ
 export const planActiveRestore: Planner = (input) => {
   const restore = input.state.restore?.active;
   const hold = restore?.exclusive ? undefined : holdOf(input);
-  const block =
-    hold === undefined ? null : blocked(hold.reason, 'person', hold.message, ...holdAdvice(input));
-  if (restore === undefined) return block && verdict([block, ...backupGoals(input)], false);
+  const block = hold === undefined ? null : blocked(hold.reason, hold.message, ...holdAdvice(input));
+  if (restore === undefined) return block && verdict([block, ...backupGoals(input)]);
   const detail = `restore ${restore.name}: ${describeProgress(input, restore)}`;
   const kind = restore.stage as StageStepKind;
   const steps = openTasks(input, restore).flatMap(({ target, via }) =>
@@ -115,7 +114,7 @@ export const planClone: Planner = (input) => {
   const { restore, phase } = input.state;
   if (restore?.initialRestore !== 'pending' || phase !== 'running') return null;
   const queue = act('Restoring', [{ kind: 'queueClone' }], 'restore spec.dataSource');
-  return verdict([backingOff(input, 'queueClone', 'cluster') ?? queue], false);
+  return verdict([backingOff(input, 'queueClone', 'cluster') ?? queue]);
 };
 
 /** Runs before the planners that a damaged database blocks, and never blocks them. */
@@ -128,12 +127,12 @@ export const planQueuedRestore: Planner = (input) => {
   if (obstacle !== null) {
     const progress = preparationProgress(input, request.uid);
     const detail = `restore ${request.name} waits: ${obstacle}${progress ? ` (${progress.message})` : ''}`;
-    return verdict([wait('RestoreQueued', soon(input), detail)], false);
+    return verdict([wait('RestoreQueued', soon(input), detail)]);
   }
   const detail =
     request.source === null
       ? `undo restore ${request.undo}`
       : `restore ${describeSource(request.source, request)}`;
   const begin = act('Restoring', [{ kind: 'beginRestore', request }], detail);
-  return verdict([backingOff(input, 'beginRestore', 'cluster') ?? begin], false);
+  return verdict([backingOff(input, 'beginRestore', 'cluster') ?? begin]);
 };

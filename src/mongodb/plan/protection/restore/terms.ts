@@ -138,7 +138,7 @@ export const planTerms: Planner = (input) => {
       backingOff(input, step.kind, step.kind === 'raiseTerm' ? step.replicaSet : 'cluster') ??
       act('RaisingTerm', [step], detail),
   );
-  return verdict(decisions, false);
+  return verdict(decisions);
 };
 
 export const TERM_STEPS: StepTable<TermStep> = {
