@@ -74,7 +74,7 @@ const URGENT: readonly Planner[] = [
 /**
  * A restore replaces the members' data and a suspension stops them. Later phases would take either for a failure and
  * undo it. A restore is also the way out of damage that blocks those phases. Expiring certificates are renewed before
- * the restore's barrier, because it needs working connections.
+ * the restore's barrier, because it needs working connections. No later phase runs during a deletion or a suspension.
  */
 const RESTORE_AND_SUSPEND: readonly Planner[] = [
   planTtlExpiry,

@@ -6,7 +6,7 @@ import { assignedConfig } from './configInputs.ts';
 import type { StepResult } from './decisions.ts';
 import { type Model, updateFacts, withAuthMode, withRecovered } from './prediction/model.ts';
 import { memberOf, withMember } from './state.ts';
-import type { Attempt } from './stepDefinition.ts';
+import { type Attempt, memberTarget, ONLINE_STEP } from './stepDefinition.ts';
 import { isReplacement } from './topology.ts';
 import type { MemberState, State } from './types.ts';
 
@@ -67,3 +67,12 @@ export function predictConfigApplied(model: Model, { member, configVersion }: De
 /** A config version that the member does not have yet. */
 export const nextVersion = (state: Pick<State, 'configVersion'>, member: MemberState): number =>
   member.activated?.configVersion === state.configVersion ? state.configVersion + 1 : state.configVersion;
+
+/** The defaults of a step that sends a member its config, and does not restart it. */
+export const CONFIG_STEP = {
+  ...ONLINE_STEP,
+  target: memberTarget,
+  onSuccess: withConfigAccepted,
+  predictResult: predictConfigResult,
+  predict: predictConfigApplied,
+};

@@ -58,10 +58,15 @@ export function withJobSteps(
   input: PlannerInput,
   plan: Plan,
   why: { readonly because: Reason; readonly detail: string },
-  wanted: readonly Extract<BackupPlan['steps'][number], { readonly member: string }>[],
+  wanted: readonly Extract<
+    BackupPlan['steps'][number],
+    { readonly member: string } | { readonly kind: 'recreateRestore' }
+  >[],
 ): Plan {
   if (input.desired.paused || input.desired.deleting !== null) return plan;
-  const steps = wanted.filter(({ kind, member }) => backingOff(input, kind, member) === null);
+  const steps = wanted.filter(
+    (step) => backingOff(input, step.kind, 'member' in step ? step.member : step.name) === null,
+  );
   if (steps.length === 0) return plan;
   const action = plan.act ?? { kind: 'act', ...why, steps: [] };
   // Like the steps of backups, they leave the database Ready.

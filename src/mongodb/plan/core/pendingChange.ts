@@ -40,8 +40,10 @@ export function isStale(state: State, member: MemberState): boolean {
 
 /** Belay is stopping or restarting the member. */
 export const isUnderWay = ({ all, state }: PlannerInput, member: MemberState): boolean =>
-  member.stage === 'reloading' ||
-  member.stage === 'upgrading' ||
-  pendingOf(state, member.name)?.action === 'upgrade' ||
+  isRestarting(state, member) ||
   isRuntimeBeingDeleted(state, member) ||
   membersIn(all, member.replicaSet).some((v) => v.member === member && isVoterApplyingConfig(v, all));
+
+/** Belay has restarted the member, and it has not recovered yet. */
+export const isRestarting = (state: State, { name, stage }: MemberState): boolean =>
+  stage === 'reloading' || stage === 'upgrading' || pendingOf(state, name)?.action === 'upgrade';

@@ -4,10 +4,10 @@ import type { StepEffect } from '../../../api/preview.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
 import type { Cluster } from './cluster.ts';
 import type { Step, StepOf, StepResult } from './decisions.ts';
-import type { GuardInput, Refusal } from './guard.ts';
+import { type GuardInput, guardMemberIdle, type Refusal } from './guard.ts';
 import { runningWork, withUpdatedOperation } from './operations/running.ts';
 import type { OperationWork } from './operations/types.ts';
-import type { Model } from './prediction/model.ts';
+import { type Model, withOperationDone } from './prediction/model.ts';
 import { memberOf, withoutPending } from './state.ts';
 import type {
   Desired,
@@ -131,6 +131,9 @@ export const IRREVERSIBLE = { impact: 'cannot be undone', effect: 'Deletion' } a
 
 export const noImpact = (): Description => NO_IMPACT;
 
+/** For a step without impact whose detail is not the planner's. */
+export const harmless = (detail: string): Description => ({ ...NO_IMPACT, detail });
+
 /** Spread into a definition, which then overrides the state updates it needs. */
 export const NO_STATE_UPDATES = {
   onIntent: unchanged<State>,
@@ -159,9 +162,12 @@ export const MEMBER_JOB = {
   neverResumed: true,
 } as const;
 
-/** The state updates of an infrastructure step: it stays in `state.pending` until its operation ends. */
+/** The defaults of an infrastructure step that takes no member down. It stays in `state.pending` until its operation ends. */
 export const PENDING_OPERATION = {
-  ...NO_STATE_UPDATES,
+  ...ONLINE_STEP,
+  target: memberTarget,
+  guard: guardMemberIdle,
+  predict: (model: Model, _: Step, stepId: string): Model => withOperationDone(model, stepId),
   onIntent: (state: State, step: StepOf<InfrastructureAction>, { stepId, now }: Attempt): State => {
     const pending: PendingOperation = {
       action: step.kind,

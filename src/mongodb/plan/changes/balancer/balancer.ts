@@ -1,11 +1,20 @@
 /** Stops the balancer during a rollout, and switches it on request. */
 
-import type { Decision, Step } from '../../core/decisions.ts';
+import type { Decision, Step, StepOf } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
-import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
-import { pendingOf } from '../../core/state.ts';
-import type { MemberState, SavedBalancer, State } from '../../core/types.ts';
+import { isRestarting } from '../../core/pendingChange.ts';
+import {
+  act,
+  backingOff,
+  type Planner,
+  type PlannerInput,
+  soon,
+  type Verdict,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import type { SavedBalancer, State } from '../../core/types.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { isDown, needOf, planRollout } from '../rollout/rollout.ts';
 import type { DisruptiveRolloutStep } from '../rollout/types.ts';
@@ -15,7 +24,7 @@ import type { DisruptiveRolloutStep } from '../rollout/types.ts';
  * or waits for a maintenance window or a lock.
  */
 export const planBalancer: Planner = (input) => {
-  if (input.desired.deleting !== null || input.desired.suspend || input.desired.sharded === null) return null;
+  if (input.desired.sharded === null) return null;
   const stopped = input.state.balancer;
   const { work, first } = isRolling(input) ? workOf(input) : NO_WORK;
   const begins = first !== undefined;
@@ -48,7 +57,7 @@ function workOf(input: PlannerInput): Work {
   const steps = decisions.flatMap((d) => (d.kind === 'act' ? d.steps : []));
   const first = steps.find((step) => takesSetDown(input, step));
   if (first !== undefined) return { work: true, first };
-  const busy = input.all.some(({ member }) => isBusy(input, member));
+  const busy = input.all.some(({ member }) => isRestarting(input.state, member));
   const waits = decisions.some(
     (d) => d.kind === 'wait' && d.on !== 'MaintenanceWindow' && d.on !== 'IndexBuildRunning',
   );
@@ -61,11 +70,6 @@ function takesSetDown({ all }: PlannerInput, step: Step): step is DisruptiveRoll
   const view = all.find(({ member }) => member.name === step.member);
   return view?.member.role !== 'router' && (view === undefined || !isDown(view));
 }
-
-const isBusy = (input: PlannerInput, member: MemberState): boolean =>
-  member.stage === 'reloading' ||
-  member.stage === 'upgrading' ||
-  pendingOf(input.state, member.name)?.action === 'upgrade';
 
 /** Enables or disables the balancer for an operation. */
 function switched(input: PlannerInput): readonly Decision[] | null {
@@ -109,20 +113,12 @@ function keepStopped(
   return verdict([wait('BalancerFinishing', soon(input), 'a chunk migration is still in progress')], true);
 }
 
-interface Stop {
-  readonly via: string;
-  readonly wasEnabled: boolean;
-  readonly autoMerge: boolean | undefined;
-  readonly before: DisruptiveRolloutStep | undefined;
-}
-
-function stop(input: PlannerInput, stopping: Stop, text: string): ReturnType<Planner> {
-  const { via, wasEnabled, autoMerge, before } = stopping;
-  const known = {
-    ...(autoMerge === undefined ? {} : { autoMerge }),
-    ...(before === undefined ? {} : { before }),
-  };
-  const step = act('BalancerRests', [{ kind: 'stopBalancer', via, wasEnabled, ...known }], text);
+function stop(
+  input: PlannerInput,
+  fields: Omit<StepOf<'stopBalancer'>, 'kind'>,
+  text: string,
+): Verdict | null {
+  const step = act('BalancerRests', [{ kind: 'stopBalancer', ...fields }], text);
   return verdict([backingOff(input, 'stopBalancer', 'balancer') ?? step], true);
 }
 
@@ -155,6 +151,6 @@ function isRolling(input: PlannerInput): boolean {
   const stopped = input.state.balancer !== null;
   return input.all.some(({ member }) => {
     if (member.role === 'router' && !stopped) return false;
-    return isBusy(input, member) || needOf(input, member) !== null;
+    return isRestarting(input.state, member) || needOf(input, member) !== null;
   });
 }

@@ -17,7 +17,6 @@ const balancer = (enabled: boolean): OperationRule => ({
     const message = enabled ? 'the balancer is enabled' : 'the balancer is stopped';
     return { completed: [], ended: over ? { state: 'Succeeded', message } : null };
   },
-  cancel: ({ state }) => state,
 });
 
 export const START_BALANCER = balancer(true);

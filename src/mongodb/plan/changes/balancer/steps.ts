@@ -4,12 +4,13 @@ import type { Millis } from '../../../../base/units.ts';
 import type { StepOf, StepResult } from '../../core/decisions.ts';
 import { guardRouter } from '../../core/guard.ts';
 import type { Model } from '../../core/prediction/model.ts';
-import type { Description, StepDefinition, StepTable } from '../../core/stepDefinition.ts';
 import {
   CONFLICTS_WITH_BACKUPS,
+  type Description,
   NO_IMPACT,
-  NO_STATE_UPDATES,
-  notDisruptive,
+  ONLINE_STEP,
+  type StepDefinition,
+  type StepTable,
   withWork,
 } from '../../core/stepDefinition.ts';
 import type { SavedBalancer } from '../../core/types.ts';
@@ -18,9 +19,10 @@ import { ROLLOUT_STEPS } from '../rollout/steps.ts';
 import type { BalancerStep } from './types.ts';
 
 const BALANCER = {
+  ...ONLINE_STEP,
   target: (): string => 'balancer',
   guard: guardRouter,
-  ...NO_STATE_UPDATES,
+  conflicts: CONFLICTS_WITH_BACKUPS,
   describe: (): Description => ({ ...NO_IMPACT, label: 'cluster' }),
   // An unanswered start must not be resumed after a stop, or the reverse.
   attemptGroup: 'balancer',
@@ -29,7 +31,6 @@ const BALANCER = {
 export const BALANCER_STEPS: StepTable<BalancerStep> = {
   stopBalancer: {
     ...BALANCER,
-    conflicts: CONFLICTS_WITH_BACKUPS,
     // Keep the balancer running until the next step has its lock.
     disruptions: ({ before }, cluster) =>
       before === undefined
@@ -44,8 +45,6 @@ export const BALANCER_STEPS: StepTable<BalancerStep> = {
   },
   startBalancer: {
     ...BALANCER,
-    conflicts: CONFLICTS_WITH_BACKUPS,
-    disruptions: notDisruptive,
     onIntent: (state) =>
       state.balancer === null
         ? state
@@ -59,8 +58,6 @@ export const BALANCER_STEPS: StepTable<BalancerStep> = {
   },
   switchBalancer: {
     ...BALANCER,
-    conflicts: CONFLICTS_WITH_BACKUPS,
-    disruptions: notDisruptive,
     onSuccess: (state, { enabled }, _, { now }) => ({
       ...withWork(state, 'SwitchBalancer', () => ({ told: true })),
       balancerSet: { on: enabled, at: now, autoMerge: enabled },

@@ -6,9 +6,9 @@ export type BalancerStep =
       readonly via: string;
       readonly wasEnabled: boolean;
       /** The AutoMerger's setting, if known. The server stops it with the balancer. */
-      readonly autoMerge?: boolean;
+      readonly autoMerge?: boolean | undefined;
       /** The step that needs the balancer stopped; absent if it is already in progress. */
-      readonly before?: DisruptiveRolloutStep;
+      readonly before?: DisruptiveRolloutStep | undefined;
     }
   /** Restores the settings from before `stopBalancer`. Without `autoMerge`, the AutoMerger follows the balancer. */
   | {

@@ -12,11 +12,10 @@ import { unconfirmedMembers, wantedAuthMode } from './mode.ts';
 import { FIELD, impostors, x509Obstacle } from './obstacles.ts';
 
 export const planClusterAuth: Planner = (input) => {
-  const { state, desired } = input;
+  const { state } = input;
   const mode = clusterAuthModeOf(state);
   const confirmed = state.clusterAuth?.from === undefined;
-  if (desired.deleting !== null || desired.suspend || (confirmed && mode === wantedAuthMode(input)))
-    return null;
+  if (confirmed && mode === wantedAuthMode(input)) return null;
   if (confirmed && mode === 'keyFile') return verdict([x509Obstacle(input)]);
   const waits = unconfirmedMembers(input).map(({ member: { name } }) =>
     wait('WaitingForMembers', soon(input), `${name} has not reported clusterAuthMode ${mode} yet`, name),

@@ -5,7 +5,7 @@ import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy
 import type { ExposureFacts } from '../../../../protocol/exposure.ts';
 import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
-import type { Decision } from '../../core/decisions.ts';
+import type { Block, Decision, Wait } from '../../core/decisions.ts';
 import {
   act,
   backingOff,
@@ -115,8 +115,6 @@ function awaitReport(input: PlannerInput, member: MemberState): Decision | null 
     : null;
 }
 
-type Block = Extract<Decision, { kind: 'blocked' }>;
-
 /** The reasons why routes cannot work until a person intervenes. */
 export function routeBlocks(cluster: Cluster): readonly Block[] {
   const { state, desired, observed } = cluster;
@@ -158,7 +156,7 @@ function memberBlock(cluster: Cluster, member: MemberState): Block | null {
 }
 
 /** Null unless a changed allowlist waits for a maintenance window. */
-export function deferral(input: Omit<PlannerInput, 'all'>): Extract<Decision, { kind: 'wait' }> | null {
+export function deferral(input: Omit<PlannerInput, 'all'>): Wait | null {
   const { state, desired, now } = input;
   const closed = desired.suspend || desired.deleting !== null ? null : deferringWindow(state, desired, now);
   if (closed === null) return null;

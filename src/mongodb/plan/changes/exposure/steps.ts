@@ -4,10 +4,7 @@ import { type Model, updateFacts, withOperationDone } from '../../core/predictio
 import { memberOf, pendingOf, withMember, withoutRetry } from '../../core/state.ts';
 import {
   type Attempt,
-  memberTarget,
-  NO_CONFLICTS,
   NO_IMPACT,
-  notDisruptive,
   type OperationResult,
   PENDING_OPERATION,
   type StepTable,
@@ -19,11 +16,8 @@ import { wantedCidrs } from './routes.ts';
 import type { ExposureStep } from './types.ts';
 
 const ROUTE_STEP = {
-  target: memberTarget,
-  guard: guardRoute,
-  conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
   ...PENDING_OPERATION,
+  guard: guardRoute,
   onIntent: withRouteRequested,
   onCompletion: withRouteConfirmed,
   predict: predictRoute,

@@ -2,7 +2,7 @@ import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import type { MemberRole } from '../../../../protocol/goalConfig.ts';
 import { checkAvailability, fullyHealthy, isVoter, restrictionOf } from '../../core/availability/check.ts';
 import { unhealthyPeers } from '../../core/availability/peers.ts';
-import type { Decision } from '../../core/decisions.ts';
+import type { Block, Decision } from '../../core/decisions.ts';
 import {
   configOf,
   configRowOf,
@@ -19,6 +19,7 @@ import {
   replicaSetOf,
   stateOf,
 } from '../../core/interpret.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import { about, blocked, memberBlocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
 import { groupsOf, isRouter } from '../../core/topology.ts';
 import type { Desired, DesiredMember } from '../../core/types.ts';
@@ -62,7 +63,7 @@ export function writeProblem(view: MemberView, all: readonly MemberView[], desir
   return checkAvailability(replicaSetOf(view, all), [view.member.name]).writeProblem;
 }
 
-function writeConcernBlock({ all, desired }: PlannerInput, view: MemberView): Blocked | null {
+function writeConcernBlock({ all, desired }: PlannerInput, view: MemberView): Block | null {
   const problem = desired.interruption ? null : permanentWriteProblem(view, all);
   if (problem === null) return null;
   return about(
@@ -183,7 +184,7 @@ export function noElectableSecondary(
   return noSuccessor(input, view, members) ?? wait('NoElectableSecondary', soon(input), detail);
 }
 
-function noSuccessor(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Blocked | null {
+function noSuccessor(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Block | null {
   const able = wantedOf(input, view).filter((m) => m.votes === 1 && m.priority > 0).length;
   if (!hasNoElectablePeer(view, members) || able > 1) return null;
   return memberBlocked(
@@ -194,14 +195,9 @@ function noSuccessor(input: PlannerInput, view: MemberView, members: readonly Me
   );
 }
 
-type Blocked = Extract<Decision, { readonly kind: 'blocked' }>;
-
 /** The block if this spec never allows the member to restart. */
-export function restartBlock(
-  input: PlannerInput,
-  view: MemberView,
-  members: readonly MemberView[],
-): Blocked | null {
+export function restartBlock(input: PlannerInput, view: MemberView): Block | null {
+  const members = membersIn(input.all, view.member.replicaSet);
   if (!isIndispensable(view, members))
     return noSuccessor(input, view, members) ?? writeConcernBlock(input, view);
   const decision = input.desired.interruption ? null : interruption(input, view, members);

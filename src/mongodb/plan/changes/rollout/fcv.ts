@@ -1,10 +1,10 @@
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { seriesOf } from '../../../../model/index.ts';
-import type { Decision } from '../../core/decisions.ts';
+import type { Decision, Step, Wait, WaitReason } from '../../core/decisions.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
-import type { RunningOperation } from '../../core/operations/types.ts';
+import { membersIn } from '../../core/memberIndex.ts';
+import type { OperationWork } from '../../core/operations/types.ts';
 import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
-import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { fcvOf } from '../../core/versions.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 
@@ -33,63 +33,41 @@ export const awaitsReport = ({ toldAt }: { readonly toldAt?: Millis }, now: Mill
 /** Raises the FCV, only on request. */
 export const planFcv: Planner = (input) => {
   const { operation, replicaSets } = input.state;
-  if (operation?.work.kind !== 'RaiseFCV' || input.desired.deleting !== null || input.desired.suspend)
-    return null;
-  const { version } = operation.work;
-  const lacking = replicaSets.filter((set) => fcvOf(input.all, set.name) !== version);
-  if (lacking.length === 0) return null;
-  const differs = notOfSeries(input.all, version);
-  if (differs !== null)
-    return verdict([
-      wait(
-        'WaitingForMembers',
-        soon(input),
-        `waiting to set feature compatibility version ${version}: ${differs}`,
-      ),
-    ]);
-  const decisions =
-    input.desired.sharded === null
-      ? lacking.map((set) => raise(input, operation, set, primaryOf(membersOf(input, set))))
-      : [raise(input, operation, lacking[0] as ReplicaSetState, workingRouter(input.all))];
-  return verdict(decisions);
+  if (operation?.work.kind !== 'RaiseFCV') return null;
+  const { work } = operation;
+  // One command raises all replica sets of a cluster.
+  const set = replicaSets.find(({ name }) => fcvOf(input.all, name) !== work.version);
+  return set === undefined ? null : verdict([raise(input, work, set.name)]);
 };
-
-const membersOf = (input: PlannerInput, set: ReplicaSetState): readonly MemberView[] =>
-  input.all.filter((v) => v.member.replicaSet === set.name);
 
 function raise(
   input: PlannerInput,
-  { work }: RunningOperation,
-  set: ReplicaSetState,
-  through: MemberView | null,
-): Decision | null {
-  if (work.kind !== 'RaiseFCV') return null;
-  if (through === null) {
-    return input.desired.sharded === null
-      ? wait(
-          'WaitingForPrimary',
-          soon(input),
-          `${set.name} has no primary on which to set the feature compatibility version`,
-        )
-      : wait(
-          'WaitingForRouter',
-          soon(input),
-          `waiting for a router to reach the config servers before raising the feature compatibility version of ${set.name}`,
-        );
-  }
-  if (awaitsReport(work, input.now))
-    return wait(
-      'ObservationStale',
-      soon(input),
-      `waiting for ${set.name} to report the new feature compatibility version`,
+  work: Extract<OperationWork, { kind: 'RaiseFCV' }>,
+  set: string,
+): Decision {
+  const { version } = work;
+  const waiting = (on: WaitReason, detail: string): Wait => wait(on, soon(input), detail);
+  const differs = notOfSeries(input.all, version);
+  if (differs !== null)
+    return waiting(
+      'WaitingForMembers',
+      `waiting to set feature compatibility version ${version}: ${differs}`,
     );
-  const from = fcvOf(input.all, set.name) ?? 'unknown';
-  return (
-    backingOff(input, 'setFcv', set.name) ??
-    act(
-      'FcvRequested',
-      [{ kind: 'setFcv', replicaSet: set.name, via: through.member.name, version: work.version }],
-      `raise feature compatibility version ${from} → ${work.version} (irreversible)`,
-    )
-  );
+  const isSharded = input.desired.sharded !== null;
+  const through = isSharded ? workingRouter(input.all) : primaryOf(membersIn(input.all, set));
+  if (through === null)
+    return isSharded
+      ? waiting(
+          'WaitingForRouter',
+          `waiting for a router to reach the config servers before raising the feature compatibility version of ${set}`,
+        )
+      : waiting(
+          'WaitingForPrimary',
+          `${set} has no primary on which to set the feature compatibility version`,
+        );
+  if (awaitsReport(work, input.now))
+    return waiting('ObservationStale', `waiting for ${set} to report the new feature compatibility version`);
+  const step: Step = { kind: 'setFcv', replicaSet: set, via: through.member.name, version };
+  const detail = `raise feature compatibility version ${fcvOf(input.all, set) ?? 'unknown'} → ${version} (irreversible)`;
+  return backingOff(input, 'setFcv', set) ?? act('FcvRequested', [step], detail);
 }

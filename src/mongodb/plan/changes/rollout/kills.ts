@@ -4,8 +4,9 @@ import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import { editSpec } from '../../../../model/remedies/remedy.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import { views } from '../../core/interpret.ts';
+import { isRestarting } from '../../core/pendingChange.ts';
 import { memberBlocked, type PlannerInput } from '../../core/planner.ts';
-import { pendingOf, withMember } from '../../core/state.ts';
+import { withMember } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 
 /** Runs before the stages are updated, while a recovered member still counts as restarting. */
@@ -18,13 +19,11 @@ export function trackKills(state: State, desired: Desired, observed: Observed): 
   let next = resumes ? { ...state, haltedByKill: undefined } : state;
   for (const { member, facts } of views(state, observed)) {
     if (facts?.killed === undefined || facts.killed.at === member.killedAt) continue;
-    const { name, stage } = member;
+    const { name } = member;
     const { at, responsive, timeoutMillis } = facts.killed;
     next = withMember(next, name, { killedAt: at });
-    const restarting =
-      stage === 'reloading' || stage === 'upgrading' || pendingOf(state, name)?.action === 'upgrade';
     // A frozen process says nothing about how long its peers need.
-    if (restarting && responsive)
+    if (isRestarting(state, member) && responsive)
       next = { ...next, haltedByKill: { member: name, timeoutMillis, generation, requests } };
   }
   return next;

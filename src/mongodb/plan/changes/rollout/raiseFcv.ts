@@ -8,7 +8,7 @@ import { awaitsReport, notOfSeries } from './fcv.ts';
 
 /**
  * RaiseFCV, run by `planFcv`. It never lowers the version, and waits until all deployed and running binaries are of the
- * target series.
+ * target series. Cancelling does not revert a version that is already raised.
  */
 export const RAISE_FCV: OperationRule = {
   refuse: (input, request) => {
@@ -41,8 +41,6 @@ export const RAISE_FCV: OperationRule = {
       ended: raised ? { state: 'Succeeded', message } : withoutEffect(input, operation),
     };
   },
-  // Cancelling does not revert a version that is already raised.
-  cancel: ({ state }) => state,
   afterAdoption: true,
 };
 

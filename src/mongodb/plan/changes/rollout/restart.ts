@@ -1,6 +1,4 @@
 import { restartToken } from '../../core/configInputs.ts';
-import { membersIn } from '../../core/memberIndex.ts';
-import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
 import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -10,7 +8,7 @@ import { restartBlock } from './availability.ts';
 
 /**
  * Restart: a new token in each member's config makes the rollout restart it, with the usual order and checks. A stopped
- * member that starts with the token counts as restarted.
+ * member that starts with the token counts as restarted. After a cancellation, the rollout finishes the current member.
  */
 export const RESTART: OperationRule = {
   // An impossible restart would block later operations, and the scaling that would make it possible.
@@ -19,7 +17,6 @@ export const RESTART: OperationRule = {
     if (unknown.length > 0) return `member ${unknown.join(', ')} does not exist`;
     return restartRefusal(input, wanted(request));
   },
-  waitFor: unsettled,
   begin: ({ state }, request) => {
     const names = wanted(request);
     const members = state.members.map((m) => m.name).filter((n) => names.length === 0 || names.includes(n));
@@ -41,8 +38,6 @@ export const RESTART: OperationRule = {
         : `; skipped ${rest.join(', ')}, which ${rest.length === 1 ? 'is' : 'are'} being removed`;
     return { completed, ended: { state: 'Succeeded', message: restarted + skipped } };
   },
-  // The rollout finishes the current member. The remaining ones keep their tokens.
-  cancel: ({ state }) => state,
 };
 
 /**
@@ -51,11 +46,8 @@ export const RESTART: OperationRule = {
  */
 export function restartRefusal(input: PlannerInput, names: readonly string[]): string | null {
   for (const view of input.all) {
-    const { name, replicaSet } = view.member;
-    const members = membersIn(input.all, replicaSet);
-    const asked = names.length === 0 || names.includes(name);
-    if (!asked) continue;
-    const never = restartBlock(input, view, members);
+    const isAsked = names.length === 0 || names.includes(view.member.name);
+    const never = isAsked ? restartBlock(input, view) : null;
     if (never !== null) return `${never.by}: ${blockText(input, never)}`;
   }
   return null;

@@ -48,6 +48,7 @@ import { type Group, groupsOf, isBeingReplaced, isRouter } from '../../core/topo
 import type { MemberState, State } from '../../core/types.ts';
 import { nextWave, together } from '../../core/waves.ts';
 import { closedWindow } from '../../core/windows.ts';
+import { stepDownAction } from '../../lifecycle/membership/membership.ts';
 import {
   availabilityObstacle,
   hasNoElectablePeer,
@@ -162,13 +163,12 @@ export const isOutdated = (input: PlannerInput, { member }: MemberView): boolean
 function roll(input: PlannerInput, set: Group): readonly Decision[] {
   const members = membersIn(input.all, set.name);
   const outdated = members.filter((v) => isOutdated(input, v));
-  const underWay = members.filter((v) => isUnderWay(input, v.member));
-  if (underWay.length > 0) return continueWith(input, set, underWay[0] as MemberView, outdated, members);
+  const underWay = members.find((v) => isUnderWay(input, v.member));
+  if (underWay !== undefined) return continueWith(input, underWay);
   if (outdated.length === 0) return [];
   const state = input.state.replicaSets.find((r) => r.name === set.name);
   if (state !== undefined && isConfigStale(state, members)) return [behind(input, set.name)];
-  const refused =
-    versionObstacle(input, set, members) ?? (outdated.some(isDown) ? null : preflightHold(input));
+  const refused = versionObstacle(input, members) ?? (outdated.some(isDown) ? null : preflightHold(input));
   if (refused !== null) return [renewal(input, members), refused].filter((d) => d !== null);
   // An unreported member is not assumed to be down.
   const known = outdated.filter((v) => v.facts !== null);
@@ -176,8 +176,8 @@ function roll(input: PlannerInput, set: Group): readonly Decision[] {
     known.find(isDown) ??
     known.find((v) => isUnresponsiveRouter(v) || isStuckRouter(v, input.now)) ??
     highestSecondary(known) ??
-    primaryAmong(known);
-  if (next !== undefined) return [stepFor(input, set, next, members)];
+    known.find((v) => stateOf(v) === 'PRIMARY');
+  if (next !== undefined) return [stepFor(input, next)];
   return outdated.map(({ member: { name } }) =>
     wait('AgentNotConnected', soon(input), `${name} will be updated when its agent reports it`, name),
   );
@@ -204,26 +204,17 @@ const isStuckRouter = ({ member, facts }: MemberView, now: Millis): boolean =>
 function highestSecondary(views: readonly MemberView[]): MemberView | undefined {
   return views.filter((v) => stateOf(v) !== 'PRIMARY').sort((a, b) => b.member.index - a.member.index)[0];
 }
-const primaryAmong = (views: readonly MemberView[]): MemberView | undefined =>
-  views.find((v) => stateOf(v) === 'PRIMARY');
-
-function continueWith(
-  input: PlannerInput,
-  set: Group,
-  view: MemberView,
-  outdated: readonly MemberView[],
-  members: readonly MemberView[],
-): readonly Decision[] {
+function continueWith(input: PlannerInput, view: MemberView): readonly Decision[] {
+  const members = membersIn(input.all, view.member.replicaSet);
   const { member } = view;
   if (pendingOf(input.state, member.name) !== null) return []; // planPending says what runs
   // The reply to a certificate rotation was lost: repeat it.
   const newer = (view.facts?.configVersion ?? 0) > (member.activated?.configVersion ?? 0);
   const lost = newer && !isDown(view) && !presentsItsCertificate(view);
   if (lost && supportsOnlineRotation(input.state, view)) {
-    if (!needsConfig(input.state, member)) return [rotateOnline(input, view, members)];
+    if (!needsConfig(input.state, member)) return [rotateOnline(input, view)];
     // The spec has changed since, and that restart needs the usual checks.
-    if (!hasOlderBefore(input, member))
-      return [versionObstacle(input, set, members) ?? stepFor(input, set, view, members)];
+    if (!hasOlderBefore(input, member)) return [versionObstacle(input, members) ?? stepFor(input, view)];
   }
   // Delivery of the config is unknown: resolve that before changing another member.
   const need = needOf(input, member);
@@ -237,8 +228,8 @@ function continueWith(
     const undelivered = view.facts.configVersion <= (member.activated?.configVersion ?? 0) && !isDown(view);
     return [
       undelivered && supportsOnlineRotation(input.state, view)
-        ? rotateOnline(input, view, members)
-        : stepDownOrRestart(input, set, view, members, 'certificate'),
+        ? rotateOnline(input, view)
+        : stepDownOrRestart(input, view, 'certificate'),
     ];
   }
   // A new certificate justifies another restart only if the member is down.
@@ -252,15 +243,15 @@ function continueWith(
   if (early)
     return [
       needsConfig(input.state, member)
-        ? stepDownOrRestart(input, set, view, members, 'reload')
-        : awaitRecovery(input, view, members),
+        ? stepDownOrRestart(input, view, 'reload')
+        : awaitRecovery(input, view),
     ];
-  if (outdated.includes(view) && view.facts !== null && restartHelps) {
+  if (isOutdated(input, view) && view.facts !== null && restartHelps) {
     // The newer binary may have run by now.
-    const refused = need === 'upgrade' ? versionObstacle(input, set, members) : null;
-    return [refused ?? stepDownOrRestart(input, set, view, members)];
+    const refused = need === 'upgrade' ? versionObstacle(input, members) : null;
+    return [refused ?? stepDownOrRestart(input, view)];
   }
-  return [awaitRecovery(input, view, members)];
+  return [awaitRecovery(input, view)];
 }
 
 /** A member of an earlier group does not have the target binary yet. Parallel shards have no order. */
@@ -290,7 +281,8 @@ const isCorrectedPatch = ({ desired, state }: PlannerInput, view: MemberView): b
   view.facts?.configError === null &&
   upgradeStep(view.member.deployedVersion ?? '', desired.version) === 'same';
 
-function awaitRecovery(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Decision {
+function awaitRecovery(input: PlannerInput, view: MemberView): Decision {
+  const members = membersIn(input.all, view.member.replicaSet);
   const { name, deployedVersion } = view.member;
   const others = 'changes to other members are on hold';
   if (view.facts === null)
@@ -326,15 +318,11 @@ function awaitRecovery(input: PlannerInput, view: MemberView, members: readonly 
   return wait('DisruptionInProgress', soon(input), `${name} ${behind}; ${others}`, name);
 }
 
-function stepFor(
-  input: PlannerInput,
-  set: Group,
-  view: MemberView,
-  members: readonly MemberView[],
-): Decision {
+function stepFor(input: PlannerInput, view: MemberView): Decision {
+  const members = membersIn(input.all, view.member.replicaSet);
   if (isDown(view)) return restart(input, view);
   if (needOf(input, view.member) === 'certificate') {
-    if (supportsOnlineRotation(input.state, view)) return rotateOnline(input, view, members);
+    if (supportsOnlineRotation(input.state, view)) return rotateOnline(input, view);
     const { name, unresponsiveSince } = view.member;
     if (unresponsiveSince !== undefined && input.now - unresponsiveSince < RECONNECT_GRACE)
       return wait(
@@ -360,33 +348,25 @@ function stepFor(
     return wait('WaitingForPrimary', soon(input), detail, view.member.name);
   }
   const safe = availabilityObstacle(input, view, members);
-  return safe ?? stepDownOrRestart(input, set, view, members);
+  return safe ?? stepDownOrRestart(input, view);
 }
 
 /** A primary steps down first, even one elected during its own restart. */
 function stepDownOrRestart(
   input: PlannerInput,
-  set: Group,
   view: MemberView,
-  members: readonly MemberView[],
   lacks = needOf(input, view.member),
 ): Decision {
-  const unchecked = isDown(view) ? null : (preflightHold(input) ?? longWorkHold(input, view, members));
+  const members = membersIn(input.all, view.member.replicaSet);
+  const unchecked = isDown(view) ? null : (preflightHold(input) ?? longWorkHold(input, view));
   if (unchecked !== null) return unchecked;
   if (stateOf(view) !== 'PRIMARY' || members.length === 1) return restart(input, view, lacks);
   // The spec allows the interruption, and no other member is electable.
   if (isIndispensable(view, members) && hasNoElectablePeer(view, members)) return restart(input, view, lacks);
   if (electableSecondary(view, members) === null) return noElectableSecondary(input, view, members);
-  const held = backingOff(input, 'stepDown', set.name) ?? awaitDriverDiscovery(input, view, members);
-  const because = reasonOf(input, view.member);
-  return (
-    held ??
-    act(
-      because,
-      [{ kind: 'stepDown', replicaSet: set.name, member: view.member.name }],
-      `step down ${view.member.name}; writes pause for an election`,
-    )
-  );
+  const held =
+    backingOff(input, 'stepDown', view.member.replicaSet) ?? awaitDriverDiscovery(input, view, members);
+  return held ?? stepDownAction(view.member, reasonOf(input, view.member));
 }
 
 /** The restart changes the member's binary or config. One that only loads a certificate must not be delayed. */
@@ -395,11 +375,8 @@ export const isVoluntary = (
   member: MemberState,
 ): boolean => member.deployedVersion !== desired.version || isStale(state, member);
 
-function longWorkHold(
-  input: PlannerInput,
-  view: MemberView,
-  members: readonly MemberView[],
-): Decision | null {
+function longWorkHold(input: PlannerInput, view: MemberView): Decision | null {
+  const members = membersIn(input.all, view.member.replicaSet);
   const { member } = view;
   if (isRouter(member) || !isVoluntary(input, member)) return null;
   const builds = indexBuildsBefore(input.desired, view, members);
@@ -481,9 +458,9 @@ function reasonOf(input: PlannerInput, member: MemberState): Reason {
 }
 
 /** Rotates the certificate without a restart, one member at a time. */
-function rotateOnline(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Decision {
+function rotateOnline(input: PlannerInput, view: MemberView): Decision {
   const { member } = view;
-  const safe = hasExpired(member, input.now) ? null : amongHealthy(input, view, members);
+  const safe = hasExpired(member, input.now) ? null : amongHealthy(input, view);
   const held = backingOff(input, 'rotateCertificate', member.name);
   const configVersion = nextVersion(input.state, member);
   const step: Step = { kind: 'rotateCertificate', member: member.name, configVersion };
@@ -492,11 +469,8 @@ function rotateOnline(input: PlannerInput, view: MemberView, members: readonly M
 }
 
 /** A failed rotation must not coincide with another failure. */
-function amongHealthy(
-  input: PlannerInput,
-  view: MemberView,
-  members: readonly MemberView[],
-): Decision | null {
+function amongHealthy(input: PlannerInput, view: MemberView): Decision | null {
+  const members = membersIn(input.all, view.member.replicaSet);
   const unhealthy = unhealthyPeers(view, members);
   if (unhealthy.length === 0) return null;
   const { name } = view.member;
@@ -512,7 +486,7 @@ function renewal(input: PlannerInput, members: readonly MemberView[]): Decision 
     supportsOnlineRotation(input.state, v) &&
     !needsConfig(input.state, v.member);
   const next = highestSecondary(members.filter(due)) ?? members.find(due);
-  return next === undefined ? null : rotateOnline(input, next, members);
+  return next === undefined ? null : rotateOnline(input, next);
 }
 
 function certificateReason(input: PlannerInput, member: MemberState): Reason {

@@ -3,8 +3,8 @@ import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../../protocol/settings.ts';
 import { findView } from '../../core/cluster.ts';
 import {
+  CONFIG_STEP,
   nextVersion,
-  withConfigAccepted,
   withConfigSent,
   withoutConfigSent,
   withVersionUsed,
@@ -26,14 +26,7 @@ import {
 } from '../../core/planner.ts';
 import { updateFacts } from '../../core/prediction/model.ts';
 import { memberOf } from '../../core/state.ts';
-import {
-  memberTarget,
-  NO_CONFLICTS,
-  noImpact,
-  notDisruptive,
-  type StepDefinition,
-  unchanged,
-} from '../../core/stepDefinition.ts';
+import type { StepDefinition } from '../../core/stepDefinition.ts';
 import { groupsOf, isBeingReplaced } from '../../core/topology.ts';
 import type { RetryState, State } from '../../core/types.ts';
 import { awaitUnlock, guardUnlocked } from './fsyncLock.ts';
@@ -56,7 +49,6 @@ const isBeingChecked = ({ observed: { preflights = [] } }: PlannerInput, view: M
 /** Goes in the order of a rolling restart. A member that does not respond holds up no other. */
 export const planSettings: Planner = (input) => {
   const { desired, state, all } = input;
-  if (desired.deleting !== null || desired.suspend) return null;
   const due = all.filter((view) => needsSettings(input, view) && !isBeingReplaced(state, view.member));
   if (due.length === 0) return null;
   const groups = groupsOf(desired).map(({ name }) => name);
@@ -126,7 +118,7 @@ export function settingsResult(state: State, { member: name, configVersion }: Ap
 }
 
 export const APPLY_SETTINGS: StepDefinition<ApplySettings> = {
-  target: memberTarget,
+  ...CONFIG_STEP,
   guard: (step, input) => {
     const view = findView(input, step.member);
     if (view === undefined || !isReady(view))
@@ -135,20 +127,21 @@ export const APPLY_SETTINGS: StepDefinition<ApplySettings> = {
       return refuse('Stale', `the configuration of ${step.member} has changed`);
     return guardUnlocked(step, input) ?? guardMemberIdle(step, input);
   },
-  conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
   // Unanswered until the agent says what it has, so that reverting the spec after a lost reply reaches it too.
   onIntent: (state, step) => withVersionUsed(withConfigSent(state, step), step),
-  onCancel: unchanged,
-  onFailure: (state, step, code) => ({
-    ...(code === SETTING_REFUSED || code === RESTART_REQUIRED ? withoutConfigSent(state, step) : state),
-    retries: state.retries.map((r) =>
-      r.action === step.kind && r.member === step.member ? { ...r, tried: step.configVersion } : r,
-    ),
-  }),
-  onSuccess: withConfigAccepted,
+  onFailure: (state, step, code) => {
+    const isUnchanged = code === SETTING_REFUSED || code === RESTART_REQUIRED;
+    return withVersionTried(isUnchanged ? withoutConfigSent(state, step) : state, step);
+  },
   predictResult: ({ state }, step) => settingsResult(state, step),
   predict: (model, { member, configVersion }) => updateFacts(model, member, () => ({ configVersion })),
-  describe: noImpact,
   neverResumed: true,
 };
+
+/** Records in the step's retry which config has failed. */
+export const withVersionTried = (state: State, step: StepOf<'applySettings' | 'reload'>): State => ({
+  ...state,
+  retries: state.retries.map((r) =>
+    r.action === step.kind && r.member === step.member ? { ...r, tried: step.configVersion } : r,
+  ),
+});

@@ -2,14 +2,14 @@ import { electableSecondary } from '../../core/availability/peers.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { primaryOf } from '../../core/interpret.ts';
 import { isUnderWay } from '../../core/pendingChange.ts';
-import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
 import type { StepDownRequest } from '../../core/types.ts';
+import { stepDownAction } from '../../lifecycle/membership/membership.ts';
 
 /** Steps down primaries for maintenance tasks with `--step-down`, regardless of maintenance windows. */
 export const planStepDown: Planner = (input) => {
-  if (input.desired.deleting !== null || input.desired.suspend) return null;
   const decisions = (input.observed.handOvers ?? []).flatMap((asked) => stepDown(input, asked) ?? []);
-  return decisions.length === 0 ? null : verdict(decisions);
+  return verdict(decisions);
 };
 
 function stepDown(input: PlannerInput, { member, task, owner }: StepDownRequest): Decision | null {
@@ -27,12 +27,6 @@ function stepDown(input: PlannerInput, { member, task, owner }: StepDownRequest)
     const detail = `task ${task} (owner ${owner}) is waiting for ${member} to step down, but no electable secondary is caught up`;
     return wait('NoElectableSecondary', soon(input), detail, member);
   }
-  return (
-    backingOff(input, 'stepDown', replicaSet) ??
-    act(
-      'HostMaintenance',
-      [{ kind: 'stepDown', replicaSet, member }],
-      `step down ${member} for task ${task} (owner ${owner}); writes pause for an election`,
-    )
-  );
+  const purpose = ` for task ${task} (owner ${owner})`;
+  return backingOff(input, 'stepDown', replicaSet) ?? stepDownAction(view.member, 'HostMaintenance', purpose);
 }

@@ -1,8 +1,8 @@
 import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
 import { type Cluster, findView, viewsOfSet } from '../../core/cluster.ts';
 import {
+  CONFIG_STEP,
   predictConfigApplied,
-  predictConfigResult,
   withConfigAccepted,
   withConfigRejected,
   withConfigSent,
@@ -27,7 +27,7 @@ import {
   stateOf,
   views,
 } from '../../core/interpret.ts';
-import { needsConfig } from '../../core/pendingChange.ts';
+import { isRestarting, needsConfig } from '../../core/pendingChange.ts';
 import { predictElection } from '../../core/prediction/election.ts';
 import {
   type Model,
@@ -38,8 +38,9 @@ import {
   withOperationDone,
   withRecovered,
 } from '../../core/prediction/model.ts';
-import { memberOf, pendingOf, withMember, withoutRetry, withReplicaSet } from '../../core/state.ts';
+import { memberOf, withMember, withoutRetry, withReplicaSet } from '../../core/state.ts';
 import {
+  BACKGROUND_STEP,
   CONFLICTS_WITH_BACKUPS,
   type Description,
   type Disruption,
@@ -47,14 +48,12 @@ import {
   memberTarget,
   NO_CONFLICTS,
   NO_IMPACT,
-  NO_STATE_UPDATES,
   nextStage,
   ONLINE_STEP,
   PENDING_OPERATION,
   replicaSetTarget,
   type StepTable,
   strongLock,
-  unchanged,
   withWork,
 } from '../../core/stepDefinition.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
@@ -64,7 +63,7 @@ import { hasNoElectablePeer, isIndispensable, votesWithout, writeProblem } from 
 import { notOfSeries } from './fcv.ts';
 import { guardUnlocked } from './fsyncLock.ts';
 import { isDown, isVoluntary } from './rollout.ts';
-import { APPLY_SETTINGS } from './settings.ts';
+import { APPLY_SETTINGS, withVersionTried } from './settings.ts';
 import { SWITCHOVER_STEP } from './switchover.ts';
 import type { RolloutStep } from './types.ts';
 
@@ -72,33 +71,26 @@ type Restart = StepOf<'reload' | 'upgrade'>;
 
 export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
   reload: {
-    target: memberTarget,
+    ...CONFIG_STEP,
     guard: (step, input) => guardMemberIdle(step, input) ?? guardRestart(step, input),
     conflicts: { ...NO_CONFLICTS, locksHeld: restartingMembers },
     disruptions: (step) => [strongLock(step.member, `restart with configuration ${step.configVersion}`)],
     // The stage is set before the effect so that a crash cannot let a second member restart.
     onIntent: (state, step) => withConfigSent(withMember(state, step.member, { stage: 'reloading' }), step),
     onCancel: withoutConfigSent,
-    onFailure: (state, step, code) => ({
-      ...withConfigRejected(state, step, code),
-      retries: state.retries.map((r) =>
-        r.action === 'reload' && r.member === step.member ? { ...r, tried: step.configVersion } : r,
-      ),
-    }),
+    onFailure: (state, step, code) => withVersionTried(withConfigRejected(state, step, code), step),
     // A restart also loads a certificate that online rotation failed to load.
     onSuccess: (state, step, result) =>
       withoutRetry(withConfigAccepted(state, step, result), 'rotateCertificate', step.member),
-    predictResult: predictConfigResult,
     predict: (model, step) => predictRebound(predictConfigApplied(model, step), step.member),
     describe: describeRestart,
   },
   upgrade: {
-    target: memberTarget,
+    ...PENDING_OPERATION,
     guard: (step, input) =>
       guardMemberIdle(step, input) ?? guardRestart(step, input) ?? guardNoDowngrade(step, input),
     conflicts: { ...NO_CONFLICTS, locksHeld: restartingMembers },
     disruptions: (step) => [strongLock(step.member, `restart with ${step.version}`)],
-    ...PENDING_OPERATION,
     // A finished deployment does not prove that the process runs the new binary.
     onCompletion: (state, { member, version }) =>
       withMember(state, member, {
@@ -110,12 +102,11 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     describe: describeRestart,
   },
   stepDown: {
+    ...ONLINE_STEP,
     target: replicaSetTarget,
     guard: guardStepDown,
-    conflicts: NO_CONFLICTS,
     disruptions: (step, cluster) =>
       isShrinkingToOneVoter(cluster, step.replicaSet) ? [] : [stepDownLock(step.member, cluster.observed)],
-    ...NO_STATE_UPDATES,
     onIntent: (state, step, { now }) => withReplicaSet(state, step.replicaSet, { handedOverAt: now }),
     predict: predictStepDown,
     describe: (step) => ({
@@ -149,24 +140,18 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     },
   },
   resizeOplog: {
-    ...ONLINE_STEP,
+    ...BACKGROUND_STEP,
     target: memberTarget,
     guard: (step, input) => guardUnlocked(step, input) ?? guardMemberIdle(step, input),
     // Unknown until the reply arrives, so that reverting the spec after a lost reply resizes again.
     onIntent: (state, step) => withMember(state, step.member, { oplogSizeMB: null }),
     onSuccess: (state, step) => withMember(state, step.member, { oplogSizeMB: step.sizeMB }),
-    predict: unchanged,
   },
 };
 
 /** Members that Belay has restarted and that have not recovered yet. */
 function restartingMembers(state: State): readonly string[] {
-  return state.members
-    .filter(
-      (m) =>
-        m.stage === 'reloading' || m.stage === 'upgrading' || pendingOf(state, m.name)?.action === 'upgrade',
-    )
-    .map((m) => m.name);
+  return state.members.filter((member) => isRestarting(state, member)).map(({ name }) => name);
 }
 
 function guardRestart(step: Restart, cluster: Cluster): Refusal | null {

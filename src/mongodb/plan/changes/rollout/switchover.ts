@@ -32,8 +32,7 @@ import { retryOf, withoutRetry, withReplicaSet } from '../../core/state.ts';
 import {
   ELECTION,
   memberTarget,
-  NO_CONFLICTS,
-  NO_STATE_UPDATES,
+  ONLINE_STEP,
   type StepDefinition,
   withWork,
 } from '../../core/stepDefinition.ts';
@@ -95,6 +94,7 @@ function healthObstacle(
 
 export const SWITCHOVER: OperationRule = {
   refuse: (input, request) => obstacle(input, targetOf(request)),
+  // It must not wait for another member that is down or still joining.
   waitFor: () => null,
   begin: ({ state }, request) => ({
     begun: { members: [targetOf(request)], work: { kind: 'Switchover', sentAt: null, attempts: 0 } },
@@ -107,7 +107,6 @@ export const SWITCHOVER: OperationRule = {
     return { completed: ended?.state === 'Succeeded' ? [name] : [], ended, left };
   },
   cancel: ({ state }, { members: [name = ''] }) => withoutRetry(state, 'switchover', name),
-  // It must not wait for another member that is down or still joining.
 };
 
 const isSettling = ({ work }: RunningOperation, now: Millis): boolean =>
@@ -170,6 +169,7 @@ export function rivalsOf(
 }
 
 export const SWITCHOVER_STEP: StepDefinition<StepOf<'switchover'>> = {
+  ...ONLINE_STEP,
   target: memberTarget,
   guard: ({ member, from, replicaSet }, input) => {
     if (runningWork(input.state, 'Switchover') === undefined)
@@ -179,14 +179,12 @@ export const SWITCHOVER_STEP: StepDefinition<StepOf<'switchover'>> = {
     const reason = obstacle(input, member) ?? restarting(input, replicaSet);
     return reason === null ? null : refuse('NoHeir', reason);
   },
-  conflicts: NO_CONFLICTS,
   // A lock counts its member as down, but the former primary keeps voting. So with another voter down, only `force` fits.
   disruptions: ({ member, from, replicaSet }, cluster) => {
     const { healthyVoters, voters } = quorumOf(viewsOfSet(cluster, replicaSet));
     const mode = healthyVoters === voters ? 'strong' : 'force';
     return [{ member: from, why: `switchover to ${member} (writes pause for an election)`, mode }];
   },
-  ...NO_STATE_UPDATES,
   onIntent: (state, step, { now }) =>
     withWork(withReplicaSet(state, step.replicaSet, { handedOverAt: now }), 'Switchover', ({ attempts }) => ({
       sentAt: now,

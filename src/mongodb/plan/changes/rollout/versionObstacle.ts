@@ -4,7 +4,6 @@ import { upgradeHold } from '../../core/collation.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
-import type { Group } from '../../core/topology.ts';
 import { clusterFcv, newestRunOf, reportsNewestRun } from '../../core/versions.ts';
 
 /**
@@ -29,28 +28,26 @@ function canRevert(
   return verdict;
 }
 
-export const versionObstacle = (
-  input: PlannerInput,
-  set: Group,
-  members: readonly MemberView[],
-): Decision | null => seriesObstacle(input, set, members) ?? upgradeHold(input, members);
+export const versionObstacle = (input: PlannerInput, members: readonly MemberView[]): Decision | null =>
+  seriesObstacle(input, members) ?? upgradeHold(input, members);
 
 /** Upgrades go one release series at a time, from the old series' FCV. Downgrades across series are refused. */
-function seriesObstacle(input: PlannerInput, set: Group, members: readonly MemberView[]): Decision | null {
+function seriesObstacle(input: PlannerInput, members: readonly MemberView[]): Decision | null {
   const { desired, state } = input;
-  const from = members.map((v) => v.member.deployedVersion).find((v) => v !== null && v !== desired.version);
-  if (from === null || from === undefined) return null;
+  const other = members.find(({ member }) => (member.deployedVersion ?? desired.version) !== desired.version);
+  if (!other?.member.deployedVersion) return null;
+  const { deployedVersion: from, replicaSet, role } = other.member;
   const step = upgradeStep(from, desired.version);
   // A router has no FCV of its own.
-  if (step === 'same' || set.role === 'router') return null;
+  if (step === 'same' || role === 'router') return null;
   const primary = primaryOf(members);
   // Without a primary, use the last recorded FCV.
   const known = primary?.database?.featureCompatibilityVersion ?? null;
-  const fcv = known ?? state.replicaSets.find((r) => r.name === set.name)?.fcv ?? null;
+  const fcv = known ?? state.replicaSets.find((r) => r.name === replicaSet)?.fcv ?? null;
   const back = step === 'down' ? canRevert(desired.version, fcv, members) : 'no';
   if (back === 'yes') return null;
   if (back === 'unsure') {
-    const detail = `${set.name} will be reverted to ${desired.version} after confirming that ${from} never started; if it did, the upgrade cannot be reverted`;
+    const detail = `${replicaSet} will be reverted to ${desired.version} after confirming that ${from} never started; if it did, the upgrade cannot be reverted`;
     return wait('ProcessStarting', soon(input), detail);
   }
   if (step !== 'next') {
@@ -73,17 +70,17 @@ function seriesObstacle(input: PlannerInput, set: Group, members: readonly Membe
     return wait(
       'WaitingForPrimary',
       soon(input),
-      `${set.name} has no primary to read its feature compatibility version from`,
+      `${replicaSet} has no primary to read its feature compatibility version from`,
     );
   const series = seriesOf(from) ?? '';
   if (fcv === series) return null;
   // A new shard reports the cluster's FCV a few seconds late.
-  if (set.role === 'shardServer' && clusterFcv(input.all, state) === series)
+  if (role === 'shardServer' && clusterFcv(input.all, state) === series)
     return {
       ...wait(
         'WaitingForMembers',
         soon(input),
-        `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}`,
+        `${replicaSet} still reports feature compatibility version ${fcv}, but the cluster has ${series}`,
       ),
       remedy: { action: 'RaiseFCV', description: 'set the feature compatibility version again' },
     };

@@ -1,4 +1,3 @@
-import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
 import type { MemberState } from '../../core/types.ts';
 
@@ -7,7 +6,7 @@ const needsNone = ({ activated }: MemberState): boolean => activated?.tlsMode ==
 
 /**
  * RotateTLS: the rollout replaces one certificate at a time. A member is done once its fingerprint differs from the one
- * at the start, for any reason.
+ * at the start, for any reason. It can be cancelled, because all members trust both the old and the new certificates.
  */
 export const ROTATE_TLS: OperationRule = {
   refuse: ({ state, desired }) =>
@@ -16,7 +15,6 @@ export const ROTATE_TLS: OperationRule = {
       : desired.suppliedCertificates === undefined
         ? null
         : 'the certificates are supplied; update their Secret instead',
-  waitFor: unsettled,
   begin: ({ state }) => {
     const before = state.members.map((m) => [m.name, m.activated?.certificate?.fingerprint ?? null] as const);
     return {
@@ -45,6 +43,4 @@ export const ROTATE_TLS: OperationRule = {
     const over = count === operation.members.length;
     return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
   },
-  // The remaining members keep their certificates. All members trust both the old and the new ones.
-  cancel: ({ state }) => state,
 };

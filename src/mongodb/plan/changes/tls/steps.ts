@@ -2,13 +2,7 @@ import { unhealthyPeers } from '../../core/availability/peers.ts';
 import { hasExpired } from '../../core/certificates/need.ts';
 import { certificateTarget } from '../../core/certificates/supplied.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
-import {
-  predictConfigApplied,
-  predictConfigResult,
-  withConfigAccepted,
-  withRestartAbandoned,
-  withVersionUsed,
-} from '../../core/configDelivery.ts';
+import { CONFIG_STEP, withRestartAbandoned, withVersionUsed } from '../../core/configDelivery.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import {
   type GuardInput,
@@ -19,35 +13,22 @@ import {
   refuse,
 } from '../../core/guard.ts';
 import { withMember } from '../../core/state.ts';
-import {
-  memberTarget,
-  NO_CONFLICTS,
-  noImpact,
-  notDisruptive,
-  type StepTable,
-  unchanged,
-} from '../../core/stepDefinition.ts';
+import { NO_CONFLICTS, type StepTable } from '../../core/stepDefinition.ts';
 import type { TlsStep } from './types.ts';
 
 export const TLS_STEPS: StepTable<TlsStep> = {
   rotateCertificate: {
-    target: memberTarget,
+    ...CONFIG_STEP,
     guard: (step, input) =>
       guardMemberIdle(step, input) ?? guardNoRestart(step, input) ?? guardRotation(step, input),
     // A new CA or client certificate restarts the process that runs backup jobs, which would lose its job.
     conflicts: { ...NO_CONFLICTS, backupJobs: 'all' },
-    disruptions: notDisruptive,
     onIntent: (state, step) =>
       withVersionUsed(step.harmless ? state : withMember(state, step.member, { stage: 'reloading' }), step),
-    onCancel: unchanged,
     onFailure: (state, { member, harmless }) => {
       const restored = harmless ? state : withRestartAbandoned(state, member);
       return restored === state ? state : withMember(restored, member, { unanswered: [] });
     },
-    onSuccess: withConfigAccepted,
-    predictResult: predictConfigResult,
-    predict: predictConfigApplied,
-    describe: noImpact,
   },
 };
 

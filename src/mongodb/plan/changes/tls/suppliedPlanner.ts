@@ -15,8 +15,8 @@ import { nextBatch, together } from '../../core/waves.ts';
  * member may be unable to join, and an expired one to recover, until this is done.
  */
 export const planSuppliedCertificates: Planner = (input) => {
-  const { observed, desired, state, now } = input;
-  if (observed.certificates === undefined || desired.deleting !== null || desired.suspend) return null;
+  const { observed, state, now } = input;
+  if (observed.certificates === undefined) return null;
   const due = input.all.filter(
     ({ member, facts, database }) =>
       (database !== null || (facts !== null && hasExpired(member, now))) &&

@@ -28,9 +28,9 @@ import { needOf } from '../rollout/rollout.ts';
  * replica set, commit them, send agents only the new ones.
  */
 export const planPasswordRotation: Planner = (input) => {
-  const { desired, state } = input;
+  const { state } = input;
   const work = rotationUnderWay(state);
-  if (work === null || desired.deleting !== null || desired.suspend) return null;
+  if (work === null) return null;
   const { users } = work;
   if (!work.staged) return clusterStep(input, { kind: 'stageLogins', users }, 'generate new passwords');
   const given = updateNextAgents(input);

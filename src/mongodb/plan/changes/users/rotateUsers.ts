@@ -1,6 +1,5 @@
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
-import type { Rotation } from '../../core/activity/passwordRotation.ts';
-import { MONITOR, rotationOf } from '../../core/activity/passwordRotation.ts';
+import { MONITOR, type Rotation, rotationOf } from '../../core/activity/passwordRotation.ts';
 import { isHealthy } from '../../core/interpret.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
@@ -89,7 +88,7 @@ function rotationObstacle(input: PlannerInput): string | null {
     const need = needOf(input, view.member);
     const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
     if (role === 'router' || (need !== 'reload' && need !== 'upgrade') || !isHealthy(view, members)) continue;
-    const never = restartBlock(input, view, members);
+    const never = restartBlock(input, view);
     if (never !== null) return blockText(input, never);
   }
   return null;

@@ -1,4 +1,4 @@
-import { predictConfigApplied, predictConfigResult, withVersionUsed } from '../../core/configDelivery.ts';
+import { CONFIG_STEP, withVersionUsed } from '../../core/configDelivery.ts';
 import { guardMemberIdle, guardNoRestart, guardPrimary, guardPrimaryOrRouter } from '../../core/guard.ts';
 import { UNCONFIRMED } from '../../core/limits.ts';
 import { withUsersCreated } from '../../core/prediction/model.ts';
@@ -7,12 +7,11 @@ import {
   BACKGROUND_STEP,
   CONFLICTS_WITH_BACKUPS,
   clusterTarget,
-  memberTarget,
+  harmless,
   NO_IMPACT,
   ONLINE_STEP,
   replicaSetTarget,
   type StepTable,
-  unchanged,
   withWork,
 } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
@@ -29,13 +28,10 @@ export const USER_STEPS: StepTable<UserStep> = {
       withReplicaSet(state, step.replicaSet, { stage: 'ready', usersHash, loginRefused: false }),
     predictResult: (cluster) => ({ usersHash: systemUsersHash(cluster) }),
     predict: withUsersCreated,
-    describe: () => ({
-      ...NO_IMPACT,
-      detail: 'create clusterAdmin, clusterMonitor, backup, databaseAdmin and roles',
-    }),
+    describe: () => harmless('create clusterAdmin, clusterMonitor, backup, databaseAdmin and roles'),
   },
   applyUser: {
-    ...ONLINE_STEP,
+    ...BACKGROUND_STEP,
     target: (step) => step.user.uid,
     guard: guardPrimaryOrRouter,
     // Recorded first, so the user is dropped even if the MongoDBUser is deleted before the reply arrives.
@@ -64,11 +60,10 @@ export const USER_STEPS: StepTable<UserStep> = {
       const applied = { ...appliedUser(user, hash), password, ...(unproven && { unproven }) };
       return { ...state, users: [...state.users.filter((u) => !isSameUser(u, user)), applied] };
     },
-    predict: unchanged,
     describe: ({ user }) => ({ ...NO_IMPACT, label: `${user.db}.${user.username}` }),
   },
   dropUser: {
-    ...ONLINE_STEP,
+    ...BACKGROUND_STEP,
     target: (step) => `${step.db}.${step.username}`,
     guard: guardPrimaryOrRouter,
     onIntent: withGrantUnconfirmed,
@@ -77,7 +72,6 @@ export const USER_STEPS: StepTable<UserStep> = {
       const next = { ...state, users: state.users.filter((u) => !isSameUser(u, step)) };
       return next.users.some((u) => u.uid === step.uid) ? next : withoutRetry(next, 'applyUser', step.uid);
     },
-    predict: unchanged,
   },
   stageLogins: {
     ...BACKGROUND_STEP,
@@ -85,23 +79,19 @@ export const USER_STEPS: StepTable<UserStep> = {
     onSuccess: (state) => withWork(state, 'RotateUsers', () => ({ staged: true })),
   },
   giveLogins: {
-    ...ONLINE_STEP,
-    target: memberTarget,
+    ...CONFIG_STEP,
     guard: (step, input) => guardMemberIdle(step, input) ?? guardNoRestart(step, input),
     onIntent: withVersionUsed,
     onSuccess: (state, step, { activated = null }) => withMember(state, step.member, { activated }),
-    predictResult: predictConfigResult,
-    predict: predictConfigApplied,
   },
   rotateUsers: {
-    ...ONLINE_STEP,
+    ...BACKGROUND_STEP,
     target: replicaSetTarget,
     guard: guardPrimary,
     conflicts: CONFLICTS_WITH_BACKUPS,
     onIntent: (state) => withWork(state, 'RotateUsers', () => ({ begun: true })),
     onSuccess: (state, step) =>
       withWork(state, 'RotateUsers', ({ sets }) => ({ sets: [...sets, step.replicaSet] })),
-    predict: unchanged,
   },
   keepLogins: {
     ...BACKGROUND_STEP,

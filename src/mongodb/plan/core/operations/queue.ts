@@ -109,7 +109,7 @@ function advanceRunning(rules: OperationRules, input: PlannerInput, before: Runn
   const moved = completed.join() === before.completed.join() ? state : withUpdatedOperation(state, operation);
   // A deleted document counts as a cancellation.
   if (observed.requests.some((r) => r.uid === operation.uid && !r.cancelRequested)) return moved;
-  const left = rule.cancel({ ...input, state: moved }, operation);
+  const left = rule.cancel?.({ ...input, state: moved }, operation) ?? moved;
   if (typeof left === 'string') return moved;
   return stop(left, operation, { state: 'Cancelled', message: 'cancelled on request' }, now);
 }
@@ -187,7 +187,7 @@ export function progressOf(
   const rule = rules.forRunning(operation);
   if (rule === undefined) return { keeps: null };
   const { current, percent } = rule.progress(input, operation);
-  const left = rule.cancel(input, operation);
+  const left = rule.cancel?.(input, operation);
   return {
     ...(current === undefined ? {} : { current }),
     ...(percent === undefined ? {} : { percent }),

@@ -22,8 +22,8 @@ export interface Progress {
 export interface OperationRule {
   /** Why the operation is impossible, or null. It then fails without changing anything. */
   readonly refuse: (input: PlannerInput, request: OperationRequest) => string | null;
-  /** Why the operation must stay Waiting, or null. */
-  readonly waitFor: (input: PlannerInput, request: OperationRequest) => string | null;
+  /** Why the operation must stay Waiting, or null. By default, it waits for a settled cluster. */
+  readonly waitFor?: (input: PlannerInput, request: OperationRequest) => string | null;
   /** The operation repairs damage, so it starts beside a running one. */
   readonly isRepair?: (input: PlannerInput, request: OperationRequest) => boolean;
   /** Fixes the operation's parameters and returns the updated state. */
@@ -32,8 +32,8 @@ export interface OperationRule {
     request: OperationRequest,
   ) => { readonly begun: Begun; readonly state: State };
   readonly progress: (input: PlannerInput, operation: RunningOperation) => Progress;
-  /** The state after cancelling, or the reason why cancelling is unsafe now. */
-  readonly cancel: (input: PlannerInput, operation: RunningOperation) => State | string;
+  /** The state after cancelling, or the reason why cancelling is unsafe now. By default, nothing is undone. */
+  readonly cancel?: (input: PlannerInput, operation: RunningOperation) => State | string;
   /** Refused during an adoption: it would shut out the external members, or stop the members that they depend on. */
   readonly afterAdoption?: true;
 }

@@ -52,7 +52,7 @@ export function lastingFinishObstacle(before: PlannerInput): Block | null {
       manual('lower the default write concern with setDefaultRWConcern'),
     );
   if (!sharesKey(input.state)) return null;
-  const [block] = all.flatMap((view) => restartBlock(input, view, all) ?? delayedVoter(view, all) ?? []);
+  const [block] = all.flatMap((view) => restartBlock(input, view) ?? delayedVoter(view, all) ?? []);
   return block === undefined ? null : { ...block, detail: `${RESTARTS}, but ${block.detail}` };
 }
 

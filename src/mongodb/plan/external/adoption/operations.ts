@@ -30,6 +30,7 @@ function notAdopting({ state }: PlannerInput): string | null {
   return isAdoptionAt(state, 'Finishing', 'Finished') ? 'the adoption has already been finished' : null;
 }
 
+/** If it is cancelled, the adoption finishes without it. */
 export const FINISH_ADOPTION: OperationRule = {
   ...COMMON,
   refuse: (input) => {
@@ -55,8 +56,6 @@ export const FINISH_ADOPTION: OperationRule = {
         : `the old key is no longer accepted; you can stop ${old}`,
     );
   },
-  // The adoption finishes without the operation.
-  cancel: ({ state }) => state,
 };
 
 /** Why the original members cannot take the replica set back; null if they can, or if that is unknown. */
@@ -94,5 +93,4 @@ export const RESUME_ADOPTION: OperationRule = {
   },
   begin: begin((state) => withStage(state, 'Moving')),
   progress: () => ended('Succeeded', 'the adoption continues from the current configuration'),
-  cancel: ({ state }) => state,
 };

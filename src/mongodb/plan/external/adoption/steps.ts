@@ -10,13 +10,12 @@ import { type Model, updateDatabases, withObserved, withSetConfig } from '../../
 import { healthyPeer } from '../../core/prediction/recovery.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import {
+  BACKGROUND_STEP,
   type Disruption,
   ELECTION,
   NO_IMPACT,
-  ONLINE_STEP,
   replicaSetTarget,
   type StepTable,
-  unchanged,
 } from '../../core/stepDefinition.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
@@ -37,12 +36,7 @@ import type { AdoptionState, AdoptionStep } from './types.ts';
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
-const COMMON = {
-  ...ONLINE_STEP,
-  target: replicaSetTarget,
-  guard: guardPlanned,
-  predict: unchanged<Model>,
-};
+const COMMON = { ...BACKGROUND_STEP, target: replicaSetTarget, guard: guardPlanned };
 
 export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
   addSystemUsers: {

@@ -1,6 +1,6 @@
 import { formatCount, formatList } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
-import type { Decision } from '../../core/decisions.ts';
+import type { Block, Decision } from '../../core/decisions.ts';
 import {
   initiated,
   type MemberView,
@@ -27,63 +27,43 @@ import { pendingOf } from '../../core/state.ts';
 import { initialConfig, memberHost } from '../../core/topology.ts';
 
 /** Blocks if a member reports a different replicaSetId, or if all members have lost their data. */
-export const planIdentity: Planner = (input) => {
-  for (const set of input.state.replicaSets) {
-    const members = membersIn(input.all, set.name);
-    const ids = replicaSetIds(members, set.replicaSetId);
-    if (ids.length > 1) {
-      const who = members.filter(
-        (v) => v.database?.replicaSetId && v.database.replicaSetId !== set.replicaSetId,
-      );
-      const strays = who.map((v) => v.member.name);
-      const detail = `${formatList(strays)} ${strays.length === 1 ? 'belongs' : 'belong'} to another replica set called ${set.name}`;
-      return verdict(
-        [
-          about(
-            { members: strays },
-            blocked(
-              'SplitIdentity',
-              detail,
-              manual('stop that member and move its data directory elsewhere'),
-            ),
-          ),
-        ],
-        true,
-      );
-    }
-    const lost =
-      set.stage !== 'bootstrap' &&
-      members.length > 0 &&
-      members.every((v) => v.database?.initiated === false);
-    if (lost) {
-      const detail = `${set.name} was already initiated, but every member has an empty data directory`;
-      return verdict(
-        [
-          about(
-            { replicaSet: set.name, members: members.map((v) => v.member.name) },
-            blocked('ForeignData', detail, manual('restore the volumes'), recoverData()),
-          ),
-        ],
-        true,
-      );
-    }
+export const planIdentity: Planner = ({ state, all }) =>
+  verdict(
+    state.replicaSets.flatMap((set) => identityBlock(set, membersIn(all, set.name)) ?? []).slice(0, 1),
+    true,
+  );
+
+function identityBlock(set: ReplicaSetState, members: readonly MemberView[]): Block | null {
+  if (replicaSetIds(members, set.replicaSetId).length > 1) {
+    const strays = members
+      .filter((v) => v.database?.replicaSetId && v.database.replicaSetId !== set.replicaSetId)
+      .map((v) => v.member.name);
+    const detail = `${formatList(strays)} ${strays.length === 1 ? 'belongs' : 'belong'} to another replica set called ${set.name}`;
+    const remedy = manual('stop that member and move its data directory elsewhere');
+    return about({ members: strays }, blocked('SplitIdentity', detail, remedy));
   }
-  return null;
-};
+  const isEmpty = members.length > 0 && members.every((v) => v.database?.initiated === false);
+  if (set.stage === 'bootstrap' || !isEmpty) return null;
+  const detail = `${set.name} was already initiated, but every member has an empty data directory`;
+  return about(
+    { replicaSet: set.name, members: members.map((v) => v.member.name) },
+    blocked('ForeignData', detail, manual('restore the volumes'), recoverData()),
+  );
+}
+
+/** Acts on all new replica sets at once, and hides the later planners meanwhile. */
+const onNewSets =
+  (decide: (input: PlannerInput, set: ReplicaSetState) => Decision | null): Planner =>
+  (input) => {
+    const sets = input.state.replicaSets.filter(({ stage }) => stage === 'bootstrap');
+    return verdict(mergeActions(sets.map((set) => decide(input, set))), true);
+  };
 
 /** Initiates with all members at once, always through the same member, when all are running and uninitiated. */
-export const planInitiate: Planner = (input) => {
-  const decisions = mergeActions(bootstrapping(input).map((set) => initiate(input, set)));
-  return verdict(
-    decisions,
-    decisions.some((d) => d !== null),
-  );
-};
+export const planInitiate = onNewSets(initiate);
 
-const bootstrapping = (input: PlannerInput): readonly ReplicaSetState[] =>
-  input.desired.deleting !== null || input.desired.suspend
-    ? []
-    : input.state.replicaSets.filter((r) => r.stage === 'bootstrap');
+/** Creates the first user through the primary's localhost exception. */
+export const planFirstUser = onNewSets(firstUser);
 
 function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
   const members = input.all.filter((v) => v.member.replicaSet === set.name && v.member.stage !== 'removing');
@@ -129,15 +109,6 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
     `initiate ${set.name} with ${formatCount(members.length, 'member')}`,
   );
 }
-
-/** Creates the first user through the primary's localhost exception. */
-export const planFirstUser: Planner = (input) => {
-  const decisions = mergeActions(bootstrapping(input).map((set) => firstUser(input, set)));
-  return verdict(
-    decisions,
-    decisions.some((d) => d !== null),
-  );
-};
 
 function firstUser(input: PlannerInput, set: ReplicaSetState): Decision | null {
   const members = membersIn(input.all, set.name);

@@ -16,7 +16,6 @@ const isUninitiated = (input: PlannerInput, set: ReplicaSetState): boolean =>
 
 /** Until initiation is sent, a change goes to all members at once, so that a wrong first spec can be corrected. */
 export const planChangedBeforeBootstrap: Planner = (input) => {
-  if (input.desired.deleting !== null || input.desired.suspend) return null;
   const { goal } = input.state;
   if (goal === null) return null;
   const fresh = new Set(

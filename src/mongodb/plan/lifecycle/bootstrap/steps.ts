@@ -11,7 +11,7 @@ import {
   withUsersCreated,
 } from '../../core/prediction/model.ts';
 import { pendingOf, withReplicaSet } from '../../core/state.ts';
-import { NO_IMPACT, ONLINE_STEP, replicaSetTarget, type StepTable } from '../../core/stepDefinition.ts';
+import { harmless, ONLINE_STEP, replicaSetTarget, type StepTable } from '../../core/stepDefinition.ts';
 import type { BootstrapStep } from './types.ts';
 
 export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
@@ -31,10 +31,8 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
           updateFacts(next, name, () => ({ database: initiatedDatabase(next, name, false) })),
         withSetConfig(model, config),
       ),
-    describe: ({ config, via }) => ({
-      ...NO_IMPACT,
-      detail: `initiate the replica set with ${formatCount(config.members.length, 'member')} on ${via}`,
-    }),
+    describe: ({ config, via }) =>
+      harmless(`initiate the replica set with ${formatCount(config.members.length, 'member')} on ${via}`),
   },
   createFirstUser: {
     ...ONLINE_STEP,
@@ -42,10 +40,7 @@ export const BOOTSTRAP_STEPS: StepTable<BootstrapStep> = {
     guard: guardPrimary,
     onSuccess: (state, step) => withReplicaSet(state, step.replicaSet, { stage: 'users' }),
     predict: withUsersCreated,
-    describe: () => ({
-      ...NO_IMPACT,
-      detail: 'create userAdmin on the primary using the localhost exception',
-    }),
+    describe: () => harmless('create userAdmin on the primary using the localhost exception'),
   },
 };
 

@@ -1,5 +1,6 @@
 import { MINUTE, type Millis } from '../../../../base/units.ts';
-import { hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
+import { hasEnded, primaryOf } from '../../core/interpret.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { OperationWork } from '../../core/operations/types.ts';
@@ -38,7 +39,7 @@ export const FORCE_RECONFIG: OperationRule = {
   },
   progress: (input, { work, members }) => {
     if (work.kind !== 'ForceReconfig') return { completed: [], ended: null };
-    const config = primaryOf(membersOf(input, work.replicaSet))?.database?.config ?? null;
+    const config = primaryOf(membersIn(input.all, work.replicaSet))?.database?.config ?? null;
     if (config === null) return { completed: [], ended: survivorsChanged(input, work) };
     if (!isReduced(config, work.keep)) {
       if (work.sentAt !== null && input.now - work.sentAt < REPORT_TIMEOUT)
@@ -74,7 +75,6 @@ export const FORCE_RECONFIG: OperationRule = {
       ),
     };
   },
-  cancel: ({ state }) => state,
 };
 
 /** If a primary still reports the old configuration after this time, the forced one was not applied. */
@@ -85,7 +85,7 @@ const JOINED: readonly MemberStage[] = ['syncing', 'active', 'reloading', 'upgra
 /** The acknowledgement covered these survivors. Waiting for them would keep any other recovery from starting. */
 function survivorsChanged(input: PlannerInput, { replicaSet, keep, via, sentAt }: Work): Progress['ended'] {
   if (sentAt !== null && input.now - sentAt < REPORT_TIMEOUT) return null;
-  const members = membersOf(input, replicaSet);
+  const members = membersIn(input.all, replicaSet);
   const up = lostQuorum(members)?.up.map((v) => memberHost(v.member) ?? '') ?? keep;
   const failed = members.some((v) => v.member.name === via && (hasEnded(v) || v.member.lost));
   if (!failed && up.length === keep.length && up.every((host) => keep.includes(host))) return null;
@@ -95,12 +95,9 @@ function survivorsChanged(input: PlannerInput, { replicaSet, keep, via, sentAt }
   };
 }
 
-const membersOf = (input: PlannerInput, set: string): readonly MemberView[] =>
-  input.all.filter((v) => v.member.replicaSet === set);
-
 function lostSet(input: PlannerInput): { readonly name: string; readonly lost: LostQuorum } | null {
   for (const { name, stage } of input.state.replicaSets) {
-    const lost = stage === 'ready' ? lostQuorum(membersOf(input, name)) : null;
+    const lost = stage === 'ready' ? lostQuorum(membersIn(input.all, name)) : null;
     if (lost !== null) return { name, lost };
   }
   return null;

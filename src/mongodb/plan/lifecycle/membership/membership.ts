@@ -20,6 +20,7 @@ import {
 } from '../../core/interpret.ts';
 import { CATCH_UP_RECHECK } from '../../core/limits.ts';
 import { holderOf } from '../../core/maintenanceLocks.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import { holdsMembership } from '../../core/operations/membership.ts';
 import { isUnderWay } from '../../core/pendingChange.ts';
 import {
@@ -42,6 +43,7 @@ import {
   firstSafe,
   keepsMajority,
   type Membership,
+  managedSettings,
   type Reconfiguration,
   removal,
   settingsOf,
@@ -61,7 +63,6 @@ import {
  * eighth voter. If only the old member is electable, the new one is promoted first.
  */
 export const planMembership: Planner = (input) => {
-  if (input.desired.deleting !== null || input.desired.suspend) return null;
   const decisions = input.state.replicaSets
     .filter((r) => r.stage === 'ready')
     .flatMap((set) => change(input, set, (...args) => repairWork(...args) ?? workOn(...args)));
@@ -111,7 +112,7 @@ function change(input: PlannerInput, state: ReplicaSetState, nextWork: typeof wo
   }
   const unarchived = archiveWait(input, set, work);
   if (unarchived !== null) return [unarchived];
-  if (work.afterStepDown) return [stepDown(input, state, primary, members, work.because)];
+  if (work.afterStepDown) return [stepDown(input, primary, work.because)];
   const held = backingOff(input, 'reconfig', state.name);
   if (held !== null) return [held];
   const step: Step = {
@@ -228,14 +229,9 @@ const hasSuccessor = ({ views, config }: ManagedSet): boolean =>
       config.members.some((r) => r.host === memberHost(v.member) && r.votes === 1 && r.priority > 0),
   );
 
-function stepDown(
-  input: PlannerInput,
-  set: ReplicaSetState,
-  primary: MemberView,
-  members: readonly MemberView[],
-  because: Reason,
-): Decision {
-  const { name } = primary.member;
+function stepDown(input: PlannerInput, primary: MemberView, because: Reason): Decision {
+  const { name, replicaSet } = primary.member;
+  const members = membersIn(input.all, replicaSet);
   // A restarting member holds its lock until it has recovered.
   const busy = members.find((v) => isUnderWay(input, v.member) && isHealthy(v, members));
   const who = busy === primary ? 'it' : busy?.member.name;
@@ -258,15 +254,7 @@ function stepDown(
     : null;
   if (builds !== null)
     return wait('IndexBuildRunning', soon(input), `the step-down of ${name} is waiting for ${builds}`, name);
-  const held = backingOff(input, 'stepDown', set.name);
-  return (
-    held ??
-    act(
-      because,
-      [{ kind: 'stepDown', replicaSet: set.name, member: name }],
-      `step down ${name}; writes pause for an election`,
-    )
-  );
+  return backingOff(input, 'stepDown', replicaSet) ?? stepDownAction(primary.member, because);
 }
 
 /** Adds all new members at once, since no vote changes. */
@@ -345,14 +333,7 @@ function wantedRow(
 ): ConfigMember | null {
   const [row, wanted] = [rowOf(set.config, member), wantedMember(state, desired, member)];
   if (row === undefined || wanted === null || isSeeding(member)) return null;
-  const {
-    priority,
-    votes,
-    hidden = false,
-    secondaryDelaySecs = 0,
-    tags = {},
-  } = configRow(member, wanted, row.host);
-  return { ...row, priority, votes, hidden, secondaryDelaySecs, tags };
+  return { ...row, ...managedSettings(configRow(member, wanted, row.host)) };
 }
 
 function promote(input: PlannerInput, set: ManagedSet, members = set.views): Work | null {
@@ -422,3 +403,10 @@ function replaceMember(input: PlannerInput, set: ManagedSet, view: MemberView): 
     ? promotion(input, set, view, because)
     : leaves(set, old, because);
 }
+
+export const stepDownAction = ({ name, replicaSet }: MemberState, because: Reason, purpose = ''): Decision =>
+  act(
+    because,
+    [{ kind: 'stepDown', replicaSet, member: name }],
+    `step down ${name}${purpose}; writes pause for an election`,
+  );

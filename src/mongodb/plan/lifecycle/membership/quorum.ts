@@ -110,8 +110,7 @@ export const isReduced = (config: ReplSetConfig | null, keep: readonly string[])
 /** Runs a forced reconfiguration, only after a user has acknowledged it. */
 export const planForcedReconfig: Planner = (input) => {
   const operation = runningWork(input.state, 'ForceReconfig');
-  if (operation?.work.kind !== 'ForceReconfig' || input.desired.deleting !== null || input.desired.suspend)
-    return null;
+  if (operation?.work.kind !== 'ForceReconfig') return null;
   const { replicaSet, via, keep } = operation.work;
   const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
   if (primaryOf(members) !== null) return null;

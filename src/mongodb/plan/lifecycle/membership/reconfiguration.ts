@@ -6,6 +6,7 @@ import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { majority } from '../../core/availability/check.ts';
 import { stable } from '../../core/configInputs.ts';
 import { MAX_VOTERS } from '../../core/limits.ts';
+import type { DesiredMember } from '../../core/types.ts';
 
 /** A replica set's configuration, and the state of its members by `host:port`. */
 export interface Membership {
@@ -95,3 +96,9 @@ export const keepsMajority = (set: Membership, members: readonly ConfigMember[])
 /** The first candidate that MongoDB accepts in one step and that keeps a majority; null if there is none. */
 export const firstSafe = <T extends Reconfiguration>(set: Membership, candidates: readonly T[]): T | null =>
   candidates.find(({ members }) => votingLimit(set, members) === null && keepsMajority(set, members)) ?? null;
+
+/** The settings of an entry that Belay manages, with the server's defaults. */
+export function managedSettings(row: ConfigMember): DesiredMember {
+  const { votes, priority, hidden = false, secondaryDelaySecs = 0, tags = {} } = row;
+  return { votes, priority, hidden, secondaryDelaySecs, tags };
+}

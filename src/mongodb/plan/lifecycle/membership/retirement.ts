@@ -7,7 +7,6 @@ import {
   act,
   backingOff,
   blockForRetry,
-  memberBlocked,
   type Planner,
   type PlannerInput,
   soon,
@@ -17,12 +16,11 @@ import {
 import { pendingOf } from '../../core/state.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
-import { foreignVolume, removeByHand } from '../provisioning/ownership.ts';
-import { waitingToBeRemoved } from '../removal/removal.ts';
+import { foreignVolume } from '../provisioning/ownership.ts';
+import { foreignVolumeBlock, waitingToBeRemoved } from '../removal/removal.ts';
 
 /** Deletes the runtime, then the volume, of members that have left or never joined. */
 export const planRetirement: Planner = (input) => {
-  if (input.desired.deleting !== null || input.desired.suspend) return null;
   const { members, retired = [] } = input.state;
   const leaving = members.filter((m) => m.stage === 'removing');
   // Unreachable hosts are skipped. A replaced member is kept until its successor votes, which proves the removal committed.
@@ -87,9 +85,8 @@ function takeDown(input: PlannerInput, member: MemberState, because: Reason): re
     return [wait('ObservationStale', soon(input), detail, member.name)];
   }
   const kind = member.serviceId !== null ? 'deleteRuntime' : 'deleteVolume';
-  const strange = kind === 'deleteVolume' ? foreignVolume(input, member) : null;
-  if (strange !== null)
-    return [memberBlocked(member.name, 'OwnershipConflict', strange, removeByHand(member))];
+  const strange = kind === 'deleteVolume' ? foreignVolumeBlock(input, member) : null;
+  if (strange !== null) return [strange];
   const held = backingOff(input, kind, member.name) ?? awaitHost(input, member);
   const help = blockForRetry(input, kind, member.name);
   if (held !== null) return help === null ? [held] : [held, help];

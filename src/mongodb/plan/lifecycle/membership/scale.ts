@@ -13,10 +13,10 @@ import {
   withAddedMembers,
   withMember,
 } from '../../core/state.ts';
-import type { Group } from '../../core/topology.ts';
-import { groupsOf, isBeforeInitiate, isBeingReplaced, positionOf } from '../../core/topology.ts';
+import { type Group, groupsOf, isBeforeInitiate, isBeingReplaced, positionOf } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { scaleListedGroup } from '../pods/members.ts';
+import { isOwned } from '../provisioning/ownership.ts';
 
 /** Adds members and shards with new indexes, and marks surplus members: excluded ones, then from the last position down. */
 export function updateScale(state: State, desired: Desired, observed: Observed): State {
@@ -147,9 +147,7 @@ export function pruneRemoved(state: State, observed: Observed): State {
   );
   if (gone.length === 0) return state;
   const found = gone.flatMap((m) => {
-    const ours = (services ?? []).filter(
-      ({ owner }) => owner?.clusterUid === state.uid && owner.member === m.name,
-    );
+    const ours = (services ?? []).filter(({ owner }) => isOwned({ state }, m, owner));
     return m.host !== null || ours.length === 0 ? [] : [{ name: m.name, ours }];
   });
   const left = new Set(found.map(({ name }) => name));

@@ -19,6 +19,7 @@ import { withReplicaSet } from '../../core/state.ts';
 import {
   NO_CONFLICTS,
   NO_IMPACT,
+  ONLINE_STEP,
   replicaSetTarget,
   type StepTable,
   strongLock,
@@ -35,6 +36,7 @@ type Reconfig = StepOf<'reconfig'>;
 
 export const MEMBERSHIP_STEPS: StepTable<MembershipStep> = {
   reconfig: {
+    ...ONLINE_STEP,
     target: replicaSetTarget,
     guard: (step, input) =>
       step.forcedBy === undefined
@@ -55,18 +57,12 @@ export const MEMBERSHIP_STEPS: StepTable<MembershipStep> = {
       const term = result.term ?? config.term ?? null;
       return withReplicaSet(state, replicaSet, { reconfigured: { version: config.version, term } });
     },
-    predictResult: () => ({}),
     predict: (model, { config, forcedBy, via }) => {
       const next = predictReconfig(model, config);
       if (forcedBy === undefined) return next;
       return updateDatabases(next, [{ name: via }], () => ({ state: 'PRIMARY', writablePrimary: true }));
     },
-    describe: (step) => ({
-      ...NO_IMPACT,
-      syncs: step.syncs,
-      copies: step.copies,
-      reconfigures: step.replicaSet,
-    }),
+    describe: ({ syncs, copies, replicaSet }) => ({ ...NO_IMPACT, syncs, copies, reconfigures: replicaSet }),
   },
 };
 

@@ -10,6 +10,7 @@ import {
   wantedMember,
 } from '../../core/topology.ts';
 import type { DesiredMember, MemberState, Replacement, State } from '../../core/types.ts';
+import { managedSettings } from './reconfiguration.ts';
 
 export type Constraints = Omit<Replacement, 'of' | 'settings'>;
 
@@ -47,9 +48,7 @@ const NON_VOTING: DesiredMember = { votes: 0, priority: 0, hidden: false, second
 function settingsOf({ state, desired, all }: PlannerInput, old: MemberState): DesiredMember {
   const view = all.find(({ member }) => member.name === old.name);
   const row = view === undefined || old.stage === 'syncing' ? null : configRowOf(view, all);
-  if (row === null) return wantedMember(state, desired, old) ?? NON_VOTING;
-  const { votes, priority, hidden = false, secondaryDelaySecs = 0, tags = {} } = row;
-  return { votes, priority, hidden, secondaryDelaySecs, tags };
+  return row === null ? (wantedMember(state, desired, old) ?? NON_VOTING) : managedSettings(row);
 }
 
 export const withNewMember = (state: State, member: MemberState): State => ({

@@ -44,20 +44,11 @@ import { firstVersion } from '../../core/versions.ts';
 
 /** Creates the CA, keyfile, system passwords and owner key before any external change. */
 export const planCredentials: Planner = (input) => {
-  if (input.state.credentialsReady || input.desired.deleting !== null) return null;
-  const held = backingOff(input, 'ensureCredentials', 'cluster');
+  if (input.state.credentialsReady) return null;
   const members = input.state.members.map((m) => m.name);
-  return verdict(
-    [
-      held ??
-        act(
-          'Creating',
-          [{ kind: 'ensureCredentials', members }],
-          'generate the keyfile, system user passwords and certificates',
-        ),
-    ],
-    true,
-  );
+  const detail = 'generate the keyfile, system user passwords and certificates';
+  const generate = act('Creating', [{ kind: 'ensureCredentials', members }], detail);
+  return verdict([backingOff(input, 'ensureCredentials', 'cluster') ?? generate], true);
 };
 
 /** Waits for pending platform operations. A member has at most one. */
@@ -143,7 +134,6 @@ function isPortReserved({ members, replicaSets }: State, { name, host, port }: M
 
 /** Recreates the runtime with another port on the same host. The volume is kept. */
 export const planOtherPort: Planner = (input) => {
-  if (!wantsRuntime(input)) return null;
   const unlucky = input.all.filter((view) => hasPortConflict(view, input.all, input.state, input.desired));
   const steps = unlucky
     .filter(({ member }) => pendingOf(input.state, member.name) === null)

@@ -1,6 +1,7 @@
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../../protocol/facts.ts';
-import type { Decision, Step } from '../../core/decisions.ts';
+import type { Cluster } from '../../core/cluster.ts';
+import type { Block, Step } from '../../core/decisions.ts';
 import {
   act,
   memberBlocked,
@@ -44,7 +45,7 @@ export function conflict(
   input: PlannerInput,
   member: MemberState,
   services: readonly ServiceFacts[],
-): Extract<Decision, { kind: 'blocked' }> | null {
+): Block | null {
   const hostname = serviceHostname(input.desired, member.name);
   for (const service of services) {
     if (service.hostname !== hostname) continue;
@@ -81,13 +82,11 @@ export function conflict(
   return null;
 }
 
-export function isOwned(
-  { state }: Pick<PlannerInput, 'state'>,
-  member: MemberState,
+export const isOwned = (
+  { state }: Pick<Cluster, 'state'>,
+  { name }: { name: string },
   owner: OwnerMarker | null,
-): boolean {
-  return owner !== null && owner.clusterUid === state.uid && owner.member === member.name;
-}
+): boolean => owner?.clusterUid === state.uid && owner.member === name;
 
 /** Describes a member's volume that lacks its owner marker and so must not be deleted; otherwise null. */
 export function foreignVolume(
@@ -95,7 +94,7 @@ export function foreignVolume(
   member: MemberState,
 ): string | null {
   const listed = input.observed.services?.find((s) => s.kind === 'volume' && s.id === member.volumeId);
-  if (member.volumeId === null || listed === undefined || isOwned(input, member, listed.owner)) return null;
+  if (listed === undefined || isOwned(input, member, listed.owner)) return null;
   const whose = listed.owner === null ? 'has no readable owner marker' : "has another owner's marker";
   return `the volume of ${member.name}${onHost(input, member)} ${whose}, so it is not deleted`;
 }

@@ -3,8 +3,7 @@ import type { ServiceFacts } from '../../../../protocol/facts.ts';
 import { withPredecessor } from '../../core/activity/clients.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import {
-  predictConfigResult,
-  withConfigAccepted,
+  CONFIG_STEP,
   withConfigRejected,
   withConfigSent,
   withoutConfigSent,
@@ -26,12 +25,9 @@ import {
   type Attempt,
   BACKGROUND_STEP,
   clusterTarget,
+  harmless,
   memberTarget,
-  NO_CONFLICTS,
-  NO_IMPACT,
   nextStage,
-  noImpact,
-  notDisruptive,
   ONLINE_STEP,
   type OperationResult,
   PENDING_OPERATION,
@@ -40,6 +36,7 @@ import {
 } from '../../core/stepDefinition.ts';
 import { isBeforeInitiate, serviceHostname } from '../../core/topology.ts';
 import type { PendingOperation, State } from '../../core/types.ts';
+import { isOwned } from './ownership.ts';
 import type { ProvisioningStep } from './types.ts';
 
 export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
@@ -52,18 +49,11 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     }),
   },
   import: {
-    target: memberTarget,
-    guard: guardMemberIdle,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
     ...PENDING_OPERATION,
     onIntent: withImportSent,
     onCompletion: withProvisioned,
     predict: predictProvisioned,
-    describe: (_, __, batch) => ({
-      ...NO_IMPACT,
-      detail: `create service and volume: ${placementsText(batch)}`,
-    }),
+    describe: (_, __, batch) => harmless(`create service and volume: ${placementsText(batch)}`),
   },
   adopt: {
     ...ONLINE_STEP,
@@ -73,64 +63,37 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     predict: unchanged,
   },
   deploy: {
-    target: memberTarget,
-    guard: (step, input) => guardMemberIdle(step, input) ?? guardNoDowngrade(step, input),
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
     ...PENDING_OPERATION,
+    guard: (step, input) => guardMemberIdle(step, input) ?? guardNoDowngrade(step, input),
     onCompletion: (state, { member, version }) =>
       withMember(state, member, { stage: nextStage(state, member, 'deployed'), deployedVersion: version }),
-    predict: (model, _, stepId) => withOperationDone(model, stepId),
-    describe: (step) => ({ ...NO_IMPACT, detail: `deploy ${step.version}` }),
+    describe: (step) => harmless(`deploy ${step.version}`),
   },
   publish: {
-    target: memberTarget,
+    ...CONFIG_STEP,
     guard: (step, input) => guardMemberIdle(step, input) ?? guardPublish(step, input),
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
     onIntent: withConfigSent,
     onCancel: withoutConfigSent,
     onFailure: withConfigRejected,
-    onSuccess: withConfigAccepted,
-    predictResult: predictConfigResult,
     predict: (model, step) => withStarted(model, step.member),
-    describe: () => ({
-      ...NO_IMPACT,
-      detail: 'write the configuration and start the processes',
-    }),
+    describe: () => harmless('write the configuration and start the processes'),
   },
   resize: {
-    target: memberTarget,
-    guard: guardMemberIdle,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
     ...PENDING_OPERATION,
     onIntent: (state, step, attempt) => {
       const { member, cpus, memoryBytes } = step;
-      const resources = {
-        serviceId: memberOf(state, member)?.serviceId ?? null,
-        cpus,
-        memoryBytes,
-        confirmed: false,
-      };
+      const serviceId = memberOf(state, member)?.serviceId ?? null;
+      const resources = { serviceId, cpus, memoryBytes, confirmed: false };
       return PENDING_OPERATION.onIntent(withMember(state, member, { resources }), step, attempt);
     },
     onCompletion: (state, { member }) => {
       const resources = memberOf(state, member)?.resources;
       return resources ? withMember(state, member, { resources: { ...resources, confirmed: true } }) : state;
     },
-    predict: (model, _, stepId) => withOperationDone(model, stepId),
-    describe: noImpact,
   },
   growVolume: {
-    target: memberTarget,
-    guard: guardMemberIdle,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
     ...PENDING_OPERATION,
     onCompletion: (state, { member, volumeBytes = null }) => withMember(state, member, { volumeBytes }),
-    predict: (model, _, stepId) => withOperationDone(model, stepId),
-    describe: noImpact,
   },
 };
 
@@ -139,7 +102,7 @@ function guardAdopt({ member, serviceId }: StepOf<'adopt'>, { observed, state }:
   if (observed.services === null) return refuse('Stale', 'the platform has not listed its services');
   const listed = observed.services.find((s) => s.kind === 'runtime' && s.id === serviceId);
   if (listed === undefined) return refuse('Stale', `service ${serviceId} of ${member} no longer exists`);
-  const owned = listed.owner?.clusterUid === state.uid && listed.owner.member === member;
+  const owned = isOwned({ state }, { name: member }, listed.owner);
   return owned ? null : refuse('NotOwned', `service ${serviceId} does not have this cluster's owner marker`);
 }
 

@@ -23,8 +23,8 @@ import type { Desired, MemberState, State } from '../../core/types.ts';
  * those that may not fit, which only their host can determine, are tried first.
  */
 export const planVolumes: Planner = (input) => {
-  const { desired, state, observed } = input;
-  if (desired.deleting !== null || desired.suspend || !observed.capabilities.diskGrowth) return null;
+  const { state, observed } = input;
+  if (!observed.capabilities.diskGrowth) return null;
   const todo = state.members.filter((m) => sizeFor(input, m) !== null);
   if (todo.length === 0) return null;
   const small = todo.filter((m) => capacityFor(input, m) === 'none');

@@ -1,5 +1,5 @@
 import type { ServiceFacts } from '../../../../protocol/facts.ts';
-import type { Decision, Reason, Step } from '../../core/decisions.ts';
+import type { Block, Decision, Reason, Step } from '../../core/decisions.ts';
 import {
   act,
   backingOff,
@@ -15,7 +15,7 @@ import {
 import { everyMember, pendingOf } from '../../core/state.ts';
 import { serviceHostname } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
-import { foreignVolume, removeByHand } from '../provisioning/ownership.ts';
+import { foreignVolume, isOwned, removeByHand } from '../provisioning/ownership.ts';
 
 /** Deletes runtimes, then owned volumes, then secrets, then the state. Failed provisioning does not block it. */
 export const planDeletion: Planner = (input) => {
@@ -23,16 +23,10 @@ export const planDeletion: Planner = (input) => {
   if (deleting === null) return null;
   const runtimes = removeRuntimes(input, 'Deleting');
   if (runtimes !== null) return exclusive(runtimes);
-  if (!deleting.keepVolumes) {
-    const volumes = removeVolumes(input);
-    if (volumes !== null) return exclusive(volumes);
-  }
-  if (!deleting.keepVolumes && !input.state.secretsDeleted) {
-    return verdict(
-      [act('Deleting', [{ kind: 'deleteSecrets' }], 'delete credentials and certificates')],
-      true,
-    );
-  }
+  const volumes = deleting.keepVolumes ? null : removeVolumes(input);
+  if (volumes !== null) return exclusive(volumes);
+  if (!deleting.keepVolumes && !input.state.secretsDeleted)
+    return exclusive([act('Deleting', [{ kind: 'deleteSecrets' }], 'delete credentials and certificates')]);
   return verdict([act('Deleting', [{ kind: 'forget' }], 'all resources are removed')], true);
 };
 
@@ -60,9 +54,8 @@ function removeRuntimes(input: PlannerInput, because: Reason): readonly Decision
     return [act('Adopting', strays, 'adopt the services created by an interrupted reconcile')];
   const there = everyMember(input.state).filter((m) => m.serviceId !== null);
   const left = firstToGo(there.filter((m) => !isSkippable(input, m)));
-  const importing = input.state.pending.filter((p) => p.action === 'import' || p.action === 'deploy');
-  if (left.length === 0 && importing.length === 0 && input.state.pending.length === 0) return null;
-  return each(input, left, 'deleteRuntime', because, (m) => ({ kind: 'deleteRuntime', member: m.name }));
+  if (left.length === 0 && input.state.pending.length === 0) return null;
+  return each(input, left, 'deleteRuntime', because);
 }
 
 /** Routers stop first, then shards, then config servers. */
@@ -83,7 +76,7 @@ const isSkippable = (input: PlannerInput, member: MemberState): boolean =>
 function removeVolumes(input: PlannerInput): readonly Decision[] | null {
   const left = everyMember(input.state).filter((m) => m.volumeId !== null);
   if (left.length === 0 && input.state.pending.length === 0) return null;
-  return each(input, left, 'deleteVolume', 'Deleting', (m) => ({ kind: 'deleteVolume', member: m.name }));
+  return each(input, left, 'deleteVolume', 'Deleting');
 }
 
 /** Owned runtimes that are missing from the state because a reply was lost. */
@@ -95,9 +88,7 @@ function adoptions(input: PlannerInput, services: readonly ServiceFacts[]): read
     if (member === undefined || member.serviceId !== null || pendingOf(input.state, member.name) !== null)
       continue;
     if (service.hostname !== serviceHostname(input.desired, member.name) || service.host === null) continue;
-    const volume = services.find(
-      (s) => s.kind === 'volume' && s.owner?.clusterUid === input.state.uid && s.owner.member === member.name,
-    );
+    const volume = services.find((s) => s.kind === 'volume' && isOwned(input, member, s.owner));
     const placement = { host: service.host, address: service.host, port: service.port ?? 0, portFixed: true };
     steps.push({
       kind: 'adopt',
@@ -113,35 +104,22 @@ function adoptions(input: PlannerInput, services: readonly ServiceFacts[]): read
 function each(
   input: PlannerInput,
   members: readonly MemberState[],
-  action: 'deleteRuntime' | 'deleteVolume',
+  kind: 'deleteRuntime' | 'deleteVolume',
   because: Reason,
-  step: (m: MemberState) => Step,
 ): readonly Decision[] {
-  const decisions: Decision[] = [];
-  const steps: Step[] = [];
-  for (const member of members) {
-    if (pendingOf(input.state, member.name) !== null) continue;
-    const strange = action === 'deleteVolume' ? foreignVolume(input, member) : null;
+  const decisions: (Decision | null)[] = [];
+  const ready: string[] = [];
+  for (const member of members.filter(({ name }) => pendingOf(input.state, name) === null)) {
     const held =
-      backingOff(input, action, member.name) ??
+      backingOff(input, kind, member.name) ??
       unreachable(input, member) ??
-      (strange === null
-        ? null
-        : memberBlocked(member.name, 'OwnershipConflict', strange, removeByHand(member)));
-    if (held !== null) decisions.push(held);
-    else steps.push(step(member));
-    const help = blockForRetry(input, action, member.name);
-    if (help !== null) decisions.push(help);
+      (kind === 'deleteVolume' ? foreignVolumeBlock(input, member) : null);
+    if (held === null) ready.push(member.name);
+    decisions.push(held, blockForRetry(input, kind, member.name));
   }
-  if (steps.length > 0)
-    decisions.unshift(
-      act(
-        because,
-        steps,
-        `${action === 'deleteRuntime' ? 'stop and remove' : 'delete the volumes of'} ${steps.map((s) => ('member' in s ? s.member : '')).join(', ')}`,
-      ),
-    );
-  return decisions;
+  const steps = ready.map((member) => ({ kind, member }));
+  const detail = `${kind === 'deleteRuntime' ? 'stop and remove' : 'delete the volumes of'} ${ready.join(', ')}`;
+  return [ready.length === 0 ? null : act(because, steps, detail), ...decisions].filter((d) => d !== null);
 }
 
 function unreachable(input: PlannerInput, member: MemberState): Decision | null {
@@ -157,3 +135,10 @@ export const waitingToBeRemoved = (input: PlannerInput, { name, host }: MemberSt
     `${input.observed.capabilities.schedulesMembers ? `the agent of ${name}` : `host ${host}`} is not connected; ${name} will be removed when it reconnects`,
     name,
   );
+
+export function foreignVolumeBlock(input: PlannerInput, member: MemberState): Block | null {
+  const detail = foreignVolume(input, member);
+  return detail === null
+    ? null
+    : memberBlocked(member.name, 'OwnershipConflict', detail, removeByHand(member));
+}

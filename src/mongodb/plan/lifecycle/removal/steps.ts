@@ -5,22 +5,22 @@ import { isOutsideSet, views } from '../../core/interpret.ts';
 import { modelId, withFacts, withOperationDone, withoutService } from '../../core/prediction/model.ts';
 import { everyMember, memberOf, withMember, withoutRetry } from '../../core/state.ts';
 import {
+  BACKGROUND_STEP,
   clusterTarget,
   type Disruption,
   IRREVERSIBLE,
   memberTarget,
   NO_CONFLICTS,
-  notDisruptive,
   ONLINE_STEP,
   PENDING_OPERATION,
   type StepTable,
   strongLock,
-  unchanged,
   withWork,
 } from '../../core/stepDefinition.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { Desired, MemberState, State } from '../../core/types.ts';
 import { hasPortConflict } from '../provisioning/infrastructure.ts';
+import { isOwned } from '../provisioning/ownership.ts';
 import { withoutRuntime } from '../provisioning/runtimes.ts';
 import type { RemovalStep } from './types.ts';
 
@@ -40,11 +40,10 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
     }),
   },
   deleteRuntime: {
-    target: memberTarget,
+    ...PENDING_OPERATION,
     guard: guardDeleteRuntime,
     conflicts: { ...NO_CONFLICTS, locksHeld: suspendingMembers },
     disruptions: runtimeLocks,
-    ...PENDING_OPERATION,
     onIntent: (state, step, attempt) => PENDING_OPERATION.onIntent(withLostPort(state, step), step, attempt),
     onCompletion: (state, { member }) => withoutRuntime(withoutRetry(state, 'deploy', member), member),
     predict: (model, { member }, stepId) =>
@@ -56,11 +55,8 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
     }),
   },
   deleteVolume: {
-    target: memberTarget,
-    guard: guardDeleteVolume,
-    conflicts: NO_CONFLICTS,
-    disruptions: notDisruptive,
     ...PENDING_OPERATION,
+    guard: guardDeleteVolume,
     onCompletion: (state, { member }) => {
       const next = withMember(state, member, { volumeId: null, volumeBytes: null });
       const withoutHistory = ({ newestRun: _, ...rest }: MemberState): MemberState => rest;
@@ -74,11 +70,10 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
     }),
   },
   deleteSecrets: {
-    ...ONLINE_STEP,
+    ...BACKGROUND_STEP,
     target: clusterTarget,
     guard: guardRuntimesDeleted,
     onSuccess: (state) => ({ ...state, secretsDeleted: true }),
-    predict: unchanged,
     describe: () => IRREVERSIBLE,
   },
   forget: {
@@ -114,7 +109,7 @@ function guardDeleteVolume({ member }: StepOf<'deleteVolume'>, cluster: Cluster)
   if (observed.services === null) return refuse('Stale', 'the platform has not listed its services');
   const listed = observed.services.find((s) => s.kind === 'volume' && s.id === record.volumeId);
   if (listed === undefined) return null; // Deleting it again is a no-op.
-  const owned = listed.owner?.clusterUid === state.uid && listed.owner.member === member;
+  const owned = isOwned(cluster, record, listed.owner);
   return owned ? null : refuse('NotOwned', `volume ${listed.id} does not have this cluster's owner marker`);
 }
 

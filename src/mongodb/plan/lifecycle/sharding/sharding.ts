@@ -16,7 +16,6 @@ export function shardAddress(state: Pick<State, 'members'>, set: string): string
 
 /** Adds each shard once it has users and a primary. */
 export const planShards: Planner = (input) => {
-  if (input.desired.deleting !== null || input.desired.suspend) return null;
   const todo = input.state.replicaSets.filter(
     (r) => r.role === 'shardServer' && r.stage === 'ready' && !r.registered,
   );

@@ -1,10 +1,11 @@
 /** Starts members on their data directories, reopens kept data, and deletes expired data. None needs an active restore. */
 
 import { viewsOfSet } from '../../core/cluster.ts';
-import { predictConfigResult, withConfigAccepted } from '../../core/configDelivery.ts';
+import { CONFIG_STEP, withConfigAccepted } from '../../core/configDelivery.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { guardMemberIdle, refuse } from '../../core/guard.ts';
 import { type MemberView, primaryOf, stateOf } from '../../core/interpret.ts';
+import { withJobSteps } from '../../core/jobQueue.ts';
 import { UNCONFIRMED } from '../../core/limits.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { updateFacts, withStarted } from '../../core/prediction/model.ts';
@@ -94,32 +95,18 @@ function reopenSteps(input: PlannerInput): readonly Step[] {
 }
 
 /** Preparations and deletions of directories. They run beside other work, and leave the database Ready. */
-export function planExpiry(input: PlannerInput, plan: Plan): Plan {
-  const steps =
-    input.desired.paused || input.desired.deleting !== null
-      ? []
-      : [
-          ...preparationSteps(input),
-          ...expirySteps(input),
-          ...recreationSteps(input).filter(({ kind, name }) => backingOff(input, kind, name) === null),
-        ];
-  if (steps.length === 0) return plan;
-  const action = plan.act ?? {
-    kind: 'act',
-    because: 'Restoring',
-    detail: 'prepare or delete data directories',
-    steps: [],
-  };
-  const backup = { busy: null, ...plan.backup, steps: [...(plan.backup?.steps ?? []), ...steps] };
-  return { ...plan, act: { ...action, steps: [...action.steps, ...steps] }, backup, converged: false };
-}
+export const planExpiry = (input: PlannerInput, plan: Plan): Plan =>
+  withJobSteps(input, plan, { because: 'Restoring', detail: 'prepare or delete data directories' }, [
+    ...preparationSteps(input),
+    ...expirySteps(input),
+    ...recreationSteps(input),
+  ]);
 
 function expirySteps(input: PlannerInput): readonly DataStep[] {
   return input.all.flatMap((view): readonly DataStep[] => {
     const { name, data } = view.member;
     const unwanted = unwantedDirectories(input, view);
-    if (data === undefined || unwanted.length === 0 || backingOff(input, 'discardData', name) !== null)
-      return [];
+    if (data === undefined || unwanted.length === 0) return [];
     return [{ kind: 'discardData', member: name, epoch: data.epoch, directories: unwanted }];
   });
 }
@@ -142,13 +129,11 @@ export const DATA_STEPS: StepTable<DataStep> = {
   ...PREPARATION_STEPS,
   // The restore holds the member's lock, or the member runs on data that is no longer the database's.
   startMember: {
-    ...BACKGROUND_STEP,
-    target: memberTarget,
+    ...CONFIG_STEP,
     guard: guardMemberIdle,
     onIntent: withVersionReserved,
     onSuccess: (state, step, result) =>
       withMember(withConfigAccepted(state, step, result), step.member, { awaitsStart: false }),
-    predictResult: predictConfigResult,
     predict: (model, { member }) => {
       const goal = memberOf(model.state, member)?.data;
       return updateFacts(withStarted(model, member), member, () =>
@@ -157,8 +142,7 @@ export const DATA_STEPS: StepTable<DataStep> = {
     },
   },
   stopMember: {
-    ...BACKGROUND_STEP,
-    target: memberTarget,
+    ...CONFIG_STEP,
     guard: (step, input) =>
       input.state.clusterAuth?.stopping === undefined
         ? refuse('Stale', 'the restore no longer waits for the members to stop')
@@ -166,7 +150,6 @@ export const DATA_STEPS: StepTable<DataStep> = {
     onIntent: withVersionReserved,
     onSuccess: (state, step, result) =>
       withStopAccepted(withConfigAccepted(state, step, result), step.member),
-    predictResult: predictConfigResult,
     predict: (model, { member, configVersion }) =>
       updateFacts(model, member, () => ({ configVersion, process: { kind: 'absent' }, database: null })),
   },

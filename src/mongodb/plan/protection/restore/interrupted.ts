@@ -233,5 +233,4 @@ export const ACCEPT_INTERRUPTED: OperationRule = {
     };
   },
   progress: ACCEPT_DATA_LOSS.progress,
-  cancel: ACCEPT_DATA_LOSS.cancel,
 };

@@ -1,6 +1,6 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
 
-import { formatDuration, type Millis } from '../../../../base/units.ts';
+import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
@@ -198,7 +198,7 @@ const CHECK_RESTARTS = 2;
 function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: string): State {
   const { state, now } = input;
   const { stage, waitingSince, outcome, restarts = 0 } = restore;
-  const { limit, tasks, busy } = STAGES[stage];
+  const { limit = 5 * MINUTE, tasks, busy } = STAGES[stage];
   const refused = state.retries.some((r) => r.action === stage && r.refused !== undefined);
   const awaitsMembers =
     restore.touched && outcome === undefined && !refused && membersAreWorking(input, restore);

@@ -1,8 +1,7 @@
 /** What a stage of a restore is, and the members on which its tasks can run. */
 import type { Millis } from '../../../../base/units.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
-import type { MemberView } from '../../core/interpret.ts';
-import { primaryOf } from '../../core/interpret.ts';
+import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
@@ -17,8 +16,8 @@ export interface Task {
 
 export interface Stage {
   readonly description: string;
-  /** How long it may wait or fail while no member is making progress. A job has no limit while its agent reports it as running. */
-  readonly limit: Millis;
+  /** How long it may wait or fail while no member is making progress. A job has no limit while its agent reports it as running. Default: five minutes. */
+  readonly limit?: Millis;
   readonly tasks?: (input: PlannerInput, restore: ActiveRestore) => readonly Task[];
   /** What must still be observed after the tasks; null if nothing. */
   readonly awaits?: (input: PlannerInput, restore: ActiveRestore) => string | null;

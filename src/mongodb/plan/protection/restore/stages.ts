@@ -14,8 +14,7 @@ import { reopeningPending, switchPending } from './members.ts';
 import { METHOD_STAGES } from './methods.ts';
 import { withRoutersStarted } from './outcome.ts';
 import { SNAPSHOT_STAGES } from './snapshots/stages.ts';
-import type { Stage, Task } from './stage.ts';
-import { onEndpoint, onPrimariesAndRouter, provisionedRouters } from './stage.ts';
+import { onEndpoint, onPrimariesAndRouter, provisionedRouters, type Stage, type Task } from './stage.ts';
 import { safetyBackupOf, withActive } from './state.ts';
 import { switchData } from './switch.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
@@ -31,13 +30,11 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   ...SNAPSHOT_STAGES,
   freezeWrites: {
     description: 'block user writes',
-    limit: 5 * MINUTE,
     tasks: onEndpoint,
     impact: () => 'writes to all collections are rejected until the restore ends',
   },
   takeSafetyBackup: {
     description: 'take a safety backup',
-    limit: 5 * MINUTE,
     tasks: onEndpoint,
     awaits: (input, restore) => {
       const name = safetyBackupOf(restore);
@@ -78,14 +75,12 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   switchBack: {
     description: 'restart the members on their previous data',
-    limit: 5 * MINUTE,
     awaits: reopeningPending,
     impact: () => 'all members go down; their data is set aside',
     enter: switchData,
   },
   stopRouters: {
     description: 'stop the routers',
-    limit: 5 * MINUTE,
     tasks: (input) => provisionedRouters(input).map((via) => ({ target: via.member.name, via })),
     awaits: (input, { source }) => {
       // They quiesce while the members switch, and cannot log in to the members afterwards.
@@ -99,27 +94,17 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
   },
   restoreSettings: {
     description: "set the backup's settings",
-    limit: 5 * MINUTE,
     tasks: onPrimariesAndRouter,
     // Writes are blocked, so applications can at most read.
     enter: ({ state }) => withRoutersStarted(state),
   },
   checkResult: {
     description: 'check the result',
-    limit: 5 * MINUTE,
     tasks: onPrimariesAndRouter,
     enter: ({ state }) => withRoutersStarted(state),
   },
-  unblockWrites: {
-    description: 'allow user writes',
-    limit: 5 * MINUTE,
-    tasks: onEndpoint,
-  },
-  resumeBalancer: {
-    description: 'start the routers and reset the balancer',
-    limit: 5 * MINUTE,
-    tasks: onEndpoint,
-  },
+  unblockWrites: { description: 'allow user writes', tasks: onEndpoint },
+  resumeBalancer: { description: 'start the routers and reset the balancer', tasks: onEndpoint },
   reapplyUsers: {
     description: 'apply the declared users',
     limit: MINUTE,

@@ -8,7 +8,7 @@ import {
   BACKGROUND_STEP,
   clusterTarget,
   NO_CONFLICTS,
-  NO_STATE_UPDATES,
+  ONLINE_STEP,
   type StepDefinition,
   type StepTable,
 } from '../../core/stepDefinition.ts';
@@ -89,6 +89,7 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
     predict: (model) => ({ ...model, state: previewRestored(model.state) }),
   },
   beginRestore: {
+    ...ONLINE_STEP,
     target: clusterTarget,
     guard: ({ request }, input) => {
       const obstacle = restoreObstacle(withViews(input), request);
@@ -105,7 +106,6 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
           priority: LOCK_PRIORITY,
           duration: LOCK_DURATION,
         })),
-    ...NO_STATE_UPDATES,
     onSuccess: (state, { request }, _, { now }) => begin(state, request, now),
     // The preview of a MongoDB shows a queued restore as one step.
     predict: (model, { request }) => ({

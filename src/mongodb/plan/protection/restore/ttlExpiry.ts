@@ -101,5 +101,4 @@ export const RESUME_EXPIRY: OperationRule = {
     const pending = unconfirmed(input).some(({ facts }) => supports(facts, 'pauseExpiry'));
     return { completed: [], ended: pending ? null : { state: 'Succeeded', message: 'expiry is resumed' } };
   },
-  cancel: ({ state }) => state,
 };

@@ -3,8 +3,7 @@ import { MINUTE, SECOND } from '../../../../../base/units.ts';
 import type { ReplSetConfig } from '../../../../../protocol/facts.ts';
 import { awaitsClone, inPhysicalRestore } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
-import type { MemberView } from '../../../core/interpret.ts';
-import { configRowOf, initiated, stateOf } from '../../../core/interpret.ts';
+import { configRowOf, initiated, type MemberView, stateOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { wantedMember } from '../../../core/topology.ts';
 import type { State } from '../../../core/types.ts';
@@ -13,8 +12,7 @@ import { hasAcknowledged } from '../../backup/goals.ts';
 import { inventoryOf } from '../../backup/pbm/agents.ts';
 import { hasPrimaries, hasStarted, newConfig, participants } from '../members.ts';
 import { keptSettings, wantedConfig } from '../settings.ts';
-import type { Stage } from '../stage.ts';
-import { onEndpoint, onPrimaries, primariesOf } from '../stage.ts';
+import { onEndpoint, onPrimaries, primariesOf, type Stage } from '../stage.ts';
 import { withActive, withRestore } from '../state.ts';
 import type { ActiveRestore } from '../types.ts';
 import type { PbmStage } from './types.ts';
@@ -90,7 +88,6 @@ export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
   },
   stopPbmAgents: {
     description: 'stop the earlier PBM processes',
-    limit: 5 * MINUTE,
     awaits: (input, restore) => {
       const running = participants(input, restore).find(
         (view) => input.state.backup?.goals[view.member.name] !== undefined && !hasAcknowledged(input, view),
@@ -101,48 +98,29 @@ export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
     },
     endsEarlierJobs: true,
   },
-  createUsers: {
-    description: 'create the system users',
-    limit: 5 * MINUTE,
-    tasks: onPrimaries,
-  },
+  createUsers: { description: 'create the system users', tasks: onPrimaries },
   // A router that restarted before the config servers remembers their previous term.
   announceConfigPrimary: {
     description: 'make the routers accept the new config servers',
-    limit: 5 * MINUTE,
     tasks: (input) => primariesOf(input, false),
   },
   addShards: {
     description: 'add the shards',
-    limit: 5 * MINUTE,
     tasks: (input) =>
       primariesOf(input, true).map(({ target, via }) => ({ target, via: via && workingRouter(input.all) })),
   },
-  createRecoveryUser: {
-    description: 'create a temporary user for PBM',
-    limit: 5 * MINUTE,
-    tasks: onPrimaries,
-  },
+  createRecoveryUser: { description: 'create a temporary user for PBM', tasks: onPrimaries },
   startPbmAgents: {
     description: 'prepare pbm-agent',
     // PBM may have to be installed first.
     limit: 15 * MINUTE,
     awaits: pbmAgentsPending,
   },
-  stopPitr: {
-    description: 'stop saving the oplog',
-    limit: 5 * MINUTE,
-    job: 'PBM',
-  },
-  attachStorage: {
-    description: "point PBM at the backup's storage",
-    limit: 5 * MINUTE,
-    job: 'PBM',
-  },
+  stopPitr: { description: 'stop saving the oplog', job: 'PBM' },
+  attachStorage: { description: "point PBM at the backup's storage", job: 'PBM' },
   // A client that recreates a dropped collection would make PBM fail.
   suspendUsers: {
     description: 'revoke the roles of application users',
-    limit: 5 * MINUTE,
     tasks: onEndpoint,
     impact: () => "applications lose access; users and roles are replaced by the backup's",
     enter: keepSettings,
@@ -150,7 +128,6 @@ export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
   // Writes would mix with the restored data, and corrupt time series buckets during the oplog replay.
   blockWrites: {
     description: 'block user writes',
-    limit: 5 * MINUTE,
     tasks: onEndpoint,
     impact: () => 'writes to all collections are rejected until the restore ends',
   },
@@ -183,15 +160,10 @@ export const PBM_STAGES: Readonly<Record<PbmStage, Stage>> = {
     limit: 15 * MINUTE,
     tasks: onPrimaries,
   },
-  announcePrimary: {
-    description: 'make connected clients accept the new primary',
-    limit: 5 * MINUTE,
-    tasks: onPrimaries,
-  },
+  announcePrimary: { description: 'make connected clients accept the new primary', tasks: onPrimaries },
   // Unlike a write block, this works before the routers start.
   revokeAccess: {
     description: 'revoke the roles of application users',
-    limit: 5 * MINUTE,
     tasks: (input) => primariesOf(input, false),
   },
   detachStorage: {

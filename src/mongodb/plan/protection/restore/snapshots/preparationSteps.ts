@@ -4,7 +4,7 @@ import type { RecoveryReport } from '../../../../../protocol/recovery.ts';
 import { recoveryOf, withAttempt } from '../../../core/agentJob.ts';
 import { refuse } from '../../../core/guard.ts';
 import type { MemberView } from '../../../core/interpret.ts';
-import { backingOff, type PlannerInput, withViews } from '../../../core/planner.ts';
+import { type PlannerInput, withViews } from '../../../core/planner.ts';
 import { MEMBER_JOB, type StepTable } from '../../../core/stepDefinition.ts';
 import { keptMember } from '../members.ts';
 import { withRestore } from '../state.ts';
@@ -37,7 +37,7 @@ export function preparationSteps(input: PlannerInput): readonly PreparationStep[
       : membersToStart(input, preparation).map(
           (member): PreparationStep => ({ kind: 'prepareData', member, requestId: requestIdOf(preparation) }),
         );
-  return [...cancels, ...starts].filter(({ kind, member }) => backingOff(input, kind, member) === null);
+  return [...cancels, ...starts];
 }
 
 export const PREPARATION_STEPS: StepTable<PreparationStep> = {

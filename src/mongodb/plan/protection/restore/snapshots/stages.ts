@@ -1,10 +1,8 @@
 /** What the stages of a snapshot's restore do. */
-import { MINUTE } from '../../../../../base/units.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
 import { hasStarted, openingPending, participants } from '../members.ts';
-import type { Stage } from '../stage.ts';
-import { onEndpoint } from '../stage.ts';
+import { onEndpoint, type Stage } from '../stage.ts';
 import { withActive } from '../state.ts';
 import { switchData } from '../switch.ts';
 import type { ActiveRestore } from '../types.ts';
@@ -32,7 +30,6 @@ function switchToPrepared(input: PlannerInput, restore: ActiveRestore): State {
 export const SNAPSHOT_STAGES: Readonly<Record<'loadSnapshot' | 'openSnapshot' | 'dropIndexes', Stage>> = {
   loadSnapshot: {
     description: 'load the snapshot',
-    limit: 5 * MINUTE,
     awaits: (input, { uid }) => preparationPending(input, preparationOf(input.state, uid)),
     busy: ({ state }) => state.restore?.preparation?.members.some((m) => m.state === 'working') === true,
     impact: () => 'the database stays unavailable',
@@ -43,7 +40,6 @@ export const SNAPSHOT_STAGES: Readonly<Record<'loadSnapshot' | 'openSnapshot' | 
   },
   openSnapshot: {
     description: 'restart the members on the prepared data',
-    limit: 5 * MINUTE,
     awaits: openingPending,
     impact: ({ keeps, before }) =>
       before === 'prepare'
@@ -51,9 +47,5 @@ export const SNAPSHOT_STAGES: Readonly<Record<'loadSnapshot' | 'openSnapshot' | 
         : 'all members restart',
     enter: switchToPrepared,
   },
-  dropIndexes: {
-    description: 'drop the indexes that only some shards had finished',
-    limit: 5 * MINUTE,
-    tasks: onEndpoint,
-  },
+  dropIndexes: { description: 'drop the indexes that only some shards had finished', tasks: onEndpoint },
 };
