@@ -15,6 +15,7 @@ import { updateScramSha1 } from './changes/users/mechanisms.ts';
 import { transferUsers } from './changes/users/users.ts';
 import { isSwitchingData } from './core/activity/restore.ts';
 import { updatePhase } from './core/phase.ts';
+import { type PlannerInput, withViews } from './core/planner.ts';
 import { updateRefusals } from './core/refusals.ts';
 import { trackResume } from './core/resume.ts';
 import { withFailure, withoutPending, withoutRetry } from './core/state.ts';
@@ -58,6 +59,7 @@ const MAX_ROUNDS = 6;
 
 function update(state: State, desired: Desired, observed: Observed, now: Millis): State {
   let next = state;
+  const input = (): PlannerInput => withViews({ state: next, desired, observed, now });
   for (const pending of state.pending) next = trackPending(next, pending, observed, now);
   next = adoptRunningConfigs(next, observed);
   next = fillVolumeSizes(next, desired);
@@ -82,15 +84,15 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = trackRestores(next, desired, observed, now);
   next = trackClusterTime(next, observed);
   next = trackTerms(next, desired, observed, now);
-  next = trackCollectionRestores(next, desired, observed, now);
+  next = trackCollectionRestores(input());
   next = updateOperations(next, desired, observed, now);
   next = updateExposure(next, desired, observed, now);
   next = pruneSettingsRetries(next);
-  next = updateParallelRollout(next, desired, observed, now);
+  next = updateParallelRollout(input());
   next = updateRefusals(next, desired, observed);
   next = updateBackups(next, desired, observed, now);
   next = updateSeeding(next, desired, observed, now);
-  next = trackRehearsals(next, desired, observed, now);
+  next = trackRehearsals(input());
   return pruneRemoved(updateScale(next, desired, observed), observed);
 }
 

@@ -3,7 +3,7 @@
  * decides what a failure means for the whole task.
  */
 
-import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { formatBytes, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { RecoveryFault, RecoveryReport } from '../../../protocol/recovery.ts';
 import type { MemberView } from './interpret.ts';
 import type { JobRecord } from './jobRecord.ts';
@@ -76,4 +76,22 @@ export function jobState<R extends Report>(
   if (attempts < ATTEMPTS) return { kind: 'due' };
   const cause = retry?.message ?? report?.message ?? 'its agent did not report the job';
   return { kind: 'failed', fault: 'member', reason: `${cause} (gave up after ${ATTEMPTS} attempts)` };
+}
+
+/** The phase of a Backup, Restore or Rehearsal in each state. */
+export const JOB_PHASES = {
+  Waiting: 'Pending',
+  Running: 'Reconciling',
+  Succeeded: 'Ready',
+  Failed: 'Failed',
+  Cancelled: 'Failed',
+  Missing: 'Failed',
+  Unknown: 'Failed',
+  Deleting: 'Deleting',
+} as const;
+
+/** What a job is doing, and how far it is. */
+export function progressText(report: Partial<RecoveryReport> = {}): string {
+  const { message = 'starting', doneBytes = 0, totalBytes = 0 } = report;
+  return totalBytes === 0 ? message : `${message}, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}`;
 }

@@ -191,7 +191,7 @@ export function configRow(member: MemberState, wanted: DesiredMember, host: stri
 }
 
 /** Default member settings. */
-const DEFAULT_SETTINGS: DesiredMember = {
+export const DEFAULT_SETTINGS: DesiredMember = {
   votes: 1,
   priority: 1,
   hidden: false,

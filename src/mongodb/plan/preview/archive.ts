@@ -1,4 +1,6 @@
 /** The restorable time that a change or an operation costs, for the warnings of `belay plan`. */
+
+import type { Warning } from '../../../model/schema/problems.ts';
 import { lacks } from '../../../protocol/features.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { failureIn, mainLocation } from '../protection/backup/archive/archive.ts';
@@ -6,15 +8,10 @@ import { continuedLag, continuedSnapshots, locationOf } from '../protection/back
 import { backupState } from '../protection/backup/state.ts';
 import type { PreviewStep } from './preview.ts';
 
-interface PlanWarning {
-  readonly path: string;
-  readonly message: string;
-}
-
 const UNTIL_BASE = 'the times from then until the next base backup has finished cannot be restored';
 
 /** `input` has the new spec, and the state before the change. */
-export const rangeWarnings = (input: PlannerInput, steps: readonly PreviewStep[]): readonly PlanWarning[] => [
+export const rangeWarnings = (input: PlannerInput, steps: readonly PreviewStep[]): readonly Warning[] => [
   ...storageWarnings(input).map((message) => ({ path: 'spec.backup.storage', message })),
   ...[...stopWarnings(input), ...stepWarnings(input, steps)].map((message) => ({
     path: 'spec.backup',

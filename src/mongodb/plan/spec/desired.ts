@@ -29,7 +29,7 @@ import type {
   DesiredShards,
   DesiredWindow,
 } from '../core/types.ts';
-import { desiredBackup, keepsBackups } from '../protection/backup/desired.ts';
+import { desiredBackup, keepsBackups, millisOf } from '../protection/backup/desired.ts';
 import { earlierRevisionWarnings } from './warnings.ts';
 
 export interface DesiredSource {
@@ -201,10 +201,7 @@ const overridden = (shard: DataPart, override: DataPart): DataPart => ({
 });
 
 /** Deep merge. */
-function merged(
-  under: Readonly<Record<string, unknown>>,
-  over: Readonly<Record<string, unknown>>,
-): Readonly<Record<string, unknown>> {
+function merged(under: Loose, over: Loose): Loose {
   const result: Record<string, unknown> = { ...under };
   for (const [key, value] of Object.entries(over)) {
     const below = result[key];
@@ -217,15 +214,10 @@ function merged(
 function windowOf(window: MaintenanceWindow): DesiredWindow {
   const { days = [], start = '00:00', timeZone } = window;
   const [hour, minute] = start.split(':').map(Number);
-  const duration = parseDuration(window.duration);
   const cron = window.cron ?? `${minute} ${hour} * * ${days.map((d) => WEEKDAYS.indexOf(d)).join(',')}`;
   const when = window.cron === undefined ? `${days.join(', ')} ${start}` : window.cron;
-  return {
-    cron,
-    timeZone,
-    durationMillis: duration.ok ? duration.value : 0,
-    text: `${when} for ${window.duration}, ${timeZone}`,
-  };
+  const text = `${when} for ${window.duration}, ${timeZone}`;
+  return { cron, timeZone, durationMillis: millisOf(window.duration), text };
 }
 
 /** Admission has already validated the quantity. */

@@ -8,7 +8,6 @@ import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/specRevision.ts';
 import { stable } from '../core/configInputs.ts';
 
 const MODES = 'spec.security.authentication.modes';
-const NO_CLASSES = 'has no effect on hosts, which have no storage classes';
 
 const when = (applies: boolean, path: string, message: string): readonly Warning[] =>
   applies ? [{ path, message }] : [];
@@ -67,6 +66,15 @@ function writeStallWarning(spec: MongoDBSpec): Warning | null {
 
 const usesHostDisk = (spec: MongoDBSpec): boolean => capabilitiesOf(spec).volumesOnHostDisk === true;
 
+function classWarning(
+  spec: MongoDBSpec,
+  path: string,
+  { storage }: { storage: { class?: unknown } },
+): readonly Warning[] {
+  const message = 'has no effect on hosts, which have no storage classes';
+  return when(usesHostDisk(spec) && storage.class !== undefined, `${path}.storage.class`, message);
+}
+
 export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
   const { tls, authentication } = spec.security;
   return [
@@ -86,7 +94,7 @@ export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
       'spec.shardOverrides',
       'an index beyond spec.shardCount has an effect only while that shard is being removed',
     ),
-    ...when(usesHostDisk(spec) && spec.storage.class !== undefined, 'spec.storage.class', NO_CLASSES),
+    ...classWarning(spec, 'spec', spec),
     ...when(
       spec.placement.spread === 'none',
       'spec.placement.spread',
@@ -136,18 +144,10 @@ function componentWarnings(spec: MongoDBSpec): readonly Warning[] {
   const { shard, configSrv, storage } = spec;
   const overridden = [shard, configSrv].every((part) => (part.storage.size ?? storage.size) !== storage.size);
   return [
-    ...when(usesHostDisk(spec) && shard.storage.class !== undefined, 'spec.shard.storage.class', NO_CLASSES),
-    ...when(
-      usesHostDisk(spec) && configSrv.storage.class !== undefined,
-      'spec.configSrv.storage.class',
-      NO_CLASSES,
-    ),
-    ...(spec.shardOverrides ?? []).flatMap((override, i) =>
-      when(
-        usesHostDisk(spec) && override.storage.class !== undefined,
-        `spec.shardOverrides[${i}].storage.class`,
-        NO_CLASSES,
-      ),
+    ...classWarning(spec, 'spec.shard', shard),
+    ...classWarning(spec, 'spec.configSrv', configSrv),
+    ...(spec.shardOverrides ?? []).flatMap((each, i) =>
+      classWarning(spec, `spec.shardOverrides[${i}]`, each),
     ),
     ...when(
       overridden && storage.size !== DEFAULT_VOLUME_SIZE,

@@ -154,7 +154,7 @@ const counted = (all: readonly MemberView[], state: State, desired: Desired): re
 
 const featureReports = (input: StatusInput & PlannerInput): readonly Report[] => [
   systemUsers(input),
-  ...certificateReports(input, input.all),
+  ...certificateReports(input),
   diskSpaceReport(input),
   ...backupReports(input),
   ...exposureReports(input),

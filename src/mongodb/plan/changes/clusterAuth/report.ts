@@ -1,7 +1,7 @@
 /** Says why the members do not authenticate to each other as the spec asks. */
 
 import { hasUnit } from '../../../../model/mongodb/clusterAuth.ts';
-import { editSpec } from '../../../../model/remedies/remedy.ts';
+import { editSpec, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { sharesKey } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { clusterAuthModeOf } from '../../core/clusterAuth.ts';
@@ -39,29 +39,20 @@ export function clusterAuthWarnings(input: PlannerInput): readonly ProblemDraft[
       ...impostors(input).map(({ message, remedy }) => problem('X509Impostor', message, remedy)),
       ...problemsOf('X509WithoutUnit', broadAttributes(input)),
     ];
+  const notEnforced = (message: string, ...remedies: readonly Remedy[]) => [
+    problem('NotEnforced', `${FIELD}: ${message}`, ...remedies),
+  ];
   if (desired.internalCluster === 'deferred')
-    return [
-      problem(
-        'NotEnforced',
-        `${FIELD}: is not in effect: the database has run without it, and its members use a keyfile`,
-        editSpec(`set ${FIELD} to X509, which restarts each member three times`, FIELD),
-      ),
-    ];
+    return notEnforced(
+      'is not in effect: the database has run without it, and its members use a keyfile',
+      editSpec(`set ${FIELD} to X509, which restarts each member three times`, FIELD),
+    );
   if (desired.internalCluster !== 'X509') return [];
   if (sharesKey(state))
-    return [
-      problem(
-        'NotEnforced',
-        `${FIELD}: takes effect after the adoption; until then the members use the keyfile`,
-      ),
-    ];
+    return notEnforced('takes effect after the adoption; until then the members use the keyfile');
   const missed = everyMember(state).filter(({ awaitsStart }) => awaitsStart);
-  return missed.length === 0 || exclusiveRestore(state) !== null
-    ? []
-    : [
-        problem(
-          'NotEnforced',
-          `${FIELD}: the members use a keyfile, because a restore could not stop ${missed.map(({ name }) => name).join(', ')}; they return to X.509 when no member has the replaced data`,
-        ),
-      ];
+  if (missed.length === 0 || exclusiveRestore(state) !== null) return [];
+  return notEnforced(
+    `the members use a keyfile, because a restore could not stop ${missed.map(({ name }) => name).join(', ')}; they return to X.509 when no member has the replaced data`,
+  );
 }

@@ -1,11 +1,10 @@
 /** The persisted state and the status of a rollout that takes several shards at a time. */
-import type { Millis } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
-import { type MemberView, views } from '../../core/interpret.ts';
+import type { MemberView } from '../../core/interpret.ts';
 import { isUnderWay } from '../../core/pendingChange.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { groupsOf } from '../../core/topology.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
+import type { State } from '../../core/types.ts';
 import { currentGroups, unhealthyMongods } from '../../core/waves.ts';
 import { isOutdated, isSetUp } from './rollout.ts';
 
@@ -18,16 +17,11 @@ function shardsOf(input: PlannerInput, members: readonly MemberView[]): readonly
 }
 
 /** A change in several phases keeps its canary, which goes first in each of them. */
-export function updateParallelRollout(
-  state: State,
-  desired: Desired,
-  observed: Observed,
-  now: Millis,
-): State {
+export function updateParallelRollout(input: PlannerInput): State {
+  const { state, desired } = input;
   const { parallelRollout: current, operation } = state;
   const { maxParallelShards = 1, generation } = desired;
   if (current === undefined && maxParallelShards === 1) return state;
-  const input = { state, desired, observed, now, all: views(state, observed) };
   const outdated = maxParallelShards === 1 ? [] : input.all.filter((view) => isOutdated(input, view));
   // A wave outlasts a return to one shard at a time, because its members would otherwise wait for each other.
   if (current !== undefined && outdated.length === 0 && !state.members.some((m) => isUnderWay(input, m)))

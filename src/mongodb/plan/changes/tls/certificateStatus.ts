@@ -8,16 +8,10 @@ import { certificateNeed } from '../../core/certificates/need.ts';
 import { usesTls } from '../../core/certificates/supplied.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
 import { type ConditionState, type ProblemDraft, problem, type Report } from '../../core/problems.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
 
-interface CertificateStatusInput {
-  readonly observed: Observed;
-  readonly desired: Desired;
-  readonly state: State;
-  readonly plan: Plan;
-  readonly now: Millis;
-}
+type Input = PlannerInput & { readonly plan: Plan };
 
 const condition = (status: ConditionState['status'], reason: string, message: string): ConditionState => ({
   type: 'TLSCertificate',
@@ -28,21 +22,18 @@ const condition = (status: ConditionState['status'], reason: string, message: st
 
 const rotate = (description: string): Remedy => ({ action: 'RotateCA', description });
 
-export function certificateReports(
-  input: CertificateStatusInput,
-  all: readonly MemberView[],
-): readonly Report[] {
+export function certificateReports(input: Input): readonly Report[] {
   const { tlsMode, suppliedCertificates } = input.desired;
   if (tlsMode === 'disabled') return [condition('True', 'TLSDisabled', 'spec.security.tls.mode is disabled')];
-  return suppliedCertificates === undefined ? [issuedReport(input, all)] : suppliedReports(input, all);
+  return suppliedCertificates === undefined ? [issuedReport(input)] : suppliedReports(input);
 }
 
-function issuedReport(input: CertificateStatusInput, all: readonly MemberView[]): Report {
-  const { observed, now } = input;
+function issuedReport(input: Input): Report {
+  const { observed, now, all } = input;
   const ends = endings(all);
   if (ends.length === 0) return condition('Unknown', 'NotReported', 'no member has reported its certificate');
   const leaf = ends.reduce((a, b) => (a.at <= b.at ? a : b));
-  const work = underWay(input, all);
+  const work = underWay(input);
   const authority = observed.authority?.notAfter ?? Number.POSITIVE_INFINITY;
   if (authority - now <= timingOf(input.desired).certificateRenewBefore && authority - leaf.at < DAY) {
     const expiring = ending('the certificate authority', authority, now, work);
@@ -65,7 +56,7 @@ function issuedReport(input: CertificateStatusInput, all: readonly MemberView[])
 
 const FLAW_CODES = { InvalidCertificate: 'CertificateInvalid', SecretMissing: 'CertificateMissing' } as const;
 
-function suppliedReports(input: CertificateStatusInput, all: readonly MemberView[]): readonly Report[] {
+function suppliedReports(input: Input): readonly Report[] {
   const { observed, state, now } = input;
   const [flaw] = Object.values(observed.certificates?.problems ?? {});
   const flaws = (more = ''): readonly ProblemDraft[] =>
@@ -77,7 +68,7 @@ function suppliedReports(input: CertificateStatusInput, all: readonly MemberView
   if (first === undefined)
     return [...flaws(), condition('Unknown', 'NotReported', 'no member has a certificate yet')];
   const until = `valid until ${dateOf(first.notAfter)}`;
-  const work = underWay(input, all);
+  const work = underWay(input);
   const what = first.expiringCa === undefined ? `certificate of ${first.name}` : `CA ${first.expiringCa}`;
   const expiry = {
     ...ending(`the supplied ${what}`, first.notAfter, now, flaw?.message ?? work),
@@ -108,10 +99,7 @@ function ending(what: string, at: Millis, now: Millis, more: string | null): Pro
 }
 
 /** Null if all certificates are current. */
-function underWay(
-  { state, observed, plan, now }: CertificateStatusInput,
-  all: readonly MemberView[],
-): string | null {
+function underWay({ state, observed, plan, now, all }: Input): string | null {
   const lacking = all
     .map((v) => v.member)
     .filter((member) => certificateNeed(state, observed, member, now) !== null)

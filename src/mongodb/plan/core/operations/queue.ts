@@ -64,7 +64,12 @@ export function advanceQueue(
 function cancelAll(state: State, observed: Observed, now: Millis): State {
   let next = state;
   for (const operation of runningOperations(state))
-    next = stop(next, operation, { state: 'Cancelled', message: 'the cluster is being deleted' }, now);
+    next = stopOperation(
+      next,
+      operation,
+      { state: 'Cancelled', message: 'the cluster is being deleted' },
+      now,
+    );
   for (const { uid } of observed.requests)
     if (!isEnded(next, uid))
       next = end(
@@ -86,7 +91,7 @@ function cancelWaiting(state: State, observed: Observed, now: Millis): State {
   return next;
 }
 
-function stop(
+export function stopOperation(
   state: State,
   { uid, startedAt, completed }: RunningOperation,
   how: Pick<EndedOperation, 'state' | 'message'>,
@@ -102,16 +107,21 @@ function advanceRunning(rules: OperationRules, input: PlannerInput, before: Runn
   if (rule === undefined) return state;
   const { completed, ended, left: rest } = rule.progress(input, before);
   const operation = { ...before, completed };
-  if (ended !== null) return stop(rest ?? state, operation, ended, now);
+  if (ended !== null) return stopOperation(rest ?? state, operation, ended, now);
   const back = supersededBy(input, operation);
   if (back !== undefined)
-    return stop(state, operation, { state: 'Cancelled', message: `superseded by ${back.name}` }, now);
+    return stopOperation(
+      state,
+      operation,
+      { state: 'Cancelled', message: `superseded by ${back.name}` },
+      now,
+    );
   const moved = completed.join() === before.completed.join() ? state : withUpdatedOperation(state, operation);
   // A deleted document counts as a cancellation.
   if (observed.requests.some((r) => r.uid === operation.uid && !r.cancelRequested)) return moved;
   const left = rule.cancel?.({ ...input, state: moved }, operation) ?? moved;
   if (typeof left === 'string') return moved;
-  return stop(left, operation, { state: 'Cancelled', message: 'cancelled on request' }, now);
+  return stopOperation(left, operation, { state: 'Cancelled', message: 'cancelled on request' }, now);
 }
 
 /** A later Resume supersedes a running Suspend, which may itself be waiting, and vice versa. */

@@ -38,18 +38,15 @@ function heldDeletion(input: PlannerInput): Decision {
 /** A member uploads its last writes when its goal no longer has the archive. */
 export const planLastUpload: Planner = (input) => {
   const { stoppingSince: since, holdsDeletion } = backupState(input.state).archive ?? {};
-  if (holdsDeletion)
-    return verdict([...(planBackupGoals(input)?.decisions ?? []), heldDeletion(input)], true);
+  const besideGoals = (decision: Decision) =>
+    verdict([...(planBackupGoals(input)?.decisions ?? []), decision], true);
+  if (holdsDeletion) return besideGoals(heldDeletion(input));
   if (since === undefined || Math.abs(input.now - since) >= LAST_UPLOAD_LIMIT) return null;
   const name = lastUploaders(input).find(isArchiving)?.member.name;
   if (name === undefined) return null;
-  const uploading = wait(
-    'SnapshotNotAcknowledged',
-    soon(input),
-    `${name} is archiving its last writes`,
-    name,
+  return besideGoals(
+    wait('SnapshotNotAcknowledged', soon(input), `${name} is archiving its last writes`, name),
   );
-  return verdict([...(planBackupGoals(input)?.decisions ?? []), uploading], true);
 };
 
 /** Needs only a host agent, so it also works for a suspended or broken database. */

@@ -2,8 +2,9 @@
 
 import { equalValues } from '../../../../base/equal.ts';
 import { HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
-import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
+import type { MongoDBStatus } from '../../../../model/index.ts';
 import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
+import { JOB_PHASES } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -35,23 +36,13 @@ import { alwaysStalling } from './snapshots/snapshots.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
 
-const PHASES: Readonly<Record<NonNullable<BackupStatus['state']>, Phase>> = {
-  Waiting: 'Pending',
-  Running: 'Reconciling',
-  Succeeded: 'Ready',
-  Failed: 'Failed',
-  Cancelled: 'Failed',
-  Missing: 'Failed',
-  Deleting: 'Deleting',
-};
-
 /** Adds the fields that every status has. The spec of a Backup never changes. */
 export const completeStatus = (status: Partial<BackupStatus>, deleting: boolean): BackupStatus => ({
   conditions: [],
   warnings: [],
   ...status,
   observedGeneration: 1,
-  phase: deleting ? 'Deleting' : PHASES[status.problem ? 'Failed' : (status.state ?? 'Waiting')],
+  phase: deleting ? 'Deleting' : JOB_PHASES[status.problem ? 'Failed' : (status.state ?? 'Waiting')],
 });
 
 export const backupStatuses = (input: PlannerInput, plan: Plan): readonly BackupRequest[] =>

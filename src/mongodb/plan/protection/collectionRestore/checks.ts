@@ -2,8 +2,7 @@
 
 import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
 import { supports } from '../../../../protocol/features.ts';
-import type { RecoveryReport } from '../../../../protocol/recovery.ts';
-import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
+import { JOB_MEMORY, type RecoveryReport } from '../../../../protocol/recovery.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { recoveryOf } from '../../core/agentJob.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
@@ -12,7 +11,13 @@ import { isRouter } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { agentProblems, collationProblems, restoreProblems } from '../restore/checks.ts';
 import { hasPrimaries } from '../restore/members.ts';
-import { availableMemory, hasMemory, memoryRemedy, memoryShortage } from '../restore/snapshots/jobMemory.ts';
+import {
+  availableMemory,
+  freeSpace,
+  hasMemory,
+  memoryRemedy,
+  memoryShortage,
+} from '../restore/snapshots/jobMemory.ts';
 import { filesBytesOf } from '../restore/source.ts';
 import type { RestoreProblem, RestoreSource } from '../restore/types.ts';
 import type { CollectionRequest } from './types.ts';
@@ -38,8 +43,6 @@ const canRun = ({ member, facts }: MemberView, request: CollectionRequest): bool
   (request.time === null || !sourceOf(request)?.continuous || supports(facts, 'oplogArchive')) &&
   !isRouter(member) &&
   supports(facts, member.role === 'replicaSet' ? 'recoveryJobs' : 'shardedSnapshots');
-const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
-
 /** Checked at admission, and again until the restore begins. */
 export function collectionProblems(
   input: PlannerInput,

@@ -5,11 +5,11 @@ import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { type JobState, jobState } from '../../core/agentJob.ts';
-import { isHealthy, type MemberView, views } from '../../core/interpret.ts';
+import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import { advanceQueue } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
+import type { State } from '../../core/types.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { DELETED } from '../restore/queue.ts';
 import { withMemoryRemedy } from '../restore/snapshots/jobMemory.ts';
@@ -131,17 +131,12 @@ function begin(input: PlannerInput, request: CollectionRequest): ActiveCollectio
   return reassign(input, request, { uid, startedAt: now, member: null, attempts: 0, failures: {} });
 }
 
-export function trackCollectionRestores(
-  before: State,
-  desired: Desired,
-  observed: Observed,
-  now: Millis,
-): State {
+export function trackCollectionRestores(input: PlannerInput): State {
+  const { state: before, observed } = input;
   const requests = observed.collectionRestores ?? [];
   if (requests.length === 0 && before.collectionRestore === undefined) return before;
   const queue = before.collectionRestore;
   const active = queue?.active;
-  const input = { desired, observed, now, all: views(before, observed) };
   const current = advanceQueue<CollectionRequest, ActiveCollectionRestore, Outcome>(queue, requests, {
     inputWith: (collectionRestore) => ({ ...input, state: { ...before, collectionRestore } }),
     begin,

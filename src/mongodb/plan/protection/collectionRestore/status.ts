@@ -1,8 +1,8 @@
 /** The status and the preview of a collection restore. */
 
 import type { PlannedSteps } from '../../../../api/preview.ts';
-import { formatBytes } from '../../../../base/units.ts';
 import type { Restore } from '../../../../model/kinds/backup.ts';
+import { progressText } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
 import { hasPrimaries } from '../restore/members.ts';
@@ -26,8 +26,7 @@ export function collectionStatus(
   const view = input.all.find(({ member }) => member.name === active.member);
   const report = reportOf(view, active.uid);
   const { stage, message = 'starting', doneBytes = 0, totalBytes = 0 } = report ?? {};
-  const bytes = totalBytes > 0 ? `, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : '';
-  const working = report?.state === 'failed' ? `${message}; trying again` : message + bytes;
+  const working = report?.state === 'failed' ? `${message}; trying again` : progressText(report);
   const doing = view?.facts === null ? 'waiting for its agent' : working;
   const job = view === undefined ? NO_MEMBER : `${view.member.name}: ${doing}`;
   return {

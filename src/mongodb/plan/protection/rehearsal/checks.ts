@@ -16,7 +16,7 @@ import { agentWithoutArchive } from '../backup/archive/archive.ts';
 import { selectBackup } from '../backup/catalog/selection.ts';
 import { backupState } from '../backup/state.ts';
 import { databaseObstacle } from '../collectionRestore/checks.ts';
-import { hasMemory, memoryRemedy, memoryShortage } from '../restore/snapshots/jobMemory.ts';
+import { freeSpace, hasMemory, memoryRemedy, memoryShortage } from '../restore/snapshots/jobMemory.ts';
 import { sourceOf } from '../restore/source.ts';
 import type { RestoreSource } from '../restore/types.ts';
 import type { RehearsalRequest, RehearsalSetup } from './types.ts';
@@ -129,8 +129,6 @@ const missingBuild = ({ kubernetes }: PlannerInput['desired'], build: string, ve
   kubernetes === undefined
     ? `${build} is not on the host and cannot be installed; run ${belay(null, 'install', version)} there`
     : `the pods do not have ${build} and cannot install it; static containers need an image with both versions`;
-
-const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
 
 function memberObstacle(
   input: PlannerInput,

@@ -4,11 +4,11 @@ import { equalValues } from '../../../../base/equal.ts';
 import { formatCount, formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { type JobState, jobState, recoveryOf } from '../../core/agentJob.ts';
-import { type MemberView, views } from '../../core/interpret.ts';
+import type { MemberView } from '../../core/interpret.ts';
 import { advanceQueue } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
+import type { State } from '../../core/types.ts';
 import { memoryRemedy } from '../restore/snapshots/jobMemory.ts';
 import { interruption, runningVersions, setUp, snapshotNamed } from './checks.ts';
 import type { ActiveRehearsal, RehearsalOutcome, RehearsalRequest } from './types.ts';
@@ -93,12 +93,12 @@ function begin(input: PlannerInput, request: RehearsalRequest): ActiveRehearsal 
   return setup.ok ? { uid: request.uid, startedAt: input.now, setup: setup.value, attempts: 0 } : null;
 }
 
-export function trackRehearsals(before: State, desired: Desired, observed: Observed, now: Millis): State {
+export function trackRehearsals(input: PlannerInput): State {
+  const { state: before, observed } = input;
   const requests = observed.rehearsals ?? [];
   if (requests.length === 0 && before.rehearsal === undefined) return before;
   const { active, sampled: names = [] } = before.rehearsal ?? {};
   const sampled = names.filter((name) => before.members.some((member) => member.name === name));
-  const input = { desired, observed, now, all: views(before, observed) };
   const queue = advanceQueue<RehearsalRequest, ActiveRehearsal, RehearsalOutcome>(
     before.rehearsal,
     requests,

@@ -1,26 +1,17 @@
 /** The status and the preview of a rehearsal. */
 
 import type { Plan } from '../../../../api/preview.ts';
-import { formatBytes } from '../../../../base/units.ts';
 import { changeText } from '../../../../model/display/rehearsalText.ts';
 import type { RehearsalStatus } from '../../../../model/kinds/rehearsal.ts';
 import { textAt } from '../../../../model/schema/paths.ts';
 import type { RecoveryStage } from '../../../../protocol/recovery.ts';
-import { recoveryOf } from '../../core/agentJob.ts';
+import { JOB_PHASES, progressText, recoveryOf } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
 import { formatTime } from '../restore/source.ts';
 import { setUp } from './checks.ts';
 import { requestIdOf, viewOf } from './progress.ts';
 import type { EndedRehearsal, RehearsalRequest } from './types.ts';
-
-const PHASES = {
-  Waiting: 'Pending',
-  Running: 'Reconciling',
-  Succeeded: 'Ready',
-  Failed: 'Failed',
-  Cancelled: 'Failed',
-} as const;
 
 const STAGES: Readonly<Partial<Record<RecoveryStage, RehearsalStatus['stage']>>> = {
   sample: 'Sampling',
@@ -29,14 +20,14 @@ const STAGES: Readonly<Partial<Record<RecoveryStage, RehearsalStatus['stage']>>>
 };
 
 function statusOf(
-  state: keyof typeof PHASES,
+  state: NonNullable<RehearsalStatus['state']>,
   message: string,
   { setup, startedAt, at, result, warnings = [] }: Partial<EndedRehearsal> = {},
 ): RehearsalStatus {
   const { fromFCV: _, ...shown } = setup ?? {};
   return {
     state,
-    phase: PHASES[state],
+    phase: JOB_PHASES[state],
     message,
     conditions: [],
     warnings,
@@ -56,9 +47,7 @@ export function rehearsalStatus(input: PlannerInput, request: RehearsalRequest):
     return statusOf('Waiting', setup.ok ? 'about to begin' : setup.error.message);
   }
   const report = recoveryOf(viewOf(input, active), requestIdOf(active.uid));
-  const { message = 'starting', doneBytes = 0, totalBytes = 0 } = report ?? {};
-  const bytes = totalBytes > 0 ? `, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : '';
-  const doing = active.silentSince === undefined ? message + bytes : 'waiting for its agent';
+  const doing = active.silentSince === undefined ? progressText(report) : 'waiting for its agent';
   const held = request.cancelRequested ? '; it cannot be cancelled while the database is paused' : '';
   return {
     ...statusOf('Running', `${active.setup.member}: ${doing}${held}`, active),
@@ -107,12 +96,7 @@ export function previewRehearsal(input: PlannerInput, request: RehearsalRequest)
     },
   ];
   return {
-    steps: steps.map((step, index) => ({
-      ...step,
-      number: index + 1,
-      ...NO_IMPACT,
-      reason: 'Rehearsing',
-    })),
+    steps: steps.map((step, index) => ({ ...step, number: index + 1, ...NO_IMPACT, reason: 'Rehearsing' })),
     refusals: [],
     warnings: [...profilerWarnings(input), ...(secondaries ? [SECONDARIES_WARNING] : [])],
     waits: setup.ok ? [] : [{ on: 'RehearsalQueued', detail: setup.error.message }],

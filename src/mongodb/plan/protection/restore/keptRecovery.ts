@@ -10,7 +10,7 @@ import type { MemberState, State } from '../../core/types.ts';
 import { keptMember } from './members.ts';
 import { formatTime } from './source.ts';
 import { keptBy, withKept, withRestore } from './state.ts';
-import type { DataStep, KeptData } from './types.ts';
+import type { DataStep, KeptData, KeptMember } from './types.ts';
 
 /** The longest `keepFor` that a Restore can have. */
 const LONGEST_KEEP: Millis = 365 * DAY;
@@ -22,16 +22,16 @@ export function keptNotes({ restore }: State, member: MemberState): readonly Kep
     if (directories === undefined || own === undefined || expired) return [];
     const keepForMillis = restore?.active?.uid === uid ? (restore.active.keepForMillis ?? 0) : until - at;
     const { directory, hasData } = own;
-    const incomplete = hold !== undefined && { incomplete: true };
+    const { generation } = directories;
     return {
       uid,
       name,
       at,
       keepForMillis,
-      generation: directories.generation,
+      generation,
       directory,
       hasData,
-      ...incomplete,
+      ...(hold && { incomplete: true }),
     };
   });
 }
@@ -53,17 +53,16 @@ function guessedNotes(
         ({ directories }) => keptMember(directories, member)?.directory === directory,
       );
     const name = `${desired.name.slice(0, 46)}-kept-${generation}`;
-    return accountedFor
-      ? []
-      : {
-          uid,
-          name,
-          at: now,
-          keepForMillis: LONGEST_KEEP,
-          generation,
-          directory,
-          hasData: !isRouter(member),
-        };
+    if (accountedFor) return [];
+    return {
+      uid,
+      name,
+      at: now,
+      keepForMillis: LONGEST_KEEP,
+      generation,
+      directory,
+      hasData: !isRouter(member),
+    };
   });
 }
 
@@ -78,15 +77,8 @@ export function withDataKeptOn(input: PlannerInput, view: MemberView, data: Data
       ...newEntry(input, note),
       ...(data.kept === undefined && { unidentified: true }),
     };
-    const { name, index } = view.member;
     if (entry.directories === undefined || keptMember(entry.directories, view.member)) return state;
-    const own = {
-      name,
-      index,
-      host: memberHost(view.member),
-      directory: note.directory,
-      hasData: note.hasData,
-    };
+    const own = { ...keptIdentity(view.member), directory: note.directory, hasData: note.hasData };
     const updated: KeptData = {
       ...entry,
       directories: { ...entry.directories, members: [...entry.directories.members, own] },
@@ -99,10 +91,7 @@ export function withDataKeptOn(input: PlannerInput, view: MemberView, data: Data
 
 function newEntry({ state, now }: PlannerInput, note: KeptNote): KeptData {
   const { uid, name, at, keepForMillis, generation, incomplete } = note;
-  const replicaSets = state.replicaSets.map(({ reconfigured: _, ...set }) => ({
-    ...set,
-    replicaSetId: null,
-  }));
+  const replicaSets = withoutSetIds(state);
   const message = `the data was incomplete before restore ${name}`;
   return {
     uid,
@@ -146,3 +135,13 @@ export const keptDataWarnings = ({ state }: Pick<PlannerInput, 'state'>): readon
         },
       ),
     );
+
+/** For data of which the state does not know the ids and config versions. */
+export const withoutSetIds = ({ replicaSets }: State): State['replicaSets'] =>
+  replicaSets.map(({ reconfigured: _, ...set }) => ({ ...set, replicaSetId: null }));
+
+export const keptIdentity = (member: MemberState): Omit<KeptMember, 'directory' | 'hasData'> => ({
+  name: member.name,
+  index: member.index,
+  host: memberHost(member),
+});

@@ -13,10 +13,10 @@ import { type MemberView, primaryOf, runsAssignedConfig } from '../../core/inter
 import { workOf, workText } from '../../core/memberWork.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
-import { configRow, isRouter, memberHost, wantedMember } from '../../core/topology.ts';
+import { configRow, DEFAULT_SETTINGS, isRouter, memberHost, wantedMember } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { keptBy, keptFor, withActive, withRestore } from './state.ts';
-import type { ActiveRestore, KeptDirectories } from './types.ts';
+import type { ActiveRestore, KeptDirectories, KeptMember } from './types.ts';
 
 /** After this long without progress, a restore continues without the members that have not started. */
 const START_LIMIT: Millis = 2 * MINUTE;
@@ -36,10 +36,7 @@ export const isUnreachable = ({ observed }: PlannerInput, { member, observed: se
 export const awaitsResume = ({ state, desired }: PlannerInput): boolean =>
   desired.suspend || state.suspended || state.resumingSince !== undefined;
 
-export const keptMember = (
-  kept: KeptDirectories | undefined,
-  member: MemberState,
-): KeptDirectories['members'][number] | undefined =>
+export const keptMember = (kept: KeptDirectories | undefined, member: MemberState): KeptMember | undefined =>
   kept?.members.find(({ name, index }) => name === member.name && index === member.index);
 
 /** The directories that a restore without a source returns to. */
@@ -191,8 +188,6 @@ export function withoutFailedMembers(input: PlannerInput, restore: ActiveRestore
   return withRestore(withActive(input.state, { leftOut, warnings }), { reopening });
 }
 
-const ELECTABLE = { votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} } as const;
-
 /** Entries without votes for the other members of a replica set, whose tags its write concern modes may need. */
 export const absentRows = (
   { state, desired }: PlannerInput,
@@ -219,8 +214,8 @@ export function newConfig(
   const { state, desired } = input;
   const founder = members.find((member) => wantedMember(state, desired, member)?.priority) ?? members[0];
   const rows = members.map((member) => {
-    const own = wantedMember(state, desired, member) ?? { ...ELECTABLE, votes: 0, priority: 0 };
-    const settings = member === founder && own.priority === 0 ? { ...ELECTABLE, tags: own.tags } : own;
+    const own = wantedMember(state, desired, member) ?? { ...DEFAULT_SETTINGS, votes: 0, priority: 0 };
+    const settings = member === founder && own.priority === 0 ? { ...DEFAULT_SETTINGS, tags: own.tags } : own;
     const priority = seeded ? settings.priority : Math.sign(settings.priority);
     // A delay would hold up the restore's majority writes.
     return configRow(member, { ...settings, priority, secondaryDelaySecs: 0 }, memberHost(member) ?? '');

@@ -59,13 +59,13 @@ function holdAdvice({ state }: PlannerInput): Block['advice'] {
   const accept: readonly Remedy[] = state.restore?.interrupted
     ? [{ action: 'AcceptDataLoss', description: 'if you have checked the data, continue with it as it is' }]
     : [];
-  return kept === undefined || kept.name !== state.restore?.hold?.restore
-    ? [recoverData(), ...accept]
-    : [
-        { action: 'UndoRestore', restore: kept.name, description: 'return to the previous data' },
-        recoverData(),
-        ...accept,
-      ];
+  if (kept === undefined || kept.name !== state.restore?.hold?.restore) return [recoverData(), ...accept];
+  const undo: Remedy = {
+    action: 'UndoRestore',
+    restore: kept.name,
+    description: 'return to the previous data',
+  };
+  return [undo, recoverData(), ...accept];
 }
 
 /** With the old settings in kept directories, a method would append to the saved oplog of other data. */

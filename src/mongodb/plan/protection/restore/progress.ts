@@ -108,7 +108,7 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
     return nextStage(input, readsBalancer ? { ...restore, balancer: keptBalancer(input, restore) } : restore);
   }
   const failure = restore.damage ?? snapshotFailure(input, restore);
-  if (failure !== null) return fail(input, restore, failure, false);
+  if (failure !== null) return fail(input, restore, failure);
   const moved =
     (restore.stage === 'openSnapshot' ? withoutFailedMembers(input, restore) : null) ??
     (restore.stage === 'switchData' ? forgetLostVolumes(state) : null) ??
@@ -180,16 +180,18 @@ function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
     : withActive(input.state, { job: { ...job, accepted: true }, waitingSince: null });
 }
 
-const endJob = (input: PlannerInput, restore: ActiveRestore, report: BackupJobReport): State =>
-  report.state === 'succeeded'
-    ? nextStage(input, report.settings ? { ...restore, clusterSettings: report.settings } : restore)
-    : fail(input, restore, jobFailure(restore, report), report.state === 'unknown');
-
-/** The other jobs read no backup. */
-const jobFailure = ({ stage }: ActiveRestore, report: BackupJobReport): RestoreFailure => ({
-  message: report.message,
-  ...(stage === 'restoreData' && { cause: report.cause ?? UNKNOWN }),
-});
+function endJob(input: PlannerInput, restore: ActiveRestore, report: BackupJobReport): State {
+  const { state, message, settings, cause = UNKNOWN } = report;
+  if (state === 'succeeded')
+    return nextStage(input, settings ? { ...restore, clusterSettings: settings } : restore);
+  // The other jobs read no backup.
+  return fail(
+    input,
+    restore,
+    { message, ...(restore.stage === 'restoreData' && { cause }) },
+    state === 'unknown',
+  );
+}
 
 const LOST_HOSTS = 'a host that it needed was declared lost; another restore will use other hosts';
 /** After this many, a check still runs to its end, but no longer resets its stage's time limit. */
@@ -214,12 +216,7 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
   if (outcome === undefined) {
     // A difference in the result may come from the backup, but also from the versions of the programs that restored it.
     if (refused)
-      return fail(
-        input,
-        restore,
-        { message: obstacle, ...(stage === 'checkResult' && { cause: UNKNOWN }) },
-        false,
-      );
+      return fail(input, restore, { message: obstacle, ...(stage === 'checkResult' && { cause: UNKNOWN }) });
     if (!overdue) return state;
     // The data is back, and the ordinary repairs can deal with a missing majority.
     if (stage === 'switchBack' && (restore.failure !== undefined || unopenedSet(input) === undefined))
@@ -229,7 +226,7 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
     return fail(input, restore, { message: why }, mayHaveStarted);
   }
   if (!overdue && (outcome.state === 'Succeeded' || now - outcome.at < CLEANUP_LIMIT)) return state;
-  if (STAGES[stage].optional) return fail(input, restore, { message: obstacle }, false);
+  if (STAGES[stage].optional) return fail(input, restore, { message: obstacle });
   if (tasks === undefined) return nextStage(input, restore);
   // Cleanup must not block the repair that it may be waiting for. Only a full restore makes it unnecessary.
   const superseded = queuedRestores(input).some(({ namespaces }) => namespaces.length === 0);
@@ -243,7 +240,7 @@ function fail(
   input: PlannerInput,
   restore: ActiveRestore,
   { message, cause }: RestoreFailure,
-  unknown: boolean,
+  unknown = false,
 ): State {
   const { stage, touched, failure } = restore;
   const problem = `could not ${STAGES[stage].description}: ${message}`;
@@ -344,7 +341,7 @@ function nextStage(
   // The prepared members may have become unreachable since the restore began.
   const unprepared =
     stage === 'openSnapshot' && preparationPending(input, preparationOf(before, restore.uid));
-  if (unprepared) return fail(input, { ...restore, stage }, { message: unprepared }, false);
+  if (unprepared) return fail(input, { ...restore, stage }, { message: unprepared });
   const reachesSave = includesStage(remaining.slice(0, remaining.indexOf(next) + 1), 'saveOplog');
   const warning = reachesSave ? unsavedOplogWarning(input, restore) : null;
   let state = atStage(before, withWarning(restore, warning), stage);

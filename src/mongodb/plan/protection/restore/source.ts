@@ -1,15 +1,12 @@
 /** The backup that a restore reads, and the part of it that the restore selects. */
 import { belay } from '../../../../base/commandLine.ts';
-import type { RestorePoint } from '../../../../base/oplogPosition.ts';
-import { formatPoint } from '../../../../base/oplogPosition.ts';
+import { formatPoint, type RestorePoint } from '../../../../base/oplogPosition.ts';
 import { periodAround } from '../../../../base/uncertainTimes.ts';
-import type { Bytes, Millis } from '../../../../base/units.ts';
-import { SECOND } from '../../../../base/units.ts';
+import { type Bytes, type Millis, SECOND } from '../../../../base/units.ts';
 import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import type { ComponentKey } from '../../core/topology.ts';
-import { groupsOf } from '../../core/topology.ts';
+import { type ComponentKey, groupsOf } from '../../core/topology.ts';
 import type { Desired } from '../../core/types.ts';
 import { endPointOf, startPointOf, uncertainPeriodsOf } from '../backup/catalog/restorePoints.ts';
 import type { BackupRequest } from '../backup/types.ts';
@@ -111,13 +108,8 @@ export function sourceOf(
 }
 
 /** The Restore that first filled a clone. */
-export const cloneRestoreName = ({
-  name,
-  uid = '',
-}: {
-  readonly name: string;
-  readonly uid?: string | undefined;
-}): string => `${name}-clone-${uid.slice(0, 8)}`;
+export const cloneRestoreName = ({ name, uid = '' }: { name: string; uid?: string | undefined }): string =>
+  `${name}-clone-${uid.slice(0, 8)}`;
 
 export const formatTime = (time: Millis): string => new Date(time).toISOString().replace('.000Z', 'Z');
 

@@ -1,11 +1,11 @@
 /** The status of a Restore, and how restores show in the status of their database. */
 
 import { withoutUndo } from '../../../../model/display/undo.ts';
-import type { Restore } from '../../../../model/kinds/backup.ts';
-import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
+import { type Restore, storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { Phase } from '../../../../model/schema/meta.ts';
 import { UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
+import { JOB_PHASES } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
@@ -24,23 +24,15 @@ import type { ActiveRestore, EndedRestore, KeptData } from './types.ts';
 
 type Status = NonNullable<Restore['status']>;
 
-const PHASES = {
-  Waiting: 'Pending',
-  Running: 'Reconciling',
-  Succeeded: 'Ready',
-  Failed: 'Failed',
-  Unknown: 'Failed',
-} as const;
-
 export function statusOf(
-  state: keyof typeof PHASES,
+  state: NonNullable<Status['state']>,
   message: string,
   restore: Partial<EndedRestore>,
 ): Status {
   const { startedAt, at, rolledBack, outageMillis, cause = UNRELATED } = restore;
   return {
     state,
-    phase: PHASES[state],
+    phase: JOB_PHASES[state],
     message,
     conditions: [],
     warnings: [],
@@ -57,7 +49,7 @@ export function restoreStatus(uid: string, input: PlannerInput, plan: Plan): Sta
   const { active, ended = [] } = input.state.restore ?? {};
   const result = ended.find((entry) => entry.uid === uid);
   if (result !== undefined)
-    return { ...statusOf(result.state, result.message, result), ...keptStatus(input, uid) };
+    return { ...statusOf(result.state, result.message, result), ...keptStatus(keptBy(input.state, uid)) };
   if (active?.uid === uid) return activeStatus(input, active);
   const [first] = queuedRestores(input);
   const earlier =
@@ -79,18 +71,12 @@ function progressStatus(input: PlannerInput, uid: string): Partial<Status> {
   return totalBytes === 0 ? {} : { progress: { doneBytes, totalBytes } };
 }
 
-function undoStatus(kept: KeptData): Partial<Status> {
-  if (kept.noCopyOf !== undefined) return {};
-  const undoUntil = formatTime(kept.until);
-  return { undoUntil, undoNote: describeUndo(kept, `until ${undoUntil}`) };
-}
-
-function keptStatus({ state }: PlannerInput, uid: string): Partial<Status> {
-  const kept = keptBy(state, uid);
+function keptStatus(kept: KeptData | undefined): Partial<Status> {
   if (kept === undefined || kept.expired) return {};
+  const undoUntil = formatTime(kept.until);
   return {
-    ...undoStatus(kept),
-    ...(kept.backup === undefined ? {} : { safetyBackup: kept.backup }),
+    ...(kept.noCopyOf === undefined && { undoUntil, undoNote: describeUndo(kept, `until ${undoUntil}`) }),
+    ...(kept.backup !== undefined && { safetyBackup: kept.backup }),
   };
 }
 
@@ -110,7 +96,7 @@ export function statusWithoutUndo(
 /** For a Restore that the control plane lost with its store. */
 export function recreatedStatus(kept: KeptData): Status {
   const message = `the control plane lost its record of this restore; ${describeUndo(kept, `until ${formatTime(kept.until)}`)}`;
-  return { ...statusOf('Unknown', message, { at: kept.at }), ...undoStatus(kept) };
+  return { ...statusOf('Unknown', message, { at: kept.at }), ...keptStatus(kept) };
 }
 
 function activeStatus(input: PlannerInput, restore: ActiveRestore): Status {

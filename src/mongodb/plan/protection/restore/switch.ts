@@ -7,8 +7,8 @@ import { DAY } from '../../../../base/units.ts';
 import type { DataGoal } from '../../../../protocol/dataDirectory.ts';
 import { assignedConfig } from '../../core/configInputs.ts';
 import { hasEnded, type MemberView, views } from '../../core/interpret.ts';
-import { runningOperations, withOperations } from '../../core/operations/running.ts';
-import type { EndedOperation } from '../../core/operations/types.ts';
+import { stopOperation } from '../../core/operations/queue.ts';
+import { runningOperations } from '../../core/operations/running.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { everyMember, plannedSet, retire, retryOf, withMember, withoutRetry } from '../../core/state.ts';
@@ -17,7 +17,7 @@ import type { MemberStage, MemberState, State } from '../../core/types.ts';
 import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts';
 import { withUnknownSwitch } from './interrupted.ts';
 import { withKeptData } from './kept.ts';
-import { withDataKeptOn } from './keptRecovery.ts';
+import { keptIdentity, withDataKeptOn, withoutSetIds } from './keptRecovery.ts';
 import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
 import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
@@ -98,9 +98,7 @@ const describeData = (input: PlannerInput): KeptDirectories => ({
   replicaSets: input.state.replicaSets,
   users: input.state.users,
   members: everyMember(input.state).map((member) => ({
-    name: member.name,
-    index: member.index,
-    host: memberHost(member),
+    ...keptIdentity(member),
     directory: directoryOf(member),
     // A member that lost its runtime is back at `planned`.
     hasData:
@@ -117,9 +115,7 @@ const describePrepared = (input: PlannerInput, preparation: Preparation, epoch: 
     .map((set) => ({ ...switchedSet(set, undefined), registered: set.role === 'shardServer' })),
   users: [],
   members: preparedMembers(input, preparation).map(({ member }) => ({
-    name: member.name,
-    index: member.index,
-    host: memberHost(member),
+    ...keptIdentity(member),
     directory: preparedDirectory(preparation),
     hasData: true,
   })),
@@ -185,17 +181,11 @@ function settleMembers(input: PlannerInput, recreate: boolean): State {
 
 /** Their progress describes the replaced data. A password rotation is safe to cancel, because the users are reset. */
 function cancelOperations(state: State, { name }: ActiveRestore, { now }: PlannerInput): State {
-  const cancelled = runningOperations(state).map(
-    ({ uid, startedAt, completed }): EndedOperation => ({
-      uid,
-      startedAt,
-      completed,
-      state: 'Cancelled',
-      message: `superseded by restore ${name}`,
-      finishedAt: now,
-    }),
+  const how = { state: 'Cancelled', message: `superseded by restore ${name}` } as const;
+  return runningOperations(state).reduce(
+    (next, operation) => stopOperation(next, operation, how, now),
+    state,
   );
-  return { ...withOperations(state, []), ended: [...state.ended, ...cancelled] };
 }
 
 /** A member whose volume is gone from its host gets a new one. Null if there is none. */
@@ -235,10 +225,7 @@ export function adoptNewerData(input: PlannerInput): State {
       } as const;
       state = finish(endExclusion(withHold(state, active, outcome)), { ...active, touched: true }, outcome);
     } else state = withUnknownSwitch(state, generation);
-    const replicaSets = state.replicaSets.map(({ reconfigured: _, ...set }) => ({
-      ...set,
-      replicaSetId: null,
-    }));
+    const replicaSets = withoutSetIds(state);
     const others = (state.restore?.kept ?? []).filter(
       ({ directories }) => directories?.generation !== generation,
     );

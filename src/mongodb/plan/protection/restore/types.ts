@@ -4,7 +4,7 @@ import type { RestorePoint } from '../../../../base/oplogPosition.ts';
 import type { Period } from '../../../../base/uncertainTimes.ts';
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { DataSource } from '../../../../model/index.ts';
-import type { StoredName } from '../../../../model/kinds/backup.ts';
+import type { Restore, StoredName } from '../../../../model/kinds/backup.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
@@ -142,19 +142,19 @@ export interface Preparation {
   readonly readyAt?: Millis;
 }
 
+/** Pods reuse names, so the index is part of a member's identity. */
+export interface KeptMember extends Pick<PreparingMember, 'name' | 'index'> {
+  readonly host: string | null;
+  readonly directory: number;
+  readonly hasData: boolean;
+}
+
 /** The part of the state that describes the data in a set of directories. */
 export interface KeptDirectories {
   readonly generation: number;
   /** Every replica set had a primary. */
   readonly available: boolean;
-  /** Pods reuse names, so the index is part of a member's identity. */
-  readonly members: readonly {
-    readonly name: string;
-    readonly index: number;
-    readonly host: string | null;
-    readonly directory: number;
-    readonly hasData: boolean;
-  }[];
+  readonly members: readonly KeptMember[];
   readonly replicaSets: readonly ReplicaSetState[];
   readonly users: readonly AppliedUser[];
 }
@@ -183,14 +183,7 @@ export interface KeptData extends Pick<RestoreRequest, 'uid' | 'name' | 'namespa
 }
 
 export interface RestoreProblem {
-  readonly field:
-    | 'undo'
-    | 'previousData'
-    | 'pauseExpiry'
-    | 'backup'
-    | 'pointInTime'
-    | 'oplogPosition'
-    | 'namespaces';
+  readonly field: keyof Restore['spec'];
   readonly message: string;
 }
 

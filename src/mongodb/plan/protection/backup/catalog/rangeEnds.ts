@@ -4,11 +4,11 @@ import { knownEnd } from '../../../../../model/kinds/rangeEnd.ts';
 import { awaitsArchive } from '../../../core/activity/backup.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { BackupRequest, BackupStatus } from '../types.ts';
-import type { RangeEnd } from './restorePoints.ts';
 import {
   compareEnds,
   endedBy,
   endPointOf,
+  type RangeEnd,
   rangeFieldsOf,
   startPointOf,
   timeText,
@@ -51,14 +51,7 @@ export function withReplayLimit(
   );
 }
 
-export const withRange = (
-  {
-    restorableUntil: _until,
-    rangeEndReason: _reason,
-    rangeEndCode: _code,
-    latest: _latest,
-    uncertainTimes: _uncertain,
-    ...status
-  }: Partial<BackupStatus>,
-  range: RangeEnd,
-): Partial<BackupStatus> => ({ ...status, ...range });
+export function withRange(status: Partial<BackupStatus>, range: RangeEnd): Partial<BackupStatus> {
+  const { restorableUntil, rangeEndReason, rangeEndCode, latest, uncertainTimes, ...others } = status;
+  return { ...others, ...range };
+}

@@ -10,7 +10,8 @@ import {
 import { formatMoment, type Millis, SECOND } from '../../../../../base/units.ts';
 import type { Backup } from '../../../../../model/kinds/backup.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
-import type { EndCause, RangeEndCode } from '../../../../../model/kinds/rangeEnd.ts';
+import type { EndCause } from '../../../../../model/kinds/rangeEnd.ts';
+import type { OplogRange } from '../../../../../protocol/oplogRanges.ts';
 
 type Status = Partial<NonNullable<Backup['status']>>;
 
@@ -64,10 +65,8 @@ export const endedBy = ({ code, reason }: EndCause): RangeEnd => ({
 export const reportedEnd = ({
   endCode = 'Other',
   endReason,
-}: {
-  readonly endCode?: RangeEndCode;
-  readonly endReason?: string;
-}): RangeEnd => (endReason === undefined ? {} : endedBy({ code: endCode, reason: endReason }));
+}: Pick<OplogRange, 'endCode' | 'endReason'>): RangeEnd =>
+  endReason === undefined ? {} : endedBy({ code: endCode, reason: endReason });
 
 export const uncertainPeriodsOf = ({ uncertainTimes = [] }: RangeEnd): readonly Period[] =>
   joinPeriods(uncertainTimes.map(({ from, to }) => ({ from: timeOf(from), to: timeOf(to) })));

@@ -1,9 +1,8 @@
 /** Which backups and how much oplog are no longer kept. */
 
 import { DAY, type Millis } from '../../../../../base/units.ts';
-import { parseDuration } from '../../../../../model/index.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { DAILY_SCHEDULE } from '../desired.ts';
+import { DAILY_SCHEDULE, millisOf } from '../desired.ts';
 import type { BackupRequest } from '../types.ts';
 import {
   BASE_SCHEDULE,
@@ -26,12 +25,10 @@ const FAILED_KEPT = 10;
 const AUTOMATIC: readonly unknown[] = [BASE_SCHEDULE, DAILY_SCHEDULE];
 
 /** When `spec.expireAfter` ends; infinite if it is not set or the backup is unfinished. */
-export function expiryOf({ spec, status }: Pick<BackupRequest, 'spec' | 'status'>): Millis {
-  const lifetime = parseDuration(spec.expireAfter ?? '');
-  return lifetime.ok && status.finishedAt !== undefined
-    ? timeOf(status.finishedAt) + lifetime.value
-    : Number.POSITIVE_INFINITY;
-}
+export const expiryOf = ({ spec, status }: Pick<BackupRequest, 'spec' | 'status'>): Millis =>
+  status.finishedAt === undefined
+    ? Infinity
+    : timeOf(status.finishedAt) + millisOf(spec.expireAfter, Infinity);
 
 /** The reasons for which retention waits. */
 export interface Safeguards {

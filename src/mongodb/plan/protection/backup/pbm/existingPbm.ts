@@ -12,7 +12,7 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
-import { takeoverObstacle } from '../agents.ts';
+import { starting, takeoverObstacle } from '../agents.ts';
 import { backupState } from '../state.ts';
 import type { BackupStep } from '../types.ts';
 
@@ -76,19 +76,14 @@ export function claimObstacle(input: PlannerInput): ProblemDraft | null {
       ),
     );
   const leader = leaderOf(input);
-  if (leader === null)
-    return { code: 'BackupsStarting', message: "backups begin when Belay's members have taken over" };
+  if (leader === null) return starting("backups begin when Belay's members have taken over");
   if (lacks(leader.facts, 'claimPbm')) {
     const message = `the agent on ${leader.member.host} needs an upgrade to set PBM's configuration aside`;
     return { code: 'AgentUnsupported', message };
   }
   const retry = retryOf(state, 'claimPbm', CLAIM_TARGET);
-  return (
-    foreignAgents(retry?.code === PBM_AGENTS_FOREIGN ? retry.message : undefined) ?? {
-      code: 'BackupsStarting',
-      message: 'checking for an existing PBM installation',
-    }
-  );
+  const addresses = retry?.code === PBM_AGENTS_FOREIGN ? retry.message : undefined;
+  return foreignAgents(addresses) ?? starting('checking for an existing PBM installation');
 }
 
 /** A restore configures PBM too. */

@@ -1,14 +1,12 @@
 /** Checks a restore of a logical or physical backup, and decides how it keeps the previous data. */
 import { err, ok } from '../../../../../base/result.ts';
-import type { Bytes } from '../../../../../base/units.ts';
-import { formatBytes, MIB } from '../../../../../base/units.ts';
+import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../../../model/index.ts';
 import { backupKinds, pbmRefusal } from '../../../../../model/mongodb/pbm/support.ts';
 import { lacks } from '../../../../../protocol/features.ts';
 import { awaitsClone, damageOf } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
-import type { MemberView } from '../../../core/interpret.ts';
-import { majority } from '../../../core/interpret.ts';
+import { type MemberView, majority } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { isRouter } from '../../../core/topology.ts';
 import type { Desired, State } from '../../../core/types.ts';
@@ -17,6 +15,7 @@ import { runningPbm } from '../../backup/pbm/pbmVersions.ts';
 import { physicalReplayProblem } from '../../backup/pbm/ranges.ts';
 import { NO_POLICY, whyNoBackup } from '../kept.ts';
 import type { RestoreMethod } from '../method.ts';
+import { freeSpace } from '../snapshots/jobMemory.ts';
 import { selects } from '../source.ts';
 import type { RestoreRequest, RestoreSource, RestoreStrategy } from '../types.ts';
 import { pbmProcedure } from './procedures.ts';
@@ -97,9 +96,7 @@ function chooseStrategy(
   const switches = namespaces.length === 0 && outdated === undefined;
   if (previousData === 'Discard') return { switches, keeps: 'nothing' };
   const maySetAside = switches && previousData !== 'Backup';
-  const cramped = all.filter(
-    (view) => (view.facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY) < spaceNeeded(input, view, source),
-  );
+  const cramped = all.filter((view) => freeSpace(view) < spaceNeeded(input, view, source));
   if (maySetAside && cramped.length === 0) return { switches, keeps: 'directories' };
   const noStorage = whyNoStorage(input, request, source);
   const noBackup = noStorage ?? whyNoBackup(input, switches);
@@ -132,7 +129,7 @@ function chooseStrategy(
     return reachable.filter((view) => !cramped.includes(view)).length >= majority(reachable.length);
   });
   if (mostHaveRoom) return { switches, keeps: 'directories' };
-  const free = formatBytes(first.facts?.volume?.freeBytes ?? 0);
+  const free = formatBytes(freeSpace(first));
   return refused(
     `the disk of ${first.member.name} has ${free} free and needs about ${formatBytes(spaceNeeded(input, first, source))} for a second copy, and ${noBackup}`,
   );
@@ -160,20 +157,13 @@ function whyNoStorage(input: PlannerInput, request: RestoreRequest, source: Rest
   return readOnly ? `${NO_POLICY}, because BackupStorage ${source.storage} refuses writes` : null;
 }
 
-const pbmRestoreRefusal = (
-  { desired, all }: Pick<PlannerInput, 'desired' | 'all'>,
-  { source, time }: Pick<RestoreRequest, 'source' | 'time'>,
-): string | null =>
-  source === null || 'unavailable' in source
-    ? null
-    : pbmRefusal(runningPbm(all), desired.version, backupKinds(source.physical, time !== null));
-
 export const PBM_RESTORE: RestoreMethod = {
   versionProblem,
   replayProblem,
   selectionProblem,
   strategy(input, request, source) {
-    const unsupported = pbmRestoreRefusal(input, request);
+    const kinds = backupKinds(source.physical, request.time !== null);
+    const unsupported = pbmRefusal(runningPbm(input.all), input.desired.version, kinds);
     if (unsupported !== null) return err({ field: 'backup', message: unsupported });
     const strategy = chooseStrategy(input, request, source);
     if (typeof strategy !== 'string') return ok(strategy);

@@ -1,4 +1,4 @@
-/** Whether restic and a temporary mongod fit into the memory beside the running members. */
+/** Whether restic and a temporary mongod fit beside the running members. */
 import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
 import { JOB_MEMORY } from '../../../../../protocol/recovery.ts';
 import type { MemberView } from '../../../core/interpret.ts';
@@ -13,6 +13,9 @@ const SUGGESTION_STEP: Bytes = 128 * MIB;
 
 export const neighbours = ({ all }: PlannerInput, { member }: MemberView): readonly MemberView[] =>
   all.filter((other) => other.member.host === member.host);
+
+export const freeSpace = ({ facts }: MemberView): Bytes =>
+  facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
 
 /** An older agent does not report it. */
 export const availableMemory = ({ facts }: MemberView): Bytes =>

@@ -14,14 +14,17 @@ import type { Desired, State } from '../../../core/types.ts';
 import { agentWithoutArchive } from '../../backup/archive/archive.ts';
 import { NO_POLICY, whyNoBackup } from '../kept.ts';
 import { awaitsResume } from '../members.ts';
-import type { Condition, Procedure, RestoreMethod, Stages } from '../method.ts';
 import {
   CHECK_RESULT,
+  type Condition,
   canCheck,
   hasCompleteData,
   isSharded,
+  type Procedure,
   REAPPLY_USERS,
+  type RestoreMethod,
   SAFETY_BACKUP,
+  type Stages,
   UNBLOCK_WRITES,
   when,
 } from '../method.ts';
@@ -30,6 +33,7 @@ import { filesBytesOf, sourceSetOf } from '../source.ts';
 import type { RestoreProblem, RestoreRequest, RestoreSource, RestoreStrategy } from '../types.ts';
 import {
   availableMemory,
+  freeSpace,
   hasMemory,
   hasMemoryAlone,
   memoryRemedy,
@@ -46,8 +50,6 @@ const spaceNeeded = (input: PlannerInput, view: MemberView, { source, replayByte
   neighbours(input, view)
     .flatMap(({ member }) => sourceSetOf(source, member) ?? [])
     .reduce((sum, set) => sum + filesBytesOf(source, set) + replayBytes + SPACE_MARGIN, 0);
-
-const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
 
 interface Load extends Pick<RestoreRequest, 'time'> {
   readonly source: RestoreSource;
@@ -132,6 +134,9 @@ export function replayNotes(input: PlannerInput, load: Load): readonly string[] 
   ];
 }
 
+const refused = (field: RestoreProblem['field'], message: string): Result<never, RestoreProblem> =>
+  err({ field, message });
+
 function strategy(
   input: PlannerInput,
   { uid, time, previousData, skipChecks }: RestoreRequest,
@@ -142,12 +147,12 @@ function strategy(
   const feature = input.desired.sharded === null ? 'recoveryJobs' : 'shardedSnapshots';
   const outdated = all.find(({ facts }) => lacks(facts, feature))?.member;
   if (outdated !== undefined)
-    return err({
-      field: 'backup',
-      message: `the agent on ${outdated.host} cannot restore snapshots; upgrade it, or restore a logical backup`,
-    });
+    return refused(
+      'backup',
+      `the agent on ${outdated.host} cannot restore snapshots; upgrade it, or restore a logical backup`,
+    );
   const unread = source.continuous && time !== null && agentWithoutArchive(input);
-  if (unread) return err({ field: 'pointInTime', message: unread.message });
+  if (unread) return refused('pointInTime', unread.message);
   const preparation = preparationOf(state, uid);
   const load = { source, time, replayBytes: measuredReplay(preparation) };
   // A running preparation itself uses up the space.
@@ -159,10 +164,10 @@ function strategy(
     return ok({ switches: true, keeps: chosen, before });
   const worthless = awaitsClone(state) || damageOf(state)?.namespaces.length === 0;
   if (previousData === 'Backup' && noBackup !== null)
-    return err({
-      field: 'previousData',
-      message: `${noBackup}; to set the current data aside instead, set previousData to Keep (--previous-data keep)`,
-    });
+    return refused(
+      'previousData',
+      `${noBackup}; to set the current data aside instead, set previousData to Keep (--previous-data keep)`,
+    );
   const keeps = previousData === 'Backup' ? 'backup' : awaitsClone(state) ? 'nothing' : 'directories';
   const sets = setsToPrepare(input, source).map((name) =>
     ableMembers(input, load).filter(({ member }) => member.replicaSet === name),
@@ -176,27 +181,27 @@ function strategy(
   if (shortage === undefined)
     return ok({ switches: true, keeps, before: needsNewMembers ? 'nothing' : 'prepare' });
   if (input.desired.sharded !== null)
-    return err({
-      field: 'backup',
-      message: `${shortage.problem}; ${shortage.remedy}${awaitsClone(state) ? '' : ', or clone the snapshot on other hosts: a sharded cluster keeps its data until the restored data is ready'}`,
-    });
+    return refused(
+      'backup',
+      `${shortage.problem}; ${shortage.remedy}${awaitsClone(state) ? '' : ', or clone the snapshot on other hosts: a sharded cluster keeps its data until the restored data is ready'}`,
+    );
   const remaining = cramped.flat().map((view) => shortageAlone(input, view, load));
   const [lasting] = remaining;
   if (lasting && !remaining.includes(null))
-    return err({
-      field: 'backup',
-      message: `${lasting.problem}, which is more than deleting its data would free; ${lasting.remedy}`,
-    });
+    return refused(
+      'backup',
+      `${lasting.problem}, which is more than deleting its data would free; ${lasting.remedy}`,
+    );
   if (keeps === 'backup' || previousData === 'Discard' || worthless)
     return ok({
       switches: true,
       keeps: keeps === 'backup' ? keeps : 'nothing',
       before: skipChecks ? 'nothing' : 'check',
     });
-  return err({
-    field: 'previousData',
-    message: `${shortage.problem}; ${shortage.remedy}, or let the restore delete the current data first, with ${noBackup === null ? 'a safety backup (--previous-data backup) or ' : ''}no way back (--previous-data discard)`,
-  });
+  return refused(
+    'previousData',
+    `${shortage.problem}; ${shortage.remedy}, or let the restore delete the current data first, with ${noBackup === null ? 'a safety backup (--previous-data backup) or ' : ''}no way back (--previous-data discard)`,
+  );
 }
 
 function versionProblem(

@@ -6,18 +6,15 @@
 import { equalValues } from '../../../../../base/equal.ts';
 import { check } from '../../../../../base/error.ts';
 import { hash } from '../../../../../base/rng.ts';
-import {
-  type Bytes,
-  formatBytes,
-  formatDuration,
-  MINUTE,
-  type Millis,
-  SECOND,
-} from '../../../../../base/units.ts';
+import { type Bytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import type { ReplSetConfig } from '../../../../../protocol/facts.ts';
-import type { IndexName } from '../../../../../protocol/recovery.ts';
-import { type ClusterSeed, RECOVERY_STAGES, type RecoveryReport } from '../../../../../protocol/recovery.ts';
-import { type JobState, jobState, recoveryOf } from '../../../core/agentJob.ts';
+import {
+  type ClusterSeed,
+  type IndexName,
+  RECOVERY_STAGES,
+  type RecoveryReport,
+} from '../../../../../protocol/recovery.ts';
+import { type JobState, jobState, progressText, recoveryOf } from '../../../core/agentJob.ts';
 import type { MemberView } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { retryOf } from '../../../core/state.ts';
@@ -365,14 +362,11 @@ export function preparationWarnings(input: PlannerInput, preparation: Preparatio
   return [...new Set(reported), ...others];
 }
 
-interface PreparationProgress {
-  readonly message: string;
-  readonly doneBytes: number;
-  readonly totalBytes: number;
-}
-
 /** The progress of the slowest member; null if none is working. */
-export function preparationProgress(input: PlannerInput, uid: string): PreparationProgress | null {
+export function preparationProgress(
+  input: PlannerInput,
+  uid: string,
+): Pick<RecoveryReport, 'message' | 'doneBytes' | 'totalBytes'> | null {
   const preparation = preparationOf(input.state, uid);
   if (preparation === undefined || preparation.readyAt !== undefined) return null;
   const rank = (report?: RecoveryReport): number =>
@@ -386,15 +380,16 @@ export function preparationProgress(input: PlannerInput, uid: string): Preparati
   if (slowest === undefined) return null;
   const { entry, report } = slowest;
   const { doneBytes = 0, totalBytes = 0 } = report ?? {};
-  const doing =
-    entry.silentSince === undefined
-      ? (report?.message ?? retryOf(input.state, 'prepareData', entry.name)?.message ?? 'starting')
-      : 'waiting for its agent';
-  const bytes = totalBytes > 0 ? `, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : '';
+  const message = report?.message ?? retryOf(input.state, 'prepareData', entry.name)?.message ?? 'starting';
+  const doing = entry.silentSince === undefined ? message : 'waiting for its agent';
   const queued = preparation.members.filter(
     (each) => each.state === 'working' && awaitsTurn(input, preparation, each),
   );
   const next =
     queued.length === 0 ? '' : `; waiting for memory: ${queued.map(({ name }) => name).join(', ')}`;
-  return { message: `${entry.name}: ${doing}${bytes}${next}`, doneBytes, totalBytes };
+  return {
+    message: `${entry.name}: ${progressText({ ...report, message: doing })}${next}`,
+    doneBytes,
+    totalBytes,
+  };
 }
