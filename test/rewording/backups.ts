@@ -11,7 +11,7 @@ import {
   correctedMark,
   markAfter,
 } from '../../src/mongodb/plan/protection/backup/catalog/failedRestores.ts';
-import { nextRenewal, withRenewal } from '../../src/mongodb/plan/protection/backup/catalog/renewal.ts';
+import { nextRenewal, withRenewal } from '../../src/mongodb/plan/protection/backup/catalog/schedules.ts';
 import { backupStatuses } from '../../src/mongodb/plan/protection/backup/status.ts';
 import { statusOf as restoreStatusOf } from '../../src/mongodb/plan/protection/restore/status.ts';
 import { Archived } from '../support/plan/archived.ts';

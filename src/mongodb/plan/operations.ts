@@ -3,13 +3,13 @@
 import type { Millis } from '../../base/units.ts';
 import type { OperationType } from '../../model/index.ts';
 import { capabilitiesOf } from '../../model/kinds/platforms.ts';
-import { START_BALANCER, STOP_BALANCER } from './changes/balancer/operations.ts';
-import { ROTATE_KEYFILE } from './changes/keyfile/rotateKeyfile.ts';
-import { RAISE_FCV } from './changes/rollout/raiseFcv.ts';
+import { START_BALANCER, STOP_BALANCER } from './changes/balancer/balancer.ts';
+import { ROTATE_KEYFILE } from './changes/keyfile/keyfile.ts';
+import { RAISE_FCV } from './changes/rollout/fcv.ts';
 import { RESTART } from './changes/rollout/restart.ts';
 import { SWITCHOVER } from './changes/rollout/switchover.ts';
 import { ROTATE_TLS } from './changes/tls/rotateTls.ts';
-import { ROTATE_USERS } from './changes/users/rotateUsers.ts';
+import { ROTATE_USERS } from './changes/users/passwordRotation.ts';
 import {
   advanceQueue,
   type OperationProgress,
@@ -19,11 +19,10 @@ import {
 } from './core/operations/queue.ts';
 import type { OperationRule, OperationRules } from './core/operations/rule.ts';
 import type { OperationRequest, RunningOperation } from './core/operations/types.ts';
-import type { PlannerInput } from './core/planner.ts';
-import { withViews } from './core/planner.ts';
+import { type PlannerInput, withViews } from './core/planner.ts';
 import type { Desired, Observed, State } from './core/types.ts';
 import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
-import { FORCE_RECONFIG } from './lifecycle/membership/forceReconfig.ts';
+import { FORCE_RECONFIG } from './lifecycle/membership/quorum.ts';
 import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
 import { ACCEPT_DATA_LOSS } from './protection/backup/catalog/missingData.ts';
 import { ACCEPT_INTERRUPTED } from './protection/restore/interrupted.ts';

@@ -3,17 +3,16 @@
 import type { Millis } from '../../base/units.ts';
 import { editSpec } from '../../model/remedies/remedy.ts';
 import { planBalancer } from './changes/balancer/balancer.ts';
-import { planClusterAuth } from './changes/clusterAuth/report.ts';
+import { planClusterAuth } from './changes/clusterAuth/mode.ts';
 import { planHorizons } from './changes/exposure/planHorizons.ts';
 import { planExposureObstacles, planRoutes } from './changes/exposure/routes.ts';
 import { planFcv } from './changes/rollout/fcv.ts';
 import { planOplog } from './changes/rollout/oplog.ts';
 import { planRollout } from './changes/rollout/rollout.ts';
 import { planSettings } from './changes/rollout/settings.ts';
-import { planStepDown } from './changes/rollout/stepDown.ts';
-import { planSwitchover } from './changes/rollout/switchover.ts';
+import { planStepDown, planSwitchover } from './changes/rollout/switchover.ts';
 import { planShardRemoval } from './changes/shardRemoval/planner.ts';
-import { planSuppliedCertificates } from './changes/tls/suppliedPlanner.ts';
+import { planSuppliedCertificates } from './changes/tls/rotateTls.ts';
 import { planPasswordRotation } from './changes/users/passwordRotation.ts';
 import { planSystemUsers, planUsers, userWork } from './changes/users/users.ts';
 import type { Decision, Plan } from './core/decisions.ts';
@@ -22,8 +21,12 @@ import { asMaintenance } from './core/maintenanceLocks.ts';
 import { blocked, type Planner, type PlannerInput } from './core/planner.ts';
 import type { Desired, Observed, State } from './core/types.ts';
 import { planAdoptionChecks, planTakeover } from './external/adoption/planner.ts';
-import { planFirstUser, planIdentity, planInitiate } from './lifecycle/bootstrap/bootstrap.ts';
-import { planChangedBeforeBootstrap } from './lifecycle/bootstrap/changes.ts';
+import {
+  planChangedBeforeBootstrap,
+  planFirstUser,
+  planIdentity,
+  planInitiate,
+} from './lifecycle/bootstrap/bootstrap.ts';
 import { planMembership, planRepairsDuringBootstrap } from './lifecycle/membership/membership.ts';
 import { planForcedReconfig } from './lifecycle/membership/quorum.ts';
 import { planRetirement, planUnusedRuntimes } from './lifecycle/membership/retirement.ts';
@@ -44,8 +47,8 @@ import { planSuspension } from './lifecycle/removal/suspension.ts';
 import { planShards } from './lifecycle/sharding/sharding.ts';
 import { planBackupCleanup, planLastUpload } from './protection/backup/cleanup.ts';
 import { planBackups } from './protection/backup/plan.ts';
-import { planCollectionRestores } from './protection/collectionRestore/steps.ts';
-import { planRehearsals } from './protection/rehearsal/steps.ts';
+import { planCollectionRestores } from './protection/collectionRestore/progress.ts';
+import { planRehearsals } from './protection/rehearsal/progress.ts';
 import { planDataDirectories, planExpiry } from './protection/restore/dataSteps.ts';
 import { planActiveRestore, planClone, planQueuedRestore } from './protection/restore/planner.ts';
 import { planTerms } from './protection/restore/terms.ts';

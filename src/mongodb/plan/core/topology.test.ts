@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, placed } from '../../../../test/support/plan/fixtures.ts';
 import { hostPort } from '../../../base/address.ts';
-import { successorOf } from '../lifecycle/membership/substitutes.ts';
+import { successorOf } from '../lifecycle/membership/replacements.ts';
 import { initialState, withMember } from './state.ts';
 import {
   connectionString,

@@ -5,17 +5,17 @@ import { type Bytes, formatDuration, SECOND } from '../../../base/units.ts';
 import type { StepOf } from '../core/decisions.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { NO_IMPACT } from '../core/stepDefinition.ts';
+import { unprotectedWarning } from '../protection/restore/contents.ts';
 import { undoObstacles } from '../protection/restore/kept.ts';
 import { awaitsResume, hasPrimaries } from '../protection/restore/members.ts';
+import { includesStage, stagesOf, unsavedOplogWarning } from '../protection/restore/methods.ts';
 import { ALL_SHARDS, describeUndo, UNENCRYPTED } from '../protection/restore/outcome.ts';
-import { includesStage, stagesOf, unsavedOplogWarning } from '../protection/restore/procedures.ts';
 import { preparationNotes, replayNotes } from '../protection/restore/snapshots/method.ts';
 import { describePreparation, PREPARING } from '../protection/restore/snapshots/preparation.ts';
 import { describeSource, formatTime } from '../protection/restore/source.ts';
 import { STAGES } from '../protection/restore/stages.ts';
 import { keptFor, newRestore, withRestore } from '../protection/restore/state.ts';
 import type { AcceptedRestore, ActiveRestore, RestoreStage } from '../protection/restore/types.ts';
-import { unprotectedWarning } from '../protection/restore/unprotected.ts';
 import type { PreviewStep } from './preview.ts';
 
 type PreviewStage = Omit<PreviewStep, 'verb' | 'copies' | 'votes'> & {

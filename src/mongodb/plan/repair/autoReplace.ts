@@ -6,7 +6,7 @@ import { holderOf } from '../core/maintenanceLocks.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { isBeingReplaced, isRouter, wantedMember } from '../core/topology.ts';
 import type { MemberState, Observed, State } from '../core/types.ts';
-import { ANY_HOST, substituteFor, withSubstitute } from '../lifecycle/membership/substitutes.ts';
+import { ANY_HOST, substituteFor, withSubstitute } from '../lifecycle/membership/replacements.ts';
 import { withDamage } from './damage.ts';
 
 /** If more than one host and more than this share of all hosts are unreachable, the cause is probably shared. */

@@ -13,7 +13,7 @@ import {
   substituteFor,
   withMembersRecreated,
   withSubstitute,
-} from '../lifecycle/membership/substitutes.ts';
+} from '../lifecycle/membership/replacements.ts';
 import { withoutRuntime } from '../lifecycle/provisioning/runtimes.ts';
 import { withDamage } from './damage.ts';
 

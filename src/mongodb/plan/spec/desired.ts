@@ -21,7 +21,7 @@ import { timingFrom } from '../../../model/kinds/timing.ts';
 import { withClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
 import { withMechanisms } from '../../../model/mongodb/mechanisms.ts';
 import { isMap, type Loose } from '../../../model/schema/paths.ts';
-import { desiredExposure } from '../changes/exposure/desired.ts';
+import { desiredExposure } from '../changes/exposure/policy.ts';
 import type {
   Desired,
   DesiredComponent,

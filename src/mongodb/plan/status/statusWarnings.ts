@@ -1,7 +1,7 @@
 /** The warnings of a database's status. */
 
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
-import { clusterAuthWarnings } from '../changes/clusterAuth/report.ts';
+import { clusterAuthWarnings } from '../changes/clusterAuth/mode.ts';
 import { shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
 import { isOnLostHost } from '../core/damage.ts';
@@ -13,8 +13,8 @@ import type { Desired, Observed, State } from '../core/types.ts';
 import { adoptionWarnings } from '../external/adoption/status.ts';
 import { comparisonWarnings } from '../external/discovery/comparison.ts';
 import { foreignVolume, removeByHand } from '../lifecycle/provisioning/ownership.ts';
-import { restartWarnings } from '../protection/restore/applicationRestarts.ts';
 import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
+import { restartWarnings } from '../protection/restore/terms.ts';
 import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
 import { buildWarnings } from './buildWarnings.ts';
 import { driftWarnings } from './liveConfig.ts';

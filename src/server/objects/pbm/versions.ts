@@ -1,12 +1,11 @@
 /** Refuses backups and restores that the database's running PBM could not restore. Agents check again before each job. */
 
 import type { Problem } from '../../../base/error.ts';
-import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
-import { isKind } from '../../../engine/store.ts';
+import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import type { BelayObject, MongoDBSpec } from '../../../model/index.ts';
 import { backupKinds, pbmRefusal } from '../../../model/mongodb/pbm/support.ts';
 import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
-import { pbmPolicyRefusal, runningPbm } from '../../../mongodb/plan/protection/backup/pbm/pbmVersions.ts';
+import { pbmPolicyRefusal, runningPbm } from '../../../mongodb/plan/protection/backup/pbm/agents.ts';
 import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../../deps.ts';

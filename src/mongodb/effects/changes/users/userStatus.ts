@@ -3,10 +3,9 @@
 import type { StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
 import type { Loose } from '../../../../model/schema/paths.ts';
-import { enablesMechanism } from '../../../plan/changes/users/mechanisms.ts';
 import { unprovenOf } from '../../../plan/changes/users/steps.ts';
 import type { AppliedUser } from '../../../plan/changes/users/types.ts';
-import { userHash } from '../../../plan/changes/users/users.ts';
+import { enablesMechanism, userHash } from '../../../plan/changes/users/users.ts';
 import type { Configured } from '../../../plan/core/cluster.ts';
 import type { Plan } from '../../../plan/core/decisions.ts';
 import { UNCONFIRMED } from '../../../plan/core/limits.ts';

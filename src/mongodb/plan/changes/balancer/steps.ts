@@ -14,7 +14,7 @@ import {
   withWork,
 } from '../../core/stepDefinition.ts';
 import type { SavedBalancer } from '../../core/types.ts';
-import { updateRouters } from '../../lifecycle/sharding/steps.ts';
+import { updateRouters } from '../../lifecycle/sharding/sharding.ts';
 import { ROLLOUT_STEPS } from '../rollout/steps.ts';
 import type { BalancerStep } from './types.ts';
 

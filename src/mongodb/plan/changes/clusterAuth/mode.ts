@@ -4,21 +4,21 @@
  */
 import { equalValues } from '../../../../base/equal.ts';
 import type { Millis } from '../../../../base/units.ts';
-import { CLUSTER_AUTH_MODES, type ClusterAuthMode } from '../../../../model/mongodb/clusterAuth.ts';
+import { CLUSTER_AUTH_MODES, type ClusterAuthMode, hasUnit } from '../../../../model/mongodb/clusterAuth.ts';
+import { editSpec, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { sharesKey } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { assignedAuthMode, type ClusterAuthState, clusterAuthModeOf } from '../../core/clusterAuth.ts';
 import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig, views } from '../../core/interpret.ts';
-import type { PlannerInput } from '../../core/planner.ts';
+import { type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { type ProblemDraft, problem, problemsOf } from '../../core/problems.ts';
+import { everyMember } from '../../core/state.ts';
 import { isBeforeInitiate } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
-import { x509Obstacle } from './obstacles.ts';
+import { FIELD, impostors, x509Obstacle } from './obstacles.ts';
 
 /** The external members of an adoption may have only a keyfile. */
-export const wantedAuthMode = ({
-  desired,
-  state,
-}: Pick<PlannerInput, 'desired' | 'state'>): ClusterAuthMode =>
+const wantedAuthMode = ({ desired, state }: Pick<PlannerInput, 'desired' | 'state'>): ClusterAuthMode =>
   desired.internalCluster === 'X509' && !sharesKey(state) ? 'x509' : 'keyFile';
 
 const direction = (from: ClusterAuthMode, to: ClusterAuthMode): number =>
@@ -34,7 +34,7 @@ function reportsMode(view: MemberView, mode: ClusterAuthMode): boolean {
 }
 
 /** The members that may run another mode than the current one. Those that have no config yet will start in it. */
-export function unconfirmedMembers({ state, all }: PlannerInput): readonly MemberView[] {
+function unconfirmedMembers({ state, all }: PlannerInput): readonly MemberView[] {
   const mode = clusterAuthModeOf(state);
   const confirmed = state.clusterAuth?.from === undefined;
   return all.filter(
@@ -66,4 +66,51 @@ function nextStage(input: PlannerInput): ClusterAuthState {
   if (unconfirmedMembers(input).length > 0) return current;
   if (step === 0 || (mode === 'keyFile' && x509Obstacle(input) !== null)) return { mode };
   return { mode: CLUSTER_AUTH_MODES[CLUSTER_AUTH_MODES.indexOf(mode) + step] ?? wanted, from: mode };
+}
+
+/** Says why the members do not authenticate to each other as the spec asks. */
+export const planClusterAuth: Planner = (input) => {
+  const { state } = input;
+  const mode = clusterAuthModeOf(state);
+  const confirmed = state.clusterAuth?.from === undefined;
+  if (confirmed && mode === wantedAuthMode(input)) return null;
+  if (confirmed && mode === 'keyFile') return verdict([x509Obstacle(input)]);
+  const waits = unconfirmedMembers(input).map(({ member: { name } }) =>
+    wait('WaitingForMembers', soon(input), `${name} has not reported clusterAuthMode ${mode} yet`, name),
+  );
+  return verdict(waits.slice(0, 1));
+};
+
+function broadAttributes({ observed }: PlannerInput): readonly string[] {
+  const attributes = observed.certificates?.memberAttributes;
+  return attributes === undefined || hasUnit(attributes)
+    ? []
+    : [
+        `${FIELD}: the members' certificates have no OU, so every certificate from their CA with ${attributes} can have full access; give them an OU of their own`,
+      ];
+}
+
+export function clusterAuthWarnings(input: PlannerInput): readonly ProblemDraft[] {
+  const { state, desired } = input;
+  if (clusterAuthModeOf(state) !== 'keyFile')
+    return [
+      ...impostors(input).map(({ message, remedy }) => problem('X509Impostor', message, remedy)),
+      ...problemsOf('X509WithoutUnit', broadAttributes(input)),
+    ];
+  const notEnforced = (message: string, ...remedies: readonly Remedy[]) => [
+    problem('NotEnforced', `${FIELD}: ${message}`, ...remedies),
+  ];
+  if (desired.internalCluster === 'deferred')
+    return notEnforced(
+      'is not in effect: the database has run without it, and its members use a keyfile',
+      editSpec(`set ${FIELD} to X509, which restarts each member three times`, FIELD),
+    );
+  if (desired.internalCluster !== 'X509') return [];
+  if (sharesKey(state))
+    return notEnforced('takes effect after the adoption; until then the members use the keyfile');
+  const missed = everyMember(state).filter(({ awaitsStart }) => awaitsStart);
+  if (missed.length === 0 || exclusiveRestore(state) !== null) return [];
+  return notEnforced(
+    `the members use a keyfile, because a restore could not stop ${missed.map(({ name }) => name).join(', ')}; they return to X.509 when no member has the replaced data`,
+  );
 }

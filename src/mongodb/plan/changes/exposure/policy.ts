@@ -1,12 +1,14 @@
 /** Admits the spec's allowlist, and records the names under which external clients reach each member. */
 import type { Millis } from '../../../../base/units.ts';
-import { horizonHost, PUBLIC_HORIZON } from '../../../../model/kinds/horizons.ts';
+import type { MongoDBSpec } from '../../../../model/index.ts';
+import { horizonHost, PUBLIC_HORIZON, withHorizonPort } from '../../../../model/kinds/horizons.ts';
 import { certifiedNames, lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { withMember } from '../../core/state.ts';
 import { isReplacement } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { closedWindow } from '../../core/windows.ts';
 import { isExposed, specHorizons } from '../../lifecycle/membership/horizons.ts';
+import type { DesiredExposure } from './types.ts';
 
 export const sameList = (a: readonly string[] = [], b: readonly string[] = []): boolean =>
   a.length === b.length && a.every((item, i) => item === b[i]);
@@ -73,4 +75,15 @@ export function recordSuppliedNames(state: State, observed: Observed): State {
     const certificate = { ...activated.certificate, ...certifiedNames(member) };
     return withMember(next, member.name, { activated: { ...activated, certificate } });
   }, state);
+}
+
+export function desiredExposure(spec: MongoDBSpec): DesiredExposure {
+  const given = spec.type === 'ReplicaSet' ? (spec.connectivity?.replicaSetHorizons ?? []) : [];
+  const horizons = given.map((entry) =>
+    Object.fromEntries(Object.entries(entry).map(([name, address]) => [name, withHorizonPort(address)])),
+  );
+  return {
+    ...(spec.exposure?.enabled ? { allowlist: [...spec.exposure.cidrs].sort() } : {}),
+    ...(horizons.length > 0 ? { horizons } : {}),
+  };
 }

@@ -3,9 +3,13 @@
  * `[old]` → `[old, new]` → `[new]`. The ids of the keys are part of each member's config fingerprint.
  */
 import { equalValues } from '../../../../base/equal.ts';
+import { lacks } from '../../../../protocol/features.ts';
 import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig, views } from '../../core/interpret.ts';
 import { IMPORTED_KEY, keysIn, keysOf } from '../../core/keyIds.ts';
+import { unsettled } from '../../core/operations/busy.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
 import type { Observed, State } from '../../core/types.ts';
+import { restartRefusal } from '../rollout/restart.ts';
 
 /** Lets the rollout remove the imported key. No external member may remain. */
 export const releaseImportedKey = (state: State): State => withKeys(state, keysOf(state));
@@ -16,7 +20,7 @@ export const usesImportedKey = (state: State): boolean =>
     ({ activated, excluded }) => !excluded && keysIn(activated?.configHash).includes(IMPORTED_KEY),
   );
 
-export const withKeys = (state: State, keys: readonly string[]): State => ({ ...state, keyfile: { keys } });
+const withKeys = (state: State, keys: readonly string[]): State => ({ ...state, keyfile: { keys } });
 
 /** The process runs with these keys, or will start with them. */
 export function hasKeys(view: MemberView, keys: readonly string[]): boolean {
@@ -37,3 +41,55 @@ export function updateKeyfile(state: State, observed: Observed): State {
   const accepted = views(state, observed).every((view) => hasKeys(view, keys));
   return accepted ? withKeys(state, keys.slice(1)) : state;
 }
+
+/**
+ * RotateKeyfile adds a key to the goal. The rollout and `updateKeyfile` do the rest, even if a restore supersedes the
+ * operation.
+ */
+export const ROTATE_KEYFILE: OperationRule = {
+  refuse: (input) => {
+    if (input.state.keyfile?.hold)
+      return 'the external members need the current key; finishing the adoption rotates it';
+    if (input.desired.internalCluster === 'X509' && input.state.clusterAuth?.mode === 'x509')
+      return 'the members authenticate with X.509 and accept no key; rotate their certificates instead';
+    // These agents would take the list of keys for one password.
+    const old = input.all.find(({ facts }) => lacks(facts, 'twoKeys'));
+    return old === undefined
+      ? restartRefusal(input, [])
+      : `the agent of ${old.member.name} does not support two keys; upgrade it first`;
+  },
+  waitFor: (input) => {
+    const { state, all } = input;
+    const keys = keysOf(state);
+    // A keyfile holds at most two keys.
+    if (keys.length > 1) return 'the previous rotation has not finished';
+    const late = all.find((view) => !hasKeys(view, keys));
+    return late === undefined
+      ? unsettled(input)
+      : `${late.member.name} is not running with the current key; wait for it, or repair or replace it`;
+  },
+  begin: ({ state }, { uid }) => ({
+    begun: { members: state.members.map(({ name }) => name), work: { kind: 'RotateKeyfile' } },
+    state: withKeys(state, [...keysOf(state), uid]),
+  }),
+  progress: ({ state, all }, { uid, members }) => {
+    const keys = keysOf(state);
+    const removing = keys.length === 1;
+    const pending = all
+      .filter((view) => !hasKeys(view, keys) && !(removing && view.member.excluded))
+      .map(({ member }) => member.name);
+    const completed = removing ? members.filter((name) => !pending.includes(name)) : [];
+    const percent = Math.round((removing ? 100 : 50) - (50 * pending.length) / Math.max(1, all.length));
+    if (!keys.includes(uid))
+      return { completed: [], ended: { state: 'Failed', message: 'the members report a later key' } };
+    const succeeded = { state: 'Succeeded', message: 'every member has only the new key' } as const;
+    return { completed, percent, ended: removing && pending.length === 0 ? succeeded : null };
+  },
+  cancel: ({ state }) => {
+    const keys = keysOf(state);
+    return keys.length === 1
+      ? 'the old key is being removed, so the rotation must finish'
+      : withKeys(state, keys.slice(0, 1));
+  },
+  afterAdoption: true,
+};

@@ -1,7 +1,8 @@
-/** Switchover: makes a chosen member the primary of its replica set. */
+/** Changes a replica set's primary on request: to a chosen member in a Switchover, or to any other for a maintenance task. */
 
 import { formatDuration, type Millis, SECOND } from '../../../../base/units.ts';
 import { supports } from '../../../../protocol/features.ts';
+import { electableSecondary } from '../../core/availability/peers.ts';
 import { type Cluster, findView, viewsOfSet } from '../../core/cluster.ts';
 import type { Decision, StepOf } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
@@ -18,6 +19,7 @@ import {
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
+import { isUnderWay } from '../../core/pendingChange.ts';
 import {
   actOn,
   backingOff,
@@ -37,6 +39,8 @@ import {
   withWork,
 } from '../../core/stepDefinition.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
+import type { StepDownRequest } from '../../core/types.ts';
+import { stepDownAction } from '../../lifecycle/membership/membership.ts';
 
 /** Each attempt may pause writes. */
 const MAX_ATTEMPTS = 2;
@@ -196,3 +200,28 @@ export const SWITCHOVER_STEP: StepDefinition<StepOf<'switchover'>> = {
   describe: () => ELECTION,
   neverResumed: true,
 };
+
+/** Steps down primaries for maintenance tasks with `--step-down`, regardless of maintenance windows. */
+export const planStepDown: Planner = (input) => {
+  const decisions = (input.observed.handOvers ?? []).flatMap((asked) => stepDown(input, asked) ?? []);
+  return verdict(decisions);
+};
+
+function stepDown(input: PlannerInput, { member, task, owner }: StepDownRequest): Decision | null {
+  const view = input.all.find((v) => v.member.name === member);
+  if (view === undefined) return null;
+  const members = input.all.filter((v) => v.member.replicaSet === view.member.replicaSet);
+  if (primaryOf(members) !== view) return null;
+  const { replicaSet } = view.member;
+  const busy = members.find((v) => isUnderWay(input, v.member));
+  if (busy !== undefined) {
+    const detail = `${member} will step down for task ${task} (owner ${owner}) when ${busy.member.name} is available`;
+    return wait('DisruptionInProgress', soon(input), detail, member);
+  }
+  if (electableSecondary(view, members) === null) {
+    const detail = `task ${task} (owner ${owner}) is waiting for ${member} to step down, but no electable secondary is caught up`;
+    return wait('NoElectableSecondary', soon(input), detail, member);
+  }
+  const purpose = ` for task ${task} (owner ${owner})`;
+  return backingOff(input, 'stepDown', replicaSet) ?? stepDownAction(view.member, 'HostMaintenance', purpose);
+}

@@ -18,7 +18,7 @@ import {
   replicaSetTarget,
   type StepTable,
 } from '../../core/stepDefinition.ts';
-import { updateRouters } from '../../lifecycle/sharding/steps.ts';
+import { updateRouters } from '../../lifecycle/sharding/sharding.ts';
 import { hasDrainCommands, moveText, onlineMoves, primariesOf } from './moves.ts';
 import { removalDecisions } from './planner.ts';
 import { withDraining, withoutDraining, withoutShard } from './state.ts';

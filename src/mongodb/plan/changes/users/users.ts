@@ -1,4 +1,5 @@
 import { formatCount } from '../../../../base/units.ts';
+import { enforcedMechanisms } from '../../../../model/mongodb/mechanisms.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
 import { withholdsUsers } from '../../core/activity/restore.ts';
@@ -7,6 +8,7 @@ import type { Decision, Plan, Step } from '../../core/decisions.ts';
 import { primaryOf } from '../../core/interpret.ts';
 import { UNCONFIRMED } from '../../core/limits.ts';
 import { membersIn } from '../../core/memberIndex.ts';
+import { needsConfig } from '../../core/pendingChange.ts';
 import {
   about,
   act,
@@ -207,4 +209,19 @@ function drops(input: PlannerInput, users: readonly DesiredUser[]): State['users
       )
     );
   });
+}
+
+/** Null if the servers run with their default, which is every mechanism. */
+export const enablesMechanism = (desired: Desired, mechanism: string): boolean | null =>
+  enforcedMechanisms(desired.mongodConfig)?.split(',').includes(mechanism) ?? null;
+
+/**
+ * MongoDB stores credentials only for the mechanisms that are enabled when a password is set. Recording that
+ * SCRAM-SHA-1 has reached every member makes the planner set the passwords again.
+ */
+export function updateScramSha1(state: State, desired: Desired): State {
+  const enabled = enablesMechanism(desired, 'SCRAM-SHA-1') === true;
+  if (enabled === (state.scramSha1 === true)) return state;
+  const rolling = state.members.some((m) => m.stage === 'reloading' || needsConfig(state, m));
+  return enabled && rolling ? state : { ...state, scramSha1: enabled };
 }

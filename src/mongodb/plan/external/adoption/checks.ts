@@ -8,7 +8,7 @@ import { isLoopback } from '../../../../model/schema/network.ts';
 import type { ExternalMemberFacts } from '../../../../protocol/external.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { lacks } from '../../../../protocol/features.ts';
-import { enablesMechanism } from '../../changes/users/mechanisms.ts';
+import { enablesMechanism } from '../../changes/users/users.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { checkAvailability, majority, type SetMember } from '../../core/availability/check.ts';
 import type { Block, Decision } from '../../core/decisions.ts';

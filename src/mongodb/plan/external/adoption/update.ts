@@ -9,7 +9,7 @@ import { withReplicaSet } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { settingsOf } from '../../lifecycle/membership/reconfiguration.ts';
-import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts';
+import { withMembersRecreated } from '../../lifecycle/membership/replacements.ts';
 import { implicitWriteConcern } from './moves.ts';
 import { updateResyncs } from './resyncs.ts';
 import {

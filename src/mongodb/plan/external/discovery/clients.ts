@@ -1,7 +1,10 @@
 /** The warning about clients that may not follow a replica set to its new members. */
-import { formatList } from '../../../../base/units.ts';
-import { type DirectClient, isVisible } from '../../../../protocol/clients.ts';
+
+import type { Finding } from '../../../../api/external.ts';
+import { formatLimit, formatList, HOUR, MINUTE } from '../../../../base/units.ts';
+import { type DirectClient, directClients, isVisible } from '../../../../protocol/clients.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
+import { type Survey, warning } from './types.ts';
 
 export const FOLLOW_THE_SET =
   'give applications a connection string with replicaSet and without directConnection';
@@ -22,4 +25,39 @@ export function directClientsText(
   if (clients.length === 0) return null;
   const list = clients.map((client) => `${name(client)} (${client.member})`).join(', ');
   return `these clients are connected to only one member, as with directConnection, and may ${effect}: ${list}`;
+}
+
+/** The set's own window in whole minutes, but no longer than most users would want to wait. */
+export function minOplogWindowOf({ reference: { oplogMillis = HOUR } }: Survey): string {
+  return oplogMillis >= HOUR ? '1h' : oplogMillis < MINUTE ? '0s' : `${Math.floor(oplogMillis / MINUTE)}m`;
+}
+
+export function applicationWarnings(survey: Survey): readonly Finding[] {
+  const { reference, servers } = survey;
+  // A seed may be another name for a member.
+  const connected = new Map(
+    servers.flatMap(({ host, me, details }) =>
+      details?.clients ? [[me ?? host, details.clients] as const] : [],
+    ),
+  );
+  const clients = directClientsText(
+    reference.config.members,
+    [...connected.keys()],
+    directClients(connected),
+  );
+  const window = minOplogWindowOf(survey);
+  const now =
+    reference.oplogMillis === undefined ? '' : `, instead of ${formatLimit(reference.oplogMillis)} now`;
+  const effect =
+    window === '0s'
+      ? 'after the takeover, change streams cannot resume from before their initial sync'
+      : `the takeover waits until they have ${window} of their own; change streams can then resume from that far back${now}`;
+  return [
+    warning(
+      'OplogHistory',
+      `the new members copy no oplog, so ${effect}`,
+      'set spec.adoption.minOplogWindow to the time that consumers may fall behind; 0s does not wait',
+    ),
+    ...(clients === null ? [] : [warning('DirectClients', clients, FOLLOW_THE_SET)]),
+  ];
 }

@@ -8,7 +8,7 @@ import { OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
 import { type Loose, listAt, textAt } from '../../../../model/schema/paths.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { certificateSecret } from '../../core/certificates/supplied.ts';
-import { applicationWarnings, minOplogWindowOf } from './applications.ts';
+import { applicationWarnings, minOplogWindowOf } from './clients.ts';
 import { carriedOptions } from './options.ts';
 import { type MemberDetails, type Survey, warnings } from './types.ts';
 

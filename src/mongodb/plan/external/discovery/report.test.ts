@@ -3,8 +3,7 @@ import { effectiveSettings, OWN_PBM } from '../../../../../test/support/plan/eff
 import { GIB } from '../../../../base/units.ts';
 import { validate } from '../../../../model/index.ts';
 import type { ConfigMember, PeerFacts } from '../../../../protocol/facts.ts';
-import { discoveryReport } from './report.ts';
-import { forKubernetes } from './resource.ts';
+import { discoveryReport, forKubernetes } from './report.ts';
 import type { DiscoveryInput, MemberDetails } from './types.ts';
 
 const PARAMETERS = {

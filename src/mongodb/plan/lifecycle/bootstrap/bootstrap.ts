@@ -1,12 +1,16 @@
 import { formatCount, formatList } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
-import type { Block, Decision } from '../../core/decisions.ts';
+import { missingCertificate } from '../../core/certificates/missing.ts';
+import { goalHash } from '../../core/configInputs.ts';
+import type { Block, Decision, Step } from '../../core/decisions.ts';
 import {
+  hasUnacknowledgedConfig,
   initiated,
   type MemberView,
   primaryOf,
   replicaSetIds,
   runsAssignedConfig,
+  views,
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
 import {
@@ -14,6 +18,7 @@ import {
   act,
   backingOff,
   blocked,
+  blockForRetry,
   mergeActions,
   type Planner,
   type PlannerInput,
@@ -23,8 +28,11 @@ import {
   wait,
 } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
-import { pendingOf } from '../../core/state.ts';
-import { initialConfig, memberHost } from '../../core/topology.ts';
+import { pendingOf, withReplicaSet } from '../../core/state.ts';
+import { initialConfig, isBeforeInitiate, memberHost } from '../../core/topology.ts';
+import type { MemberState, Observed, State } from '../../core/types.ts';
+import { firstVersion } from '../../core/versions.ts';
+import { olderThanData } from '../provisioning/infrastructure.ts';
 
 /** Blocks if a member reports a different replicaSetId, or if all members have lost their data. */
 export const planIdentity: Planner = ({ state, all }) =>
@@ -135,3 +143,70 @@ export function noPrimary(
   const detail = `${set.name} has no primary (${states})`;
   return { ...wait('WaitingForPrimary', soon(input), detail), replicaSet: set.name };
 }
+
+export function updateReplicaSets(state: State, observed: Observed): State {
+  let next = state;
+  const all = views(state, observed);
+  for (const set of state.replicaSets) {
+    const members = membersIn(all, set.name);
+    const ids = replicaSetIds(members, null);
+    if (
+      set.replicaSetId === null &&
+      ids.length === 1 &&
+      initiated(members) === true &&
+      primaryOf(members) !== null
+    ) {
+      next = withReplicaSet(next, set.name, { replicaSetId: ids[0] as string });
+    }
+    const fcv = primaryOf(members)?.database?.featureCompatibilityVersion ?? null;
+    if (fcv !== null && fcv !== set.fcv) next = withReplicaSet(next, set.name, { fcv });
+    const listed = all.some((v) => v.database?.router?.shards?.some((s) => s.name === set.name) === true);
+    if (!set.registered && set.role === 'shardServer' && listed)
+      next = withReplicaSet(next, set.name, { registered: true });
+  }
+  return next;
+}
+
+const isUninitiated = (input: PlannerInput, set: ReplicaSetState): boolean =>
+  isBeforeInitiate(set) &&
+  !input.all.some((v) => v.member.replicaSet === set.name && v.database?.initiated === true);
+
+/** Until initiation is sent, a change goes to all members at once, so that a wrong first spec can be corrected. */
+export const planChangedBeforeBootstrap: Planner = (input) => {
+  const { goal } = input.state;
+  if (goal === null) return null;
+  const fresh = new Set(
+    input.state.replicaSets.filter((set) => isUninitiated(input, set)).map((r) => r.name),
+  );
+  const versionOf = (m: MemberState): string => firstVersion(input.desired, input.state, m);
+  const given = input.state.members.filter(
+    (m) => m.activated !== null && m.stage !== 'removing' && fresh.has(m.replicaSet),
+  );
+  // A replica set starts on one version. Binaries come first, so that no member starts twice.
+  const redeploy = given.filter((m) => m.deployedVersion !== versionOf(m));
+  const stale = given.filter(
+    (m) => hasUnacknowledgedConfig(m) || m.activated?.configHash !== goalHash(goal, m),
+  );
+  const action = redeploy.length > 0 ? 'deploy' : 'publish';
+  const todo = (redeploy.length > 0 ? redeploy : stale).filter(
+    (m) => pendingOf(input.state, m.name) === null,
+  );
+  const held = todo.map(
+    (m) =>
+      (action === 'deploy' ? olderThanData(input, m) : missingCertificate(input, m)) ??
+      backingOff(input, action, m.name),
+  );
+  const help = todo.map((m) => blockForRetry(input, action, m.name));
+  const steps = todo
+    .filter((_, i) => held[i] === null)
+    .map((m): Step => {
+      const member = m.name;
+      return action === 'deploy'
+        ? { kind: 'deploy', member, version: versionOf(m) }
+        : { kind: 'publish', member, configVersion: input.state.configVersion + 1 };
+    });
+  const change = 'the spec changed before the replica set was initiated';
+  const go = steps.length > 0 ? act('ConfigurationChanged', steps, change) : null;
+  const settled = redeploy.length === 0 && stale.length === 0;
+  return settled ? null : { decisions: [go, ...held, ...help].filter((d) => d !== null), barrier: true };
+};

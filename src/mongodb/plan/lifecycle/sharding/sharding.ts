@@ -1,12 +1,23 @@
 import { compareSeries } from '../../../../model/index.ts';
+import type { RouterFacts } from '../../../../protocol/facts.ts';
 import type { Decision } from '../../core/decisions.ts';
+import { guardRouter } from '../../core/guard.ts';
 import { configRowOf, type MemberView, primaryOf } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { type Model, updateDatabases } from '../../core/prediction/model.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
-import { memberHost } from '../../core/topology.ts';
+import { withReplicaSet } from '../../core/state.ts';
+import {
+  CONFLICTS_WITH_BACKUPS,
+  ONLINE_STEP,
+  replicaSetTarget,
+  type StepTable,
+} from '../../core/stepDefinition.ts';
+import { isRouter, memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { fcvOf } from '../../core/versions.ts';
 import { workingRouter } from './routers.ts';
+import type { ShardingStep } from './types.ts';
 
 /** `set/host:port,…` as addShard takes it: full members only. */
 export function shardAddress(state: Pick<State, 'members'>, set: string): string {
@@ -78,3 +89,22 @@ function behindCluster(input: PlannerInput, set: string, members: readonly Membe
   );
   return left === undefined ? null : `its former member ${left.name} is removed`;
 }
+
+export const SHARDING_STEPS: StepTable<ShardingStep> = {
+  addShard: {
+    ...ONLINE_STEP,
+    target: replicaSetTarget,
+    guard: guardRouter,
+    conflicts: CONFLICTS_WITH_BACKUPS,
+    onSuccess: (state, step) => withReplicaSet(state, step.replicaSet, { registered: true }),
+    predict: (model, step) =>
+      updateRouters(model, ({ shards }) => ({
+        shards: [...(shards ?? []), { name: step.replicaSet, host: step.shard, draining: false }],
+      })),
+  },
+};
+
+export const updateRouters = (model: Model, change: (router: RouterFacts) => Partial<RouterFacts>): Model =>
+  updateDatabases(model, model.state.members.filter(isRouter), ({ router }) =>
+    router === undefined ? {} : { router: { ...router, ...change(router) } },
+  );

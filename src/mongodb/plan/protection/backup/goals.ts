@@ -17,8 +17,7 @@ import { GOAL_STEP } from '../../core/stepNames.ts';
 import type { State } from '../../core/types.ts';
 import { stopsForDeletion } from './archive/archive.ts';
 import { METHODS } from './methods.ts';
-import { policyOf } from './policy.ts';
-import { backedUpSets, backupState, withBackup } from './state.ts';
+import { backedUpSets, backupState, policyOf, withBackup } from './state.ts';
 import type { GoalStep, MemberGoal } from './types.ts';
 
 const shouldRun = (input: PlannerInput): boolean =>

@@ -5,9 +5,8 @@ import { isSnapshot } from './catalog/backups.ts';
 import type { BackupMethod } from './method.ts';
 import { inventoryOf } from './pbm/agents.ts';
 import { PBM } from './pbm/method.ts';
-import { isContinuous } from './policy.ts';
 import { prefersSnapshots } from './snapshots/snapshots.ts';
-import { backupState } from './state.ts';
+import { backupState, isContinuous } from './state.ts';
 import type { BackupRequest } from './types.ts';
 
 export const METHODS: readonly BackupMethod[] = [ARCHIVE, PBM];

@@ -21,12 +21,17 @@ import { goalSteps } from './goals.ts';
 import { reportOf, taskTarget } from './jobs.ts';
 import { oplogHosts } from './methods.ts';
 import { methodSteps, nextTasks } from './methodTables.ts';
-import { policyOf } from './policy.ts';
-import type { QueueInput } from './queue.ts';
-import { conflictsWithJobs, holdForBackup, holdForJob, otherWork, queueReason } from './queue.ts';
+import {
+  conflictsWithJobs,
+  holdForBackup,
+  holdForJob,
+  otherWork,
+  type QueueInput,
+  queueReason,
+} from './queue.ts';
 import { requestedLock } from './snapshots/snapshotLock.ts';
 import { failingUpload, snapshotTask } from './snapshots/snapshots.ts';
-import { backedUpSets, backupState } from './state.ts';
+import { backedUpSets, backupState, policyOf } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, RunningJob } from './types.ts';
 
 export function planBackups(input: QueueInput, others: Plan): Plan {

@@ -17,9 +17,8 @@ import { isSnapshot, storageNameOf, waitedFor } from './catalog/backups.ts';
 import { hasAcknowledged } from './goals.ts';
 import type { BackupMethod } from './method.ts';
 import { agentMethod, methodFor } from './methods.ts';
-import { policyOf } from './policy.ts';
 import { snapshotWait } from './snapshots/snapshots.ts';
-import { backupState } from './state.ts';
+import { backupState, policyOf } from './state.ts';
 import type { BackupRequest } from './types.ts';
 
 const YIELD_LIMIT: Millis = HOUR;

@@ -1,8 +1,11 @@
-/** Accessors for `state.backup`, which is absent until a database uses backups. */
+/** Accessors for the backup policy, and for `state.backup`, which is absent until a database uses backups. */
 import { equalValues } from '../../../../base/equal.ts';
+import { MINUTE } from '../../../../base/units.ts';
+import { awaitsSafetyBackup } from '../../core/activity/restore.ts';
+import type { PlannerInput } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import type { State } from '../../core/types.ts';
-import type { BackupState, RunningJob } from './types.ts';
+import type { BackupState, DesiredBackup, RunningJob } from './types.ts';
 
 const INITIAL: BackupState = {
   goals: {},
@@ -44,3 +47,15 @@ export const withUsedStorage = (state: State, storage: string): State =>
 /** The replica set, or the config servers and then the shards that have been added. */
 export const backedUpSets = ({ state }: { readonly state: State }): readonly ReplicaSetState[] =>
   state.replicaSets.filter(({ role, registered }) => role !== 'shardServer' || registered);
+
+/** The backup policy: that of `spec.backup`, or without it one for the safety backup of a restore whose source has been checked. */
+export function policyOf({ desired, state }: PlannerInput): DesiredBackup | undefined {
+  const { safetyStorage: storage, stage } = state.restore?.active ?? {};
+  if (desired.backup !== undefined || storage === undefined) return desired.backup;
+  return stage !== 'verifyBackup' && awaitsSafetyBackup(state)
+    ? { storage, schedules: [], compression: 's2', pitr: false, oplogSpan: 10 * MINUTE }
+    : undefined;
+}
+
+export const isContinuous = ({ desired }: Pick<PlannerInput, 'desired'>): boolean =>
+  desired.backup?.continuous !== undefined;

@@ -17,23 +17,19 @@ import {
   hasBase,
   isSnapshot,
   isUnfinished,
+  lastGoodRun,
 } from './catalog/backups.ts';
-import { positionSummary } from './catalog/clockSkew.ts';
-import { backupEncryptionWarnings } from './catalog/encryption.ts';
-import { lostRanges } from './catalog/lostRanges.ts';
-import { withRange } from './catalog/rangeEnds.ts';
-import { rangeEndOf, restorableRanges } from './catalog/ranges.ts';
-import { compareEnds, endPointOf, timeOf, timeText } from './catalog/restorePoints.ts';
-import { lastGoodRun } from './catalog/scheduleResults.ts';
+import { backupEncryptionWarnings } from './catalog/problems.ts';
+import { lostRanges, positionSummary, rangeEndOf, restorableRanges } from './catalog/ranges.ts';
+import { compareEnds, endPointOf, timeOf, timeText, withRange } from './catalog/restorePoints.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { oplogMethod } from './methods.ts';
 import { METHOD_JOBS } from './methodTables.ts';
 import { activeBackup } from './plan.ts';
-import { isContinuous } from './policy.ts';
 import { queueReason } from './queue.ts';
 import { stallLimitOf } from './snapshots/snapshotLock.ts';
 import { alwaysStalling } from './snapshots/snapshots.ts';
-import { backupState } from './state.ts';
+import { backupState, isContinuous } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
 
 /** Adds the fields that every status has. The spec of a Backup never changes. */

@@ -1,14 +1,18 @@
-/** Updates `state.collectionRestore` from an observation: begins the next request, follows its job, and records the result. */
+/** Begins the next collection restore, follows its job and records the result. The steps that start its job and remove
+ * all others run beside other work. */
 
 import { equalValues } from '../../../../base/equal.ts';
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
-import { type JobState, jobState } from '../../core/agentJob.ts';
+import { type JobState, jobState, withAttempt } from '../../core/agentJob.ts';
+import type { Plan } from '../../core/decisions.ts';
+import { refuse } from '../../core/guard.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
-import { advanceQueue } from '../../core/jobQueue.ts';
+import { advanceQueue, removalStep, withJobSteps } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
+import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { DELETED } from '../restore/queue.ts';
@@ -21,9 +25,10 @@ import {
   databaseObstacle,
   NO_MEMBER,
   reportOf,
+  requestIdOf,
   sourceOf,
 } from './checks.ts';
-import type { ActiveCollectionRestore, CollectionRequest } from './types.ts';
+import type { ActiveCollectionRestore, CollectionRequest, CollectionRestoreStep } from './types.ts';
 
 /** After this, another member takes the job over from an agent that is not connected. */
 const SILENCE_LIMIT: Millis = MINUTE;
@@ -37,7 +42,7 @@ const failed = (message: string, cause?: RestoreCause): Outcome => ({
   ...(cause && { cause }),
 });
 
-export function jobOf(
+function jobOf(
   { state, now }: PlannerInput,
   active: ActiveCollectionRestore,
   view: MemberView,
@@ -149,3 +154,40 @@ export function trackCollectionRestores(input: PlannerInput): State {
   const retries = state.retries.filter(({ action }) => sameJob || action !== 'restoreCollection');
   return { ...state, retries, ...(requests.length > 0 && { collectionRestore: current }) };
 }
+
+function isWanted({ collectionRestore }: State, member: string, requestId: string): boolean {
+  const active = collectionRestore?.active;
+  return active?.member === member && requestIdOf(active.uid) === requestId;
+}
+
+function stepsOf(input: PlannerInput): readonly CollectionRestoreStep[] {
+  const { state, observed, all } = input;
+  const active = state.collectionRestore?.active;
+  const request = observed.collectionRestores?.find(({ uid }) => uid === active?.uid);
+  return all.flatMap((view): readonly CollectionRestoreStep[] => {
+    const { name: member } = view.member;
+    const stale = view.facts?.recoveries?.find(
+      ({ kind, requestId }) => kind === 'collection' && !isWanted(state, member, requestId),
+    );
+    const starts = request && active?.member === member && jobOf(input, active, view).kind === 'due';
+    if (starts && hasPrimaries(input)) return [{ kind: 'restoreCollection', member, request }];
+    return stale ? [{ kind: 'removeCollectionJob', member, requestId: stale.requestId }] : [];
+  });
+}
+
+export const planCollectionRestores = (input: PlannerInput, plan: Plan): Plan =>
+  withJobSteps(input, plan, { because: 'Restoring', detail: 'restore a collection' }, stepsOf(input));
+
+export const COLLECTION_RESTORE_STEPS: StepTable<CollectionRestoreStep> = {
+  restoreCollection: {
+    ...MEMBER_JOB,
+    guard: ({ member, request }, { state }) =>
+      isWanted(state, member, requestIdOf(request.uid)) ? null : refuse('Stale', 'the restore has moved on'),
+    onIntent: (state, _, { now }) => {
+      const { active, ended = [] } = state.collectionRestore ?? {};
+      if (active === undefined) return state;
+      return { ...state, collectionRestore: { ended, active: withAttempt(active, now) } };
+    },
+  },
+  removeCollectionJob: removalStep(isWanted),
+};

@@ -1,8 +1,15 @@
-/** What a backup brings back that can surprise: documents that expire at once, and users that were deleted. */
+/** What can surprise after a restore: documents that expire at once, deleted users that return, and unprotected writes. */
 import { SYSTEM_USERNAMES } from '../../../../model/kinds/user.ts';
 import { systemPrefix } from '../../core/activity/adoption.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
+import { viewsOfSet } from '../../core/cluster.ts';
+import { type MemberView, primaryOf } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { isRouter } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
+import { snapshotWait, stallAdvice } from '../backup/snapshots/snapshots.ts';
+import { isContinuous } from '../backup/state.ts';
+import { awaitsResume, isUnreachable } from './members.ts';
 import { formatTime, selects } from './source.ts';
 import type { AcceptedRestore } from './types.ts';
 
@@ -71,3 +78,25 @@ export const contentNotes = (state: State, request: Request, planned = false): r
   ...userNotes(state, request),
   ...laterTimeNotes(state, request),
 ];
+
+/** If its replica set has no primary, a member with a reachable agent is expected to start on the restored data. */
+function staysDown(input: PlannerInput, view: MemberView): boolean {
+  const { member, database } = view;
+  if (isRouter(member) || member.stage === 'removing') return false;
+  const hasPrimary = primaryOf(viewsOfSet(input, member.replicaSet)) !== null;
+  return isUnreachable(input, view) || (database === null && hasPrimary);
+}
+
+/**
+ * For the plan and the result of a restore. It ends the restorable range, and with a recovery window only a snapshot begins
+ * the next one. Null unless that snapshot must wait for a member that is down.
+ */
+export function unprotectedWarning(input: PlannerInput): string | null {
+  const storage = input.desired.backup?.storage;
+  if (storage === undefined || !isContinuous(input) || awaitsResume(input)) return null;
+  const down = input.all.filter((view) => staysDown(input, view)).map(({ member }) => member.name);
+  if (down.length === 0 || snapshotWait(input, storage) === null) return null;
+  const advice = stallAdvice(input, storage);
+  const warning = `later writes are unprotected until ${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} back, because they can be restored only from a new snapshot, which cannot start before`;
+  return advice === null ? warning : `${warning}; to start it sooner, ${advice}`;
+}

@@ -14,8 +14,8 @@ import { isRouter } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { ACCEPT_DATA_LOSS } from '../backup/catalog/missingData.ts';
+import { followsOutcome, stagesOf } from './methods.ts';
 import { endExclusion, finish, withHoldUpdated } from './outcome.ts';
-import { followsOutcome, stagesOf } from './procedures.ts';
 import { endPreparation } from './snapshots/preparation.ts';
 import { keptBy, newRestore, withKept, withRestore } from './state.ts';
 import type {

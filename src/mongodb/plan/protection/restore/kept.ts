@@ -7,7 +7,7 @@ import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 import { backupsOf } from '../backup/catalog/backups.ts';
-import { isContinuous } from '../backup/policy.ts';
+import { isContinuous } from '../backup/state.ts';
 import { awaitsResume, hasPrimaries, isUnreachable, keptMember } from './members.ts';
 import { preparedDirectory } from './snapshots/preparation.ts';
 import { sourceOf } from './source.ts';

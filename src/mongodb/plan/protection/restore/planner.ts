@@ -19,7 +19,7 @@ import { planOwnership } from '../../lifecycle/provisioning/ownership.ts';
 import { planBackupGoals } from '../backup/goals.ts';
 import { acceptRestore } from './accept.ts';
 import { isUnreachable } from './members.ts';
-import { isPast } from './procedures.ts';
+import { isPast } from './methods.ts';
 import { queuedRestores, restoreObstacle } from './queue.ts';
 import { preparationProgress } from './snapshots/preparation.ts';
 import { describeSource } from './source.ts';

@@ -11,6 +11,7 @@ import { type PlannerInput, withViews } from '../../core/planner.ts';
 import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { backupLeader } from '../backup/agents.ts';
+import { unprotectedWarning } from './contents.ts';
 import { resolveInterrupted } from './interrupted.ts';
 import { confirmKeptData, expireKeptData, safetySource } from './kept.ts';
 import { linkRestores } from './keptRecovery.ts';
@@ -23,7 +24,15 @@ import {
   withoutFailedMembers,
 } from './members.ts';
 import { wantsCheck } from './method.ts';
-import { switchMissedMembers } from './missedSwitch.ts';
+import {
+  followsOutcome,
+  includesStage,
+  isPast,
+  type PlannedStage,
+  remainingStages,
+  stagesOf,
+  unsavedOplogWarning,
+} from './methods.ts';
 import {
   CLEANUP_LIMIT,
   endExclusion,
@@ -33,25 +42,15 @@ import {
   withHoldUpdated,
   withRoutersStarted,
 } from './outcome.ts';
-import {
-  followsOutcome,
-  includesStage,
-  isPast,
-  type PlannedStage,
-  remainingStages,
-  stagesOf,
-  unsavedOplogWarning,
-} from './procedures.ts';
 import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
 import { keptBalancer, settingsNotes } from './settings.ts';
 import { preparationFailure, preparationOf, preparationPending } from './snapshots/preparation.ts';
 import { hasDataFiles } from './source.ts';
 import { isCheckRunning, jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { keptBy, recoveryUserOf, withActive, withRestore } from './state.ts';
-import { adoptNewerData, forgetLostVolumes } from './switch.ts';
+import { adoptNewerData, forgetLostVolumes, switchMissedMembers } from './switch.ts';
 import { trackExpiry } from './ttlExpiry.ts';
 import type { ActiveRestore, RestoreFailure, RestoreOutcome, RestoreStage } from './types.ts';
-import { unprotectedWarning } from './unprotected.ts';
 
 export function trackRestores(before: State, desired: Desired, observed: Observed, now: Millis): State {
   const inputOf = (state: State): PlannerInput => withViews({ state, desired, observed, now });

@@ -5,6 +5,7 @@
 
 import { DAY } from '../../../../base/units.ts';
 import type { DataGoal } from '../../../../protocol/dataDirectory.ts';
+import { viewsOfSet } from '../../core/cluster.ts';
 import { assignedConfig } from '../../core/configInputs.ts';
 import { hasEnded, type MemberView, views } from '../../core/interpret.ts';
 import { stopOperation } from '../../core/operations/queue.ts';
@@ -14,7 +15,7 @@ import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { everyMember, plannedSet, retire, retryOf, withMember, withoutRetry } from '../../core/state.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { MemberStage, MemberState, State } from '../../core/types.ts';
-import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts';
+import { withMembersRecreated } from '../../lifecycle/membership/replacements.ts';
 import { withUnknownSwitch } from './interrupted.ts';
 import { withKeptData } from './kept.ts';
 import { keptIdentity, withDataKeptOn, withoutSetIds } from './keptRecovery.ts';
@@ -121,7 +122,7 @@ const describePrepared = (input: PlannerInput, preparation: Preparation, epoch: 
   })),
 });
 
-export function switchedMember(input: PlannerInput, view: MemberView, data: DataGoal): MemberState {
+function switchedMember(input: PlannerInput, view: MemberView, data: DataGoal): MemberState {
   const { oplogSizeMB: _, excluded: __, resync: ___, ...member } = view.member;
   const keepsStage = member.activated === null || member.stage === 'removing';
   const stage = keepsStage ? member.stage : data.existing ? 'active' : 'healthy';
@@ -232,4 +233,31 @@ export function adoptNewerData(input: PlannerInput): State {
     state = withRestore({ ...state, replicaSets }, { epoch, generation, restoredAt: now, kept: others });
   }
   return state;
+}
+
+/** A member that joined after the restore has no generation either, but it has the primary's `replicaSetId`. */
+function hasMissedSwitch(input: PlannerInput, { member, facts, database }: MemberView): boolean {
+  const { epoch = 0, generation = 0 } = input.state.restore ?? {};
+  if (!database?.replicaSetId || facts?.data?.generation === generation || (member.data?.epoch ?? 0) >= epoch)
+    return false;
+  const primary = viewsOfSet(input, member.replicaSet).find(
+    (view) => view.database?.writablePrimary && view.facts?.data?.generation === generation,
+  );
+  const currentId = primary?.database?.replicaSetId;
+  return currentId != null && currentId !== database.replicaSetId;
+}
+
+/** Members that were down during a restore of which a restored state has no record set the replaced data aside and join by initial sync, as they would have under the lost control plane. */
+export function switchMissedMembers(input: PlannerInput): State {
+  const { state, all, now } = input;
+  const { epoch = 0, active, hold } = state.restore ?? {};
+  if (state.restoredAtVersion === undefined || active !== undefined || hold !== undefined) return state;
+  const missed = all.filter((view) => hasMissedSwitch(input, view));
+  if (missed.length === 0) return state;
+  const members = all.map((view) =>
+    missed.includes(view)
+      ? switchedMember(input, view, emptyDirectory(state, view.member, epoch))
+      : view.member,
+  );
+  return withRestore({ ...state, members }, { keepAllUntil: now + DAY });
 }

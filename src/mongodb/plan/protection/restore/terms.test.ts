@@ -8,9 +8,8 @@ import { epochAt, withPredecessor } from '../../core/activity/clients.ts';
 import type { StepOutcome } from '../../core/decisions.ts';
 import type { RunningOperation } from '../../core/operations/types.ts';
 import { applyOutcome } from '../../steps.ts';
-import { restartWarnings } from './applicationRestarts.ts';
 import { nextEpoch } from './memberData.ts';
-import { trackTerms } from './terms.ts';
+import { restartWarnings, trackTerms } from './terms.ts';
 
 const NOW = Date.parse('2027-01-01');
 const AHEAD = epochAt(NOW) + 3 * EPOCH_STEP;

@@ -1,11 +1,14 @@
-/** Raises election terms outside a restore. `core/activity/clients.ts` says why. */
+/** Raises election terms outside a restore, so that running applications accept the database, and warns when they need a
+ * restart all the same. `core/activity/clients.ts` says why. */
 
-import type { Millis } from '../../../../base/units.ts';
+import { DAY, formatList, formatMoment, MINUTE, type Millis } from '../../../../base/units.ts';
+import { manual } from '../../../../model/remedies/remedy.ts';
 import { EPOCH_STEP } from '../../../../protocol/dataDirectory.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import {
   assignedTerm,
   awaitsTerm,
+  clientAddresses,
   epochAt,
   withClients,
   withRaise,
@@ -15,9 +18,10 @@ import { awaitsClone, isSwitchingData } from '../../core/activity/restore.ts';
 import { parseDirectory } from '../../core/backupDirectory.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { guardPrimary } from '../../core/guard.ts';
-import { primaryOf, views } from '../../core/interpret.ts';
+import { type MemberView, primaryOf, views } from '../../core/interpret.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
+import { type ProblemDraft, problem } from '../../core/problems.ts';
 import { retryOf, withoutRetry } from '../../core/state.ts';
 import {
   BACKGROUND_STEP,
@@ -26,6 +30,7 @@ import {
   type StepTable,
 } from '../../core/stepDefinition.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
+import { hasPrimaries } from './members.ts';
 import type { TermStep } from './types.ts';
 
 /** More elections than a lost majority can have held, and too few to be taken for a restore in the oplog. */
@@ -154,3 +159,59 @@ export const TERM_STEPS: StepTable<TermStep> = {
     onSuccess: (state, { replicaSet }) => withoutRaise(state, replicaSet),
   },
 };
+
+/** Belay cannot see whether the applications have been restarted. */
+const WARNING_PERIOD: Millis = DAY;
+/** Members stop reporting a cluster time a minute before their clock reaches it. */
+const LEAST_LEAD: Millis = 2 * MINUTE;
+
+const reportedClusterTime = (all: readonly MemberView[]): Millis =>
+  Math.max(0, ...all.map(({ database }) => database?.futureClusterTime ?? 0));
+
+export function trackClusterTime(state: State, observed: Observed): State {
+  const reported = reportedClusterTime(views(state, observed));
+  const isLater = reported > (state.clients?.futureClusterTime ?? 0);
+  return isLater ? withClients(state, { futureClusterTime: reported }) : state;
+}
+
+/**
+ * A server refuses a cluster time that is later than its own unless it has the key that signed it. Restored data that has the
+ * key takes over the time from the first client, and then reports it again.
+ */
+function hasLostClusterTime(input: PlannerInput): boolean {
+  const { futureClusterTime = 0 } = input.state.clients ?? {};
+  const isReported = reportedClusterTime(input.all) >= futureClusterTime;
+  return futureClusterTime - input.now > LEAST_LEAD && !isReported && hasPrimaries(input);
+}
+
+function restartCauses(input: PlannerInput): readonly string[] {
+  const { state, desired, now } = input;
+  const { replaced, unraisedAt, futureClusterTime = 0 } = state.clients ?? {};
+  const isRecent = (time: Millis | undefined): boolean =>
+    time !== undefined && Math.abs(now - time) < WARNING_PERIOD;
+  const earlier = isRecent(replaced?.at) ? replaced?.addresses : undefined;
+  const current = clientAddresses(state);
+  const hasNewCa = earlier && desired.tlsMode !== 'disabled' && desired.suppliedCertificates === undefined;
+  const hasMoved =
+    earlier?.length && current.length > 0 && !current.some((address) => earlier.includes(address));
+  return [
+    ...(hasNewCa ? ['has a new CA'] : []),
+    ...(hasMoved ? ['has other addresses'] : []),
+    ...(isRecent(unraisedAt) ? ['may have a lower election term than their drivers accept'] : []),
+    ...(hasLostClusterTime(input)
+      ? [`may refuse their cluster time until ${formatMoment(futureClusterTime)}`]
+      : []),
+  ];
+}
+
+export function restartWarnings(input: PlannerInput): readonly ProblemDraft[] {
+  const causes = input.state.clients === undefined ? [] : restartCauses(input);
+  if (causes.length === 0) return [];
+  return [
+    problem(
+      'RestartApplications',
+      `restart the applications that were connected before ${input.desired.name} was recovered or created again, because it ${formatList(causes)}`,
+      manual('restart the applications, with the current connection string and CA'),
+    ),
+  ];
+}

@@ -31,7 +31,7 @@ import {
   type Constraints,
   substituteFor,
   withSubstitute,
-} from '../../lifecycle/membership/substitutes.ts';
+} from '../../lifecycle/membership/replacements.ts';
 import { conflict, foreignVolume } from '../../lifecycle/provisioning/ownership.ts';
 import { restartObstacle, routersToRestart } from './routerRestarts.ts';
 

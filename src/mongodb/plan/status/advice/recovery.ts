@@ -24,8 +24,8 @@ import {
   storedBackups,
 } from '../../protection/backup/catalog/backups.ts';
 import { remedyTargetOf } from '../../protection/backup/catalog/missingData.ts';
-import { withRange } from '../../protection/backup/catalog/rangeEnds.ts';
 import { rangeEndOf } from '../../protection/backup/catalog/ranges.ts';
+import { withRange } from '../../protection/backup/catalog/restorePoints.ts';
 import { byReach, hasOplog, reachOf } from '../../protection/backup/catalog/selection.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
 import { backupState } from '../../protection/backup/state.ts';

@@ -10,11 +10,12 @@ import type { StorageCommand, StorageResult } from '../../../../../protocol/stor
 import type { State } from '../../../../plan/core/types.ts';
 import { isUnfinished, withChecks } from '../../../../plan/protection/backup/catalog/backups.ts';
 import {
+  timeText,
   withListedRange,
+  withoutFuture,
   withRange,
   withReplayLimit,
-} from '../../../../plan/protection/backup/catalog/rangeEnds.ts';
-import { timeText, withoutFuture } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
+} from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import { expiryOf } from '../../../../plan/protection/backup/catalog/retention.ts';
 import { completeStatus } from '../../../../plan/protection/backup/status.ts';
 import type { BackupStatus } from '../../../../plan/protection/backup/types.ts';

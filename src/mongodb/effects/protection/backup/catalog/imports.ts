@@ -7,7 +7,7 @@ import { storedNameOf } from '../../../../../model/kinds/backup.ts';
 import { storageLocation } from '../../../../../protocol/storage.ts';
 import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import type { DiscoveredBackup } from '../../../../plan/protection/backup/catalog/discovery.ts';
-import { withListedRange, withRange } from '../../../../plan/protection/backup/catalog/rangeEnds.ts';
+import { withListedRange, withRange } from '../../../../plan/protection/backup/catalog/restorePoints.ts';
 import type { Candidate } from '../../../../plan/protection/backup/catalog/selection.ts';
 import type { Work } from '../../../core/work.ts';
 import { storageHosts } from '../storage/storageHosts.ts';

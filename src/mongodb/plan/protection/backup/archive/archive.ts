@@ -12,8 +12,7 @@ import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { mountObstacle } from '../mounts.ts';
-import { isContinuous } from '../policy.ts';
-import { backedUpSets, backupState } from '../state.ts';
+import { backedUpSets, backupState, isContinuous } from '../state.ts';
 import type { ArchiveTarget, MemberArchives } from '../types.ts';
 
 type ArchiveSummary = NonNullable<NonNullable<MongoDBStatus['backup']>['archive']>;

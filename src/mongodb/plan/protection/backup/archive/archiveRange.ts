@@ -2,13 +2,11 @@
 import { type RestorePoint, timestampOf } from '../../../../../base/oplogPosition.ts';
 import { joinPeriods } from '../../../../../base/uncertainTimes.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
-import type { KnownRangeEnd } from '../../../../../model/kinds/rangeEnd.ts';
-import { knownEnd, otherEnd } from '../../../../../model/kinds/rangeEnd.ts';
+import { type KnownRangeEnd, knownEnd, otherEnd } from '../../../../../model/kinds/rangeEnd.ts';
 import { isLaterHistory } from '../../../../../protocol/dataDirectory.ts';
 import type { CheckedRanges, OplogRange } from '../../../../../protocol/oplogRanges.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { isEarlier, storageOf } from '../catalog/backups.ts';
-import { removedShardsOf, withListedRange } from '../catalog/rangeEnds.ts';
 import {
   compareEnds,
   endedBy,
@@ -16,15 +14,16 @@ import {
   precedes,
   type RangeEnd,
   rangeFieldsOf,
+  removedShardsOf,
   reportedEnd,
   startPointOf,
   timeOf,
   timeText,
   uncertainPeriodsOf,
   withExactEnd,
+  withListedRange,
 } from '../catalog/restorePoints.ts';
-import { isContinuous } from '../policy.ts';
-import { backupState } from '../state.ts';
+import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest, BackupStatus } from '../types.ts';
 import { isArchivedTo, reportedArchive } from './archive.ts';
 

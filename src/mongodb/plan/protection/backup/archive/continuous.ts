@@ -1,15 +1,22 @@
-/** Chooses where the members archive. After the recovery window is removed, they continue until the next method has a base backup. */
+/** Chooses where the members archive, and follows their last upload before a suspension or a deletion. After the recovery
+ * window is removed, they continue until the next method has a base backup. */
 
+import type { Millis } from '../../../../../base/units.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
 import { backupsOf, baseBackups, hasArchive, storageObstacle, storageOf } from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
-import { isContinuous } from '../policy.ts';
-import { backupState, withBackup } from '../state.ts';
+import { backupState, isContinuous, withBackup } from '../state.ts';
 import type { ArchiveState, ArchiveTarget } from '../types.ts';
-import { isArchivedTo } from './archive.ts';
+import {
+  hasUploadedLastWrites,
+  isArchivedTo,
+  isArchiving,
+  LAST_UPLOAD_LIMIT,
+  lastUploaders,
+} from './archive.ts';
+import { continuedLag, continuedSnapshots, locationOf } from './coverage.ts';
 import { newMemberFields, previousTarget, shardRemovalFields } from './handover.ts';
-import { lastUploadFields } from './lastUpload.ts';
 import { archivePruning } from './retention.ts';
 
 /** A storage that fails its check leaves the members with the target that they have. */
@@ -75,4 +82,48 @@ export function updateArchive(input: PlannerInput): State {
     },
     ...(target && !used.includes(target.storage) && { used: [...used, target.storage] }),
   });
+}
+
+/** Since when the members have been uploading their last writes. They keep archiving while a suspension waits for other work. */
+function stoppingSince({ desired, state, observed, all, now }: PlannerInput): Millis | undefined {
+  const { archive, job } = backupState(state);
+  const deleting = desired.deleting !== null;
+  if (!deleting && !desired.suspend) return undefined;
+  const waits = desired.paused || job !== null || state.restore?.active || observed.maintenance?.length;
+  return archive?.stoppingSince ?? (all.some(isArchiving) && (deleting || !waits) ? now : undefined);
+}
+
+/** Pending from the start of the last upload until the members report it. A suspension keeps the result. */
+function isLastUploadPending(input: PlannerInput): boolean {
+  const { stoppingSince, lastUploadPending } = backupState(input.state).archive ?? {};
+  if (stoppingSince === undefined) return true;
+  return (
+    lastUploadPending === true &&
+    !continuedSnapshots(input).some((snapshot) => hasUploadedLastWrites(input, locationOf(input, snapshot)))
+  );
+}
+
+/** The database has had a snapshot on a storage that gets its oplog. The range may have ended since the deletion was accepted. */
+const hasHadBase = (input: PlannerInput): boolean =>
+  backupsOf(input).some((backup) => hasArchive(backup) && isArchivedTo(input, locationOf(input, backup)));
+
+/** From a last upload that has failed or that no member can make, until an archive continues a snapshot and follows the writes. */
+function holdsDeletion(input: PlannerInput): boolean {
+  const { desired, state, now } = input;
+  if (desired.deleting?.awaitsArchive !== true || !hasHadBase(input)) return false;
+  const { holdsDeletion: held, stoppingSince } = backupState(state).archive ?? {};
+  if (held) return continuedSnapshots(input).length === 0 || continuedLag(input) !== null;
+  if (stoppingSince === undefined) return !input.all.some(isArchiving) && !state.suspended;
+  const ended = Math.abs(now - stoppingSince) >= LAST_UPLOAD_LIMIT || !lastUploaders(input).some(isArchiving);
+  return ended && isLastUploadPending(input);
+}
+
+/** Empty unless the members are stopping, or a deletion waits for the archive. */
+function lastUploadFields(
+  input: PlannerInput,
+): Pick<ArchiveState, 'stoppingSince' | 'lastUploadPending' | 'holdsDeletion'> {
+  if (holdsDeletion(input)) return { holdsDeletion: true };
+  const since = stoppingSince(input);
+  if (since === undefined) return {};
+  return { stoppingSince: since, ...(isLastUploadPending(input) && { lastUploadPending: true }) };
 }

@@ -1,16 +1,22 @@
-/** Whether a snapshot and an archive, on any storage, can restore the latest writes. */
+/** Whether a snapshot and an archive, on any storage, can restore the latest writes, and why not. */
 
 import { hasTakenOver } from '../../../core/activity/adoption.ts';
 import { awaitsClone, restoreStopsBackups } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import type { ProblemDraft } from '../../../core/problems.ts';
+import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { goodBackups, hasArchive, storageObstacle, storageOf } from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
 import { oplogMethodOf } from '../methods.ts';
-import { isContinuous } from '../policy.ts';
-import { backupState } from '../state.ts';
+import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
-import { archiveLag, failureIn, isArchivedTo, mainLocation } from './archive.ts';
+import {
+  archiveLag,
+  archiveObstacle,
+  failureIn,
+  isArchivedTo,
+  mainLocation,
+  oplogRunningOut,
+} from './archive.ts';
 
 export const locationOf = (input: PlannerInput, { status }: BackupRequest): string | undefined =>
   storageOf(input, status.storage)?.location;
@@ -97,4 +103,25 @@ export function coverageProblems(input: PlannerInput): readonly ProblemDraft[] {
   const stopped = backupState(state).archive?.stoppingSince !== undefined || restoreStopsBackups(state);
   const lag = stopped ? null : archiveLag(input, mainLocation(input));
   return [failureIn(lag), unprotectedWrites(input)].filter((each) => each !== null);
+}
+
+/** The archive is only expected to start while the database `isRunning` its backups. */
+export function archiveProblems(input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] {
+  // The members also archive for a while after the window was removed.
+  const backlog = oplogRunningOut(input);
+  if (!isContinuous(input)) return backlog === null ? [] : [backlog];
+  const lag = archiveObstacle(input);
+  return [
+    backlog,
+    missingPassword(input),
+    isRunning && lag?.code === 'ArchiveStarting' ? lag : null,
+    ...coverageProblems(input),
+  ].filter((each) => each !== null);
+}
+
+function missingPassword(input: PlannerInput): ProblemDraft | null {
+  const storage = input.desired.backup?.storage;
+  if (storageOf(input, storage)?.passwordRevision !== null) return null;
+  const message = `the Secret in spec.encryption of BackupStorage ${storage} does not exist or lacks the key; apply it`;
+  return problem('SecretMissing', message);
 }

@@ -1,6 +1,5 @@
 /** A recovery window: snapshots, and the oplog archive that continues them. */
-import type { Millis } from '../../../../../base/units.ts';
-import { HOUR } from '../../../../../base/units.ts';
+import { HOUR, type Millis } from '../../../../../base/units.ts';
 import { hasTakenOver } from '../../../core/activity/adoption.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { ProblemDraft } from '../../../core/problems.ts';
@@ -16,9 +15,8 @@ import {
   waitedFor,
 } from '../catalog/backups.ts';
 import type { BackupMethod } from '../method.ts';
-import { isContinuous, policyOf } from '../policy.ts';
 import { prefersSnapshots, SNAPSHOT_PATIENCE } from '../snapshots/snapshots.ts';
-import { backupState } from '../state.ts';
+import { backupState, isContinuous, policyOf } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import {
   agentWithoutArchive,

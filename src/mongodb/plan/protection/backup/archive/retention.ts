@@ -1,21 +1,16 @@
 /** Deletes the oplog that the recovery window no longer needs. */
 import { equalValues } from '../../../../../base/equal.ts';
-import type { Millis } from '../../../../../base/units.ts';
-import { MINUTE } from '../../../../../base/units.ts';
+import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { StepOf } from '../../../core/decisions.ts';
 import { refuse } from '../../../core/guard.ts';
-import type { PlannerInput } from '../../../core/planner.ts';
-import { withViews } from '../../../core/planner.ts';
-import type { StepTable } from '../../../core/stepDefinition.ts';
-import { BACKGROUND_STEP } from '../../../core/stepDefinition.ts';
+import { type PlannerInput, withViews } from '../../../core/planner.ts';
+import { BACKGROUND_STEP, type StepTable } from '../../../core/stepDefinition.ts';
 import type { State } from '../../../core/types.ts';
 import { backupsOf, hasArchive, isEarlier, storageOf } from '../catalog/backups.ts';
 import { timeOf } from '../catalog/restorePoints.ts';
-import type { Safeguards } from '../catalog/retention.ts';
-import { safeguardsOf } from '../catalog/retention.ts';
+import { type Safeguards, safeguardsOf } from '../catalog/retention.ts';
 import { recoveryWindow } from '../catalog/window.ts';
-import { isContinuous } from '../policy.ts';
-import { backupState, withBackup } from '../state.ts';
+import { backupState, isContinuous, withBackup } from '../state.ts';
 import type { BackupStep } from '../types.ts';
 
 /** The time from which the archive is kept. An older snapshot stays restorable, but loses its oplog. */

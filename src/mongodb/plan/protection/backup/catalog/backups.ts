@@ -1,4 +1,4 @@
-/** The database's Backup objects. */
+/** The database's Backup objects, and the results of each schedule. */
 
 import { CLOCK_TOLERANCE, type Period } from '../../../../../base/uncertainTimes.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
@@ -14,8 +14,7 @@ import {
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { PlainCode, ProblemDraft } from '../../../core/problems.ts';
 import type { State } from '../../../core/types.ts';
-import { isContinuous, policyOf } from '../policy.ts';
-import { backupState, withBackup } from '../state.ts';
+import { backupState, isContinuous, policyOf, withBackup } from '../state.ts';
 import type { BackupRequest, BackupStatus, ObservedStorage } from '../types.ts';
 import { timeOf, timeText } from './restorePoints.ts';
 
@@ -257,4 +256,32 @@ export function hasUnrepairedDamage(input: PlannerInput, storage: string): boole
 export function withResult(state: State, uid: string, status: Partial<BackupStatus>, now: Millis): State {
   const others = backupState(state).ended.filter((result) => result.uid !== uid);
   return withBackup(state, { ended: [...others, { uid, status: { ...status, finishedAt: timeText(now) } }] });
+}
+
+/** In the order in which they ended, without cancelled ones. */
+export const finishedBackups = (input: PlannerInput): readonly BackupRequest[] =>
+  backupsOf(input)
+    .filter(({ status, deleting }) => !isUnfinished(status) && status.state !== 'Cancelled' && !deleting)
+    .filter((backup) => !isEarlier(input, backup))
+    .sort((a, b) => timeOf(a.status.finishedAt) - timeOf(b.status.finishedAt));
+
+/** An unscheduled backup of the same type on the same storage counts as a run, so that a failed run can be repeated. */
+export function lastGoodRun(input: PlannerInput, schedule: string): BackupRequest | undefined {
+  const { schedules = [], storage: main } = input.desired.backup ?? {};
+  const { type, storage = main } = schedules.find(({ name }) => name === schedule) ?? {};
+  return goodBackups(input).findLast(({ spec, status }) =>
+    schedules.some(({ name }) => name === spec.schedule)
+      ? spec.schedule === schedule
+      : spec.type === type && status.storage === storage,
+  );
+}
+
+/** The last run of each schedule, if it is unusable and no good backup has replaced it. */
+export function failedRuns(input: PlannerInput): readonly BackupRequest[] {
+  const finished = finishedBackups(input);
+  return (input.desired.backup?.schedules ?? []).flatMap(({ name }) => {
+    const good = lastGoodRun(input, name);
+    const last = finished.findLast((backup) => backup === good || backup.spec.schedule === name);
+    return last === undefined || last === good ? [] : last;
+  });
 }

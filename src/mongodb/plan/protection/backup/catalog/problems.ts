@@ -2,6 +2,7 @@
 
 import { formatMoment } from '../../../../../base/units.ts';
 import { codeFor } from '../../../../../model/kinds/problemTable.ts';
+import { notEncryptedText } from '../../../../../model/kinds/snapshotRules.ts';
 import type { Remedy } from '../../../../../model/remedies/remedy.ts';
 import { isTakingSnapshot } from '../../../core/activity/backup.ts';
 import { awaitsClone } from '../../../core/activity/restore.ts';
@@ -9,15 +10,25 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { type PlainCode, type ProblemDraft, problem, problemsOf } from '../../../core/problems.ts';
 import { isResharding } from '../agents.ts';
 import { oplogMethod, preferredType } from '../methods.ts';
-import { isContinuous } from '../policy.ts';
-import { backupState } from '../state.ts';
+import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
-import { awaitsBaseCheck, goodBackups, needsBase, storageNameOf, unfinishedBackups } from './backups.ts';
-import { clockWarnings } from './clockSkew.ts';
+import {
+  awaitsBaseCheck,
+  backupsOf,
+  failedRuns,
+  finishedBackups,
+  goodBackups,
+  isSnapshot,
+  isUnfinished,
+  needsBase,
+  storageNameOf,
+  storageOf,
+  unfinishedBackups,
+} from './backups.ts';
 import { historyWarnings } from './histories.ts';
 import { missingDataProblems, searchWarnings, sourceWarnings } from './missingData.ts';
-import { nextRenewal, renewalReason } from './renewal.ts';
-import { failedRuns, finishedBackups } from './scheduleResults.ts';
+import { clockWarnings } from './ranges.ts';
+import { nextRenewal, renewalReason } from './schedules.ts';
 import { storageSearchWarnings } from './uncatalogued.ts';
 
 type BackupType = BackupRequest['spec']['type'];
@@ -132,4 +143,38 @@ function failedBases(input: PlannerInput): readonly ProblemDraft[] {
   if (attempts < oplogMethod(input).baseAttempts || unfinishedBackups(input).length > 0) return [];
   const message = `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${input.desired.backup?.storage} does`;
   return [problem('BaseBackupFailed', message, ...newBackup(input, 'logical'))];
+}
+
+const isExposed = (input: PlannerInput, backup: BackupRequest): boolean =>
+  !isSnapshot(backup) &&
+  (isUnfinished(backup.status) || backup.status.state === 'Succeeded') &&
+  storageOf(input, storageNameOf(input, backup))?.encrypted === true;
+
+/** For the status of a Backup. */
+export const backupEncryptionWarnings = (input: PlannerInput, backup: BackupRequest): readonly string[] =>
+  isExposed(input, backup)
+    ? [notEncryptedText(storageNameOf(input, backup), `this ${backup.spec.type} backup`)]
+    : [];
+
+/** For the status of the database, one for each storage. */
+export function encryptionWarnings(input: PlannerInput): readonly string[] {
+  const policy = input.desired.backup;
+  return [...(input.observed.backup?.storages ?? [])].flatMap(([name, { encrypted }]) => {
+    const schedules = (policy?.schedules ?? []).filter(
+      ({ type, storage = policy?.storage }) => type !== 'snapshot' && storage === name,
+    );
+    const backups = backupsOf(input).filter(
+      (backup) =>
+        isExposed(input, backup) &&
+        storageNameOf(input, backup) === name &&
+        schedules.every((schedule) => schedule.name !== backup.spec.schedule),
+    );
+    const exposed = [
+      ...(policy?.pitr && !policy.continuous && policy.storage === name ? ['the oplog'] : []),
+      ...schedules.map((schedule) => `the ${schedule.type} backups of schedule ${schedule.name}`),
+      ...backups.slice(-1).map((backup) => `${backup.spec.type} backup ${backup.name}`),
+      ...(backups.length > 1 ? [`${backups.length - 1} more`] : []),
+    ];
+    return encrypted && exposed.length > 0 ? notEncryptedText(name, exposed.join(' or ')) : [];
+  });
 }

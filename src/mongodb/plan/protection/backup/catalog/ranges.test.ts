@@ -8,8 +8,8 @@ import { rangeOf } from '../pbm/ranges.ts';
 import { withBackup } from '../state.ts';
 import { backupsOf } from './backups.ts';
 import { listedRangeOf, restorableRanges } from './ranges.ts';
-import { renewalReason } from './renewal.ts';
 import { timeText } from './restorePoints.ts';
+import { renewalReason } from './schedules.ts';
 import { selectBackup } from './selection.ts';
 
 function withBase(): BackupFixture {

@@ -1,27 +1,34 @@
-/** The times to which a database can be restored. */
+/** The times to which a database can be restored, and those that damage or a wrong clock leaves out. */
 
+import { joinPeriods, type Period } from '../../../../../base/uncertainTimes.ts';
+import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../../model/index.ts';
+import { clockSkewText } from '../../../../../model/kinds/clockSkew.ts';
 import { endFields, knownEnd } from '../../../../../model/kinds/rangeEnd.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { ListedRanges } from '../method.ts';
 import { oplogMethodOf } from '../methods.ts';
-import { isContinuous } from '../policy.ts';
-import { backupState } from '../state.ts';
+import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
-import { allStoredBackups, hasArchive, isEarlier, storageOf } from './backups.ts';
-import { removedShardsOf, SHARD_REMOVED, withRange, withReplayLimit } from './rangeEnds.ts';
+import { allStoredBackups, goodBackups, hasArchive, isEarlier, storageOf } from './backups.ts';
 import {
   endedBy,
+  endPointOf,
   exactPeriodsOf,
   periodText,
   type RangeEnd,
+  removedShardsOf,
+  SHARD_REMOVED,
   timeOf,
   uncertainPeriodsOf,
   withoutFuture,
+  withRange,
+  withReplayLimit,
 } from './restorePoints.ts';
 
-type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
+type BackupSummary = NonNullable<MongoDBStatus['backup']>;
+type Range = BackupSummary['restorable'][number];
 
 /** Of a backup in the listing of a storage. */
 export const listedRangeOf = (folder: ListedRanges, backup: BackupInfo): RangeEnd =>
@@ -99,4 +106,56 @@ export function restorableRanges(input: PlannerInput): readonly Range[] {
     const handedOver = endCode === 'StorageChanged' || endCode === 'WindowRemoved';
     return handedOver && range === ranges.at(-1) && firstGrowing <= timeOf(range.to) ? open : range;
   });
+}
+
+/** Damage directly after a snapshot leaves no range that could show it. Names the first such snapshot between two ranges, unless the range before it ends at damage too. */
+export function lostRanges(
+  input: PlannerInput,
+  ranges: BackupSummary['restorable'],
+): Pick<BackupSummary, 'damagedAfter'> {
+  const times = goodBackups(input).flatMap((backup) => {
+    const { restorableUntil, rangeEndCode } = rangeEndOf(input, backup);
+    return (restorableUntil === undefined && rangeEndCode === 'SegmentLost' && backup.status.restoreTo) || [];
+  });
+  const byRange = Map.groupBy(times, (time) => ranges.findLast(({ from }) => timeOf(from) <= timeOf(time)));
+  const damagedAfter = [...byRange].flatMap(([before, after]) =>
+    before?.endCode === 'SegmentLost' ? [] : after.slice(0, 1),
+  );
+  return damagedAfter.length === 0 ? {} : { damagedAfter };
+}
+
+/** A clock that was behind has no lasting effect, and would otherwise go unnoticed. */
+const REPORTED_FOR: Millis = 2 * MINUTE;
+
+/** The newest backup may have no oplog yet, so the one before it counts too. */
+const newestRanges = (input: PlannerInput): readonly RangeEnd[] =>
+  goodBackups(input)
+    .slice(-2)
+    .map((backup) => rangeEndOf(input, backup));
+
+/** The last uncertain period of the oplog that is being saved, until shortly after the saved oplog has passed it. */
+function clockSkewOf(input: PlannerInput): Period | undefined {
+  const ranges = newestRanges(input).filter(({ rangeEndReason }) => rangeEndReason === undefined);
+  const period = joinPeriods(ranges.flatMap(uncertainPeriodsOf)).at(-1);
+  if (period === undefined) return undefined;
+  const isPassed = ranges.some((range) => endPointOf(range).time >= period.to);
+  return isPassed && input.now >= period.to + REPORTED_FOR ? undefined : period;
+}
+
+/** The fields of `status.backup` that say what can be restored whatever the clock says. */
+export function positionSummary(input: PlannerInput): Pick<BackupSummary, 'latestPosition' | 'clockSkew'> {
+  const { latest, rangeEndReason } =
+    newestRanges(input).findLast((range) => range.latest ?? range.rangeEndReason) ?? {};
+  const period = clockSkewOf(input);
+  return {
+    ...(latest && !rangeEndReason && { latestPosition: latest.position }),
+    ...(period && { clockSkew: periodText(period) }),
+  };
+}
+
+export function clockWarnings(input: PlannerInput): readonly string[] {
+  const period = clockSkewOf(input);
+  return period === undefined
+    ? []
+    : [clockSkewText(periodText(period), input.desired.backup?.continuous !== undefined)];
 }

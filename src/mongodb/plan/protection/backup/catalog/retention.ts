@@ -7,6 +7,7 @@ import type { BackupRequest } from '../types.ts';
 import {
   BASE_SCHEDULE,
   backupsOf,
+  failedRuns,
   goodBackups,
   hasArchive,
   isEarlier,
@@ -16,7 +17,6 @@ import {
 } from './backups.ts';
 import { rangeEndOf } from './ranges.ts';
 import { timeOf } from './restorePoints.ts';
-import { failedRuns } from './scheduleResults.ts';
 import { recoveryWindow } from './window.ts';
 
 /** Failed and cancelled runs of schedules stay for diagnosis, up to this age and number. */

@@ -6,15 +6,15 @@ import { backupCondition, backupWarnings } from '../../../../../../test/support/
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../../base/units.ts';
 import { views } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { unsavedOplogWarning } from '../../restore/procedures.ts';
+import { unsavedOplogWarning } from '../../restore/methods.ts';
 import { STAGES } from '../../restore/stages.ts';
 import type { ActiveRestore } from '../../restore/types.ts';
 import { archivePruning } from '../archive/retention.ts';
 import { DAILY_SCHEDULE } from '../desired.ts';
 import { configTask } from '../pbm/config.ts';
 import type { BackupRequest } from '../types.ts';
-import { isRenewalDue, withRenewal } from './renewal.ts';
 import { timeOf, timeText } from './restorePoints.ts';
+import { isRenewalDue, withRenewal } from './schedules.ts';
 
 const DAILY = { name: DAILY_SCHEDULE, cron: '0 0 * * *', type: 'snapshot', keep: 1 } as const;
 

@@ -1,8 +1,7 @@
 /** The backups that a recovery window needs. */
 import { DAY, type Millis } from '../../../../../base/units.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { isContinuous } from '../policy.ts';
-import { backupState } from '../state.ts';
+import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import { backupsOf, hasArchive, storedBackups } from './backups.ts';
 import { timeOf } from './restorePoints.ts';

@@ -1,15 +1,22 @@
-/** Where pbm-agent runs, and what it reports. */
+/** Where pbm-agent runs, what it reports, and whether its release suits the database's backups. */
+
+import {
+  backupKinds,
+  listsUnordered,
+  pbmRefusal,
+  pbmWarnings,
+} from '../../../../../model/mongodb/pbm/support.ts';
+import { lacks } from '../../../../../protocol/features.ts';
 import type { PbmInventory } from '../../../../../protocol/pbm/contract.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
-import type { MemberView } from '../../../core/interpret.ts';
-import { primaryOf } from '../../../core/interpret.ts';
+import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { ProblemDraft } from '../../../core/problems.ts';
+import type { Desired } from '../../../core/types.ts';
 import { backupLeader, starting } from '../agents.ts';
 import { storageOf } from '../catalog/backups.ts';
 import { mountObstacle } from '../mounts.ts';
-import { isContinuous, policyOf } from '../policy.ts';
-import { backedUpSets, backupState } from '../state.ts';
+import { backedUpSets, backupState, isContinuous, policyOf } from '../state.ts';
 import type { MemberGoal } from '../types.ts';
 import { mayUsePbm } from './existingPbm.ts';
 
@@ -82,3 +89,42 @@ export const pbmMountObstacle = (input: PlannerInput, storage: string): ProblemD
     storage,
     input.all.filter(({ facts }) => facts?.backup?.agent === 'running'),
   );
+
+interface Input {
+  readonly desired: Desired;
+  readonly all: readonly Pick<MemberView, 'facts'>[];
+}
+
+/** A stopped pbm-agent may start as another release. */
+export const runningPbm = (all: Input['all']): readonly string[] =>
+  [
+    ...new Set(
+      all.flatMap(({ facts }) => (facts?.backup?.agent === 'running' ? (facts.backup.version ?? []) : [])),
+    ),
+  ].sort();
+
+/** Whether a given restore is affected depends on its files, which only the agent reads. */
+export function replayOrderWarnings(all: Input['all']): readonly string[] {
+  const outdated = all.some(({ facts }) => lacks(facts, 'orderedReplay'));
+  const pbm = runningPbm(all).findLast(listsUnordered);
+  return outdated && pbm !== undefined
+    ? [
+        `with PBM ${pbm} and agents older than 0.3.0, a logical restore can succeed with lost updates and deleted documents; upgrade this database's agents before you restore`,
+      ]
+    : [];
+}
+
+export const pbmVersionWarnings = ({ desired, all }: Input): readonly string[] => [
+  ...(desired.backup === undefined ? [] : pbmWarnings(runningPbm(all), desired.version)),
+  ...replayOrderWarnings(all),
+];
+
+/** Why the backups of `spec.backup` could not be restored. */
+export function pbmPolicyRefusal({ desired: { backup, version }, all }: Input): string | null {
+  if (backup === undefined) return null;
+  const kinds = [
+    ...(backup.continuous ? [] : backupKinds(false, backup.pitr)),
+    ...backup.schedules.flatMap(({ type }) => (type === 'snapshot' ? [] : type)),
+  ];
+  return pbmRefusal(runningPbm(all), version, kinds);
+}

@@ -20,9 +20,8 @@ import {
   storageObstacle,
   storageOf,
 } from '../catalog/backups.ts';
-import { isContinuous, policyOf } from '../policy.ts';
 import { canSnapshotToMain, schedulesSnapshots } from '../snapshots/snapshots.ts';
-import { backupState } from '../state.ts';
+import { backupState, isContinuous, policyOf } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import { inventoryOf, usesPbm } from './agents.ts';
 import type { PbmConfig, PbmTask } from './types.ts';

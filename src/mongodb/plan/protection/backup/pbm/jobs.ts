@@ -2,10 +2,8 @@
 import type { Millis } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import type { StepOf } from '../../../core/decisions.ts';
-import type { GuardInput, Refusal } from '../../../core/guard.ts';
-import { refuse } from '../../../core/guard.ts';
-import type { PlannerInput } from '../../../core/planner.ts';
-import { withViews } from '../../../core/planner.ts';
+import { type GuardInput, type Refusal, refuse } from '../../../core/guard.ts';
+import { type PlannerInput, withViews } from '../../../core/planner.ts';
 import { withFailure, withoutRetry } from '../../../core/state.ts';
 import { FAILED_JOB, type JOB_STEP } from '../../../core/stepNames.ts';
 import type { State } from '../../../core/types.ts';
@@ -20,10 +18,9 @@ import {
 } from '../catalog/backups.ts';
 import { timeOf } from '../catalog/restorePoints.ts';
 import { oldestBase, safeguardsOf } from '../catalog/retention.ts';
-import { isContinuous, policyOf } from '../policy.ts';
 import { databaseObstacle } from '../queue.ts';
 import { outdatedAgent } from '../snapshots/snapshots.ts';
-import { backupState, withBackup, withUsedStorage } from '../state.ts';
+import { backupState, isContinuous, policyOf, withBackup, withUsedStorage } from '../state.ts';
 import type { BackupRequest, JobTask, QueuedBackup } from '../types.ts';
 import { inventoryOf, usesPbm } from './agents.ts';
 import {

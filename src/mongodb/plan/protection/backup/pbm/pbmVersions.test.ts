@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { MemberFacts } from '../../../../../protocol/facts.ts';
 import { FEATURES } from '../../../../../protocol/features.ts';
-import { replayOrderWarnings } from './pbmVersions.ts';
+import { replayOrderWarnings } from './agents.ts';
 
 const member = (version: string, features?: readonly string[]) => ({
   facts: { backup: { agent: 'running', version }, features } as unknown as MemberFacts,

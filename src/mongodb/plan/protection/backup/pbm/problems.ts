@@ -4,13 +4,11 @@ import { runsAssignedConfig } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem, problemsOf } from '../../../core/problems.ts';
 import { awaitsBaseCheck, hasBase, storageObstacle } from '../catalog/backups.ts';
-import { encryptionWarnings } from '../catalog/encryption.ts';
-import { isContinuous } from '../policy.ts';
-import { backupState } from '../state.ts';
-import { inventoryOf } from './agents.ts';
+import { encryptionWarnings } from '../catalog/problems.ts';
+import { backupState, isContinuous } from '../state.ts';
+import { inventoryOf, pbmPolicyRefusal, pbmVersionWarnings } from './agents.ts';
 import { configObstacle, pbmStorageRefusal } from './config.ts';
 import { foreignAgents } from './existingPbm.ts';
-import { pbmPolicyRefusal, pbmVersionWarnings } from './pbmVersions.ts';
 import { SLICING_START } from './update.ts';
 
 /** PBM's configuration and oplog are only judged while the database `isRunning` its backups. */

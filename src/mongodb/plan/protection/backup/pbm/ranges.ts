@@ -1,15 +1,22 @@
 /** How far PBM's oplog chunks continue a backup. */
 import type { Millis } from '../../../../../base/units.ts';
 import { knownEnd, otherEnd } from '../../../../../model/kinds/rangeEnd.ts';
-import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
-import { topologyOf } from '../../../../../protocol/backupInfo.ts';
+import { type BackupInfo, topologyOf } from '../../../../../protocol/backupInfo.ts';
 import { defaultWriteConcern } from '../../../../../protocol/databaseSettings.ts';
 import type { CheckedRanges, OplogRange } from '../../../../../protocol/oplogRanges.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { isEarlier } from '../catalog/backups.ts';
-import { removedShardsOf, SHARD_REMOVED, withListedRange } from '../catalog/rangeEnds.ts';
-import type { RangeEnd } from '../catalog/restorePoints.ts';
-import { endedBy, reportedEnd, startPointOf, timeOf, timeText } from '../catalog/restorePoints.ts';
+import {
+  endedBy,
+  type RangeEnd,
+  removedShardsOf,
+  reportedEnd,
+  SHARD_REMOVED,
+  startPointOf,
+  timeOf,
+  timeText,
+  withListedRange,
+} from '../catalog/restorePoints.ts';
 import type { ListedRanges } from '../method.ts';
 import { backupState } from '../state.ts';
 import type { BackupRequest } from '../types.ts';

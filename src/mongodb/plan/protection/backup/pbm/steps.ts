@@ -1,15 +1,19 @@
-/** PBM's steps other than goals and jobs. */
+/** PBM's steps other than goals and jobs, and how `belay plan` shows its work. */
+
+import { MINUTE } from '../../../../../base/units.ts';
 import { storageOfProfile } from '../../../../../model/mongodb/pbm/support.ts';
 import { refuse } from '../../../core/guard.ts';
-import type { PlannerInput } from '../../../core/planner.ts';
-import { withViews } from '../../../core/planner.ts';
-import type { StepTable } from '../../../core/stepDefinition.ts';
-import { BACKGROUND_STEP, clusterTarget } from '../../../core/stepDefinition.ts';
+import { type PlannerInput, withViews } from '../../../core/planner.ts';
+import { BACKGROUND_STEP, clusterTarget, type StepTable } from '../../../core/stepDefinition.ts';
+import { JOB_STEP } from '../../../core/stepNames.ts';
 import { backupLeader } from '../agents.ts';
+import { needsBase } from '../catalog/backups.ts';
 import { areGoalsAcknowledged } from '../goals.ts';
+import type { PreviewDraft } from '../method.ts';
 import { backupState, withBackup, withUsedStorage } from '../state.ts';
 import type { BackupStep } from '../types.ts';
-import { CLAIM_TARGET, claimSteps, withPbmClaim } from './existingPbm.ts';
+import { CLAIM_TARGET, claimSteps, mayUsePbm, withPbmClaim } from './existingPbm.ts';
+import { BASE_ATTEMPTS } from './method.ts';
 import type { PbmStep } from './types.ts';
 import { unknownBackups } from './update.ts';
 
@@ -56,3 +60,40 @@ export const PBM_STEPS: StepTable<PbmStep> = {
       withBackup(withUsedStorage(state, storage), { cataloguedUntil: backup.startedAt }),
   },
 };
+
+const claimDrafts = (input: PlannerInput): readonly PreviewDraft[] =>
+  claimSteps(input).map(({ via, replace }) => ({
+    verb: 'claimPbm',
+    targets: [via],
+    detail: replace
+      ? "once you have stopped your pbm-agents, set aside PBM's configuration and its list of backups"
+      : 'check that the replica set has no PBM installation',
+  }));
+
+type Drafts = (input: PlannerInput) => readonly PreviewDraft[];
+
+/** Puts PBM's steps around those that send the goals and take the base backup. */
+export function withPbmPreview(
+  before: PlannerInput,
+  goals: Drafts,
+  baseBackup: Drafts,
+): readonly PreviewDraft[] {
+  const policy = before.desired.backup;
+  if (policy === undefined) return goals(before);
+  const { storage, compression, oplogSpan, pitr, continuous } = policy;
+  const claim = claimDrafts(before);
+  if (claim.length === 0 && !continuous && !mayUsePbm(before)) return [];
+  const input = claim.length === 0 ? before : { ...before, state: withPbmClaim(before.state, 'held') };
+  const { applied, base, withoutPbm } = backupState(input.state);
+  const job = (detail: string): PreviewDraft => ({ verb: JOB_STEP, targets: [storage], detail });
+  const oplog = applied?.config.storage === storage ? applied.config.pitr : undefined;
+  const drafts = [...claim, ...goals(input)];
+  if (!withoutPbm && (oplog?.compression !== compression || oplog.oplogSpanMin !== oplogSpan / MINUTE))
+    drafts.push(job(`configure PBM for BackupStorage ${storage}`));
+  if (needsBase(input) && !continuous && (base?.attempts ?? 0) >= BASE_ATTEMPTS) return drafts;
+  drafts.push(...baseBackup(input));
+  if (continuous && oplog?.enabled) drafts.push(job('stop saving the oplog with PBM'));
+  if (!continuous && pitr !== (oplog?.enabled ?? false))
+    drafts.push(job(`${pitr ? 'start' : 'stop'} saving the oplog`));
+  return drafts;
+}

@@ -1,6 +1,5 @@
 /** Updates PBM's part of `state.backup` from an observation. */
-import type { Millis } from '../../../../../base/units.ts';
-import { MINUTE } from '../../../../../base/units.ts';
+import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { ownsPbm } from '../../../core/activity/adoption.ts';
 import { isTakingSnapshot } from '../../../core/activity/backup.ts';
@@ -18,8 +17,7 @@ import {
   wasChecked,
   withResult,
 } from '../catalog/backups.ts';
-import { isContinuous, policyOf } from '../policy.ts';
-import { backupState, withBackup } from '../state.ts';
+import { backupState, isContinuous, policyOf, withBackup } from '../state.ts';
 import { inventoryOf, inventoryOn } from './agents.ts';
 import { bypassesPbm, pbmStorageRefusal } from './config.ts';
 

@@ -8,8 +8,8 @@ import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { goodBackups, isSnapshot, needsBase, storageNameOf, unfinishedBackups } from '../catalog/backups.ts';
 import { timeOf } from '../catalog/restorePoints.ts';
 import { oplogHosts } from '../methods.ts';
-import { isContinuous } from '../policy.ts';
 import { databaseObstacle } from '../queue.ts';
+import { isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import {
   failingUpload,

@@ -20,8 +20,7 @@ import {
 } from '../catalog/backups.ts';
 import { fileLayoutOf } from '../fileLayout.ts';
 import { mountObstacle } from '../mounts.ts';
-import { isContinuous } from '../policy.ts';
-import { backedUpSets } from '../state.ts';
+import { backedUpSets, isContinuous } from '../state.ts';
 import type { BackupRequest, BackupTask, SnapshotTask } from '../types.ts';
 import { plannedLock, stallLimitOf } from './snapshotLock.ts';
 

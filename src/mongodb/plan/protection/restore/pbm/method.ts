@@ -11,7 +11,7 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { isRouter } from '../../../core/topology.ts';
 import type { Desired, State } from '../../../core/types.ts';
 import { storageOf } from '../../backup/catalog/backups.ts';
-import { runningPbm } from '../../backup/pbm/pbmVersions.ts';
+import { runningPbm } from '../../backup/pbm/agents.ts';
 import { physicalReplayProblem } from '../../backup/pbm/ranges.ts';
 import { NO_POLICY, whyNoBackup } from '../kept.ts';
 import type { RestoreMethod } from '../method.ts';
