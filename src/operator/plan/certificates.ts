@@ -41,7 +41,7 @@ export function certificateProblem(
   group: Group,
   data: StringMap | undefined,
 ): string | undefined {
-  const names = requiredNames(group);
+  const names = requiredNames(database, group);
   const problem = (detail: string): string =>
     `The secret object '${certificateSecret(database, group)}' does not contain all the valid certificates needed: ${detail}`;
   if (data === undefined)

@@ -337,7 +337,7 @@ export function certificateNames(desired: Desired, member: MemberState): readonl
   const hostname = serviceHostname(desired, member.name);
   const all = [
     hostname,
-    ...requiredNames(desired, member),
+    ...requiredNames(member),
     ...(member.publicIps ?? []),
     'localhost',
     '127.0.0.1',

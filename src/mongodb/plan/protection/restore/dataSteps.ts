@@ -102,8 +102,10 @@ export const planExpiry = (input: PlannerInput, plan: Plan): Plan =>
     ...recreationSteps(input),
   ]);
 
-function expirySteps(input: PlannerInput): readonly DataStep[] {
-  return input.all.flatMap((view): readonly DataStep[] => {
+type Discard = Extract<DataStep, { kind: 'discardData' }>;
+
+function expirySteps(input: PlannerInput): readonly Discard[] {
+  return input.all.flatMap((view): readonly Discard[] => {
     const { name, data } = view.member;
     const unwanted = unwantedDirectories(input, view);
     if (data === undefined || unwanted.length === 0) return [];

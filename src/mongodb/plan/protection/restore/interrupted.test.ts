@@ -136,7 +136,7 @@ test('a user can accept the data, except while PBM loads it', () => {
   const f = new Fixture({});
   const request = { uid: 'o' } as Parameters<typeof ACCEPT_INTERRUPTED.begin>[1];
   f.report(EMPTY, { jobs: [load('running')] });
-  expect(ACCEPT_INTERRUPTED.waitFor(f.scene(), request)).toContain('still restoring');
+  expect(ACCEPT_INTERRUPTED.waitFor?.(f.scene(), request)).toContain('still restoring');
   f.report(EMPTY);
   f.state = ACCEPT_INTERRUPTED.begin(f.scene(), request).state;
   expect(f.scene().state.restore?.hold).toBeUndefined();

@@ -1,4 +1,4 @@
-/** What each stage of a restore does. `procedures.ts` orders them, `progress.ts` moves through them, and `planner.ts` plans their steps. */
+/** What each stage of a restore does. `methods.ts` orders them, `progress.ts` moves through them, and `planner.ts` plans their steps. */
 
 import { MINUTE, SECOND } from '../../../../base/units.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';

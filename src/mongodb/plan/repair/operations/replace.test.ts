@@ -405,7 +405,7 @@ test('A13.3 A3.6 if the old member cannot be removed now, it names the leftovers
   const told = arrived();
   const [o, { state, now }] = [told.reading(), told];
   const input = { observed: o, desired: told.desired, state, now, all: views(state, o) };
-  expect(REPLACE.cancel(input, state.operation as RunningOperation)).toMatch(
+  expect(REPLACE.cancel?.(input, state.operation as RunningOperation)).toMatch(
     /^orders-3 has replaced orders-1, which is being removed$/,
   );
 });

@@ -31,7 +31,7 @@ export const REPLACE_VOLUME: OperationRule = {
     if (view.member.volumeId === null) return `${name} has no data yet; delete its pod and claim instead`;
     return rebuildRefusal(input, view);
   },
-  waitFor: RESYNC.waitFor,
+  waitFor: (input, request) => RESYNC.waitFor?.(input, request) ?? null,
   // It takes over from a resync, which cannot finish if the pod never returns.
   isRepair: (input, request) => {
     const view = findView(input, nameOf(request));
