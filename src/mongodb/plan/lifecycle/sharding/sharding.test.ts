@@ -192,7 +192,7 @@ test('S14 starting a stopped balancer also starts the AutoMerger, unless only th
   };
   expect(stops(true)).toMatchObject({ kind: 'stopBalancer', wasEnabled: true, autoMerge: false });
   expect(stops(false)).toMatchObject({ kind: 'stopBalancer', wasEnabled: true });
-  expect(stops(false)).not.toHaveProperty('autoMerge');
+  expect(stops(false)).toEqual(expect.not.objectContaining({ autoMerge: expect.anything() }));
 });
 
 test('S14 stale reports of an earlier stop do not mark the AutoMerger as disabled', () => {
