@@ -88,6 +88,16 @@ export async function readChecksums(
   return [first, ...rest];
 }
 
+/** The versions for which `locate` finds an archive. If there is none, throws the first error. */
+export async function published(
+  versions: readonly string[],
+  locate: (version: string) => Promise<unknown>,
+): Promise<readonly string[]> {
+  const results = await Promise.allSettled(versions.map(locate));
+  if (results.every((result) => result.status === 'rejected')) throw results[0]?.reason;
+  return versions.filter((_, index) => results[index]?.status === 'fulfilled');
+}
+
 /** `name` is `PROGRAM_VERSION_PLATFORM.bz2`, or `PROGRAM-VERSION-PLATFORM.zip` with one top-level directory. */
 async function unpackExecutable(file: string, name: string, job: InstallJob): Promise<void> {
   const [bin, program] = [join(job.target, 'bin'), name.replace(/[_-].*/, '')];

@@ -1,12 +1,10 @@
-/** conda-forge, through a client on PATH. The client verifies the packages' checksums. */
-import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { HOUR, MIB } from '../base/units.ts';
+import { HOUR } from '../base/units.ts';
 import { isWritable } from './cache.ts';
-import type { Source } from './source.ts';
+import { runClient, type Source, withoutOwnVariables } from './source.ts';
 
 const CLIENTS = ['micromamba', 'mamba', 'conda'];
 const CHANNEL = ['--override-channels', '--channel', 'conda-forge'];
@@ -32,12 +30,8 @@ export function condaSource(name: string, own: NodeJS.ProcessEnv, spareHome: str
         if (version.includes('-') || !(await search(env, signal)).includes(version))
           throw new Error(`conda-forge has no ${name} ${version}`);
         progress('fetching from conda-forge');
-        await run(
-          ['create', '--yes', '--quiet', '--prefix', target, ...CHANNEL, `${name}==${version}`],
-          env,
-          spareHome,
-          signal,
-        );
+        const create = ['create', '--yes', '--quiet', '--prefix', target, ...CHANNEL, `${name}==${version}`];
+        await run(create, env, spareHome, signal);
       }),
   };
 }
@@ -70,27 +64,16 @@ async function run(
   const folders = (own['PATH'] ?? '').split(delimiter).filter((folder) => folder !== '');
   const client = CLIENTS.find((name) => folders.some((folder) => existsSync(join(folder, name))));
   if (client === undefined) throw new Error('no micromamba, mamba or conda on PATH');
-  // Belay's own variables can hold tokens and passwords.
-  const env = Object.fromEntries(Object.entries(own).filter(([key]) => !key.startsWith('BELAY_')));
+  const env = withoutOwnVariables(own);
   if (!env['HOME'] || !isWritable(env['HOME'])) {
     mkdirSync(spareHome, { recursive: true });
     env['HOME'] = spareHome;
   }
-  signal.throwIfAborted();
-  return new Promise((resolve, reject) => {
-    const child = execFile(client, args, { env, maxBuffer: 64 * MIB }, (error, stdout, stderr) => {
-      signal.removeEventListener('abort', stop);
-      if (error === null) return resolve(stdout);
-      reject(
-        new Error(
-          `${client} ${args[0]} failed: ${causeOf(stderr || stdout) || (error.signal ?? error.code)}`,
-        ),
-      );
-    });
-    // Not execFile's `signal` option, which reports the abort before the client has stopped writing.
-    const stop = (): boolean => child.kill('SIGKILL');
-    signal.addEventListener('abort', stop);
-  });
+  const { error, stdout, stderr } = await runClient(client, args, { env, signal });
+  if (error === null) return stdout;
+  throw new Error(
+    `${client} ${args[0]} failed: ${causeOf(stderr || stdout) || (error.signal ?? error.code)}`,
+  );
 }
 
 /** With `--json`, mamba prints its log as a document. Its errors end with general advice, which would displace the cause. */

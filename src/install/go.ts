@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MIB, MINUTE } from '../base/units.ts';
 import { isWritable } from './cache.ts';
-import type { Source } from './source.ts';
+import { type Source, withoutOwnVariables } from './source.ts';
 
 /** `builds` has the packages, as `path@version`, by the version that they report. `spareHome` holds Go's caches when HOME is not writable. */
 export function goSource(
@@ -13,10 +13,8 @@ export function goSource(
   spareHome: string,
 ): Source {
   const go = async (args: readonly string[], signal: AbortSignal, extra = {}): Promise<void> => {
-    // Belay's own variables can hold tokens and passwords.
-    const inherited = Object.fromEntries(Object.entries(own).filter(([key]) => !key.startsWith('BELAY_')));
     const HOME = own['HOME'] && isWritable(own['HOME']) ? own['HOME'] : spareHome;
-    const env = { ...inherited, HOME, CGO_ENABLED: '0', ...extra };
+    const env = { ...withoutOwnVariables(own), HOME, CGO_ENABLED: '0', ...extra };
     await promisify(execFile)('go', args, { env, signal, cwd: '/', maxBuffer: 16 * MIB }).catch((error) => {
       if (error.code === 'ENOENT') throw new Error('no go on PATH');
       const output = String(error.stderr || error.code).replace(/\w+:\/\/\S+/g, '<url>');

@@ -1,22 +1,19 @@
 /** The installer for MongoDB, configured from flags and the environment. */
 
 import { execFile } from 'node:child_process';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MINUTE } from '../base/units.ts';
 import { resolveVersion } from '../model/index.ts';
 import { BUNDLED_ICU, condaIcu, UNKNOWN_ICU } from '../model/mongodb/collation.ts';
 import { processEnvironment } from '../system/environment.ts';
-import { isWritable } from './cache.ts';
 import { condaSource } from './conda.ts';
 import { type ArchiveTargets, archiveTargets } from './distributions.ts';
 import { Installer } from './installer.ts';
 import { PRODUCTS, VERSION_LINE } from './products.ts';
-import { cacheDirectory, chooseSources, configuredSources, type InstallFlags } from './settings.ts';
+import { chooseSources, configuredSources, directoriesFor, type InstallFlags } from './settings.ts';
 import { type Software, type Source, UnusableBuild } from './source.ts';
 import { communitySource, perconaSource } from './vendor.ts';
-
-export type { InstallFlags };
 
 export const MONGODB: Software = {
   name: 'MongoDB',
@@ -69,9 +66,7 @@ export function orderForData(
 
 /** When the cache is not writable, builds go below `dataDir`. Throws `Usage` for invalid settings. */
 export function mongodbInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dataDir?: string): Installer {
-  const cache = resolve(env['BELAY_INSTALL_DIR'] || join(cacheDirectory(env), 'mongodb'));
-  const directories = [...new Set([cache, ...(dataDir === undefined ? [] : [resolve(dataDir, 'mongodb')])])];
-  const directory = directories.find(isWritable) ?? cache;
+  const { directories, writable: directory } = directoriesFor('mongodb', 'BELAY_INSTALL_DIR', env, dataDir);
   const targets = (): ArchiveTargets => archiveTargets(env['BELAY_INSTALL_OS']);
   const configured = configuredSources(flags, env);
   const sources = chooseSources({ ...flags, installSources: configured ?? RELEASES_FIRST }, env, versionOf, {
@@ -80,7 +75,6 @@ export function mongodbInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, da
       perconaSource(() => targets().percona),
       communitySource(() => targets().community, { cachePath: join(directory, '.releases.json.gz') }),
     ],
-    go: [],
   });
   return new Installer(
     { ...MONGODB, order: (...args) => orderForData(...args, configured === undefined) },

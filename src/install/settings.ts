@@ -1,7 +1,9 @@
 /** The flags and environment variables that all installers share. */
 import { userInfo } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { attempt } from '../base/attempt.ts';
 import { usage } from '../base/error.ts';
+import { isWritable } from './cache.ts';
 import { archiveSource, mirrorSource } from './mirror.ts';
 import type { Source } from './source.ts';
 
@@ -15,13 +17,19 @@ export interface InstallFlags {
 export const cacheDirectory = (env: NodeJS.ProcessEnv): string =>
   join(env['XDG_CACHE_HOME'] || join(env['HOME'] || home(), '.cache'), 'belay');
 
-function home(): string {
-  try {
-    return userInfo().homedir;
-  } catch {
-    // A container may run as a user without a passwd entry.
-    return '/nonexistent';
-  }
+/** A container may run as a user without a passwd entry. */
+const home = (): string => attempt(() => userInfo().homedir, '/nonexistent');
+
+/** The directories of a program's builds: the cache, which `variable` can name, and one below `dataDir` in case that is not writable. */
+export function directoriesFor(
+  name: string,
+  variable: string,
+  env: NodeJS.ProcessEnv,
+  dataDir?: string,
+): { readonly directories: readonly string[]; readonly writable: string } {
+  const cache = resolve(env[variable] || join(env['BELAY_INSTALL_DIR'] || cacheDirectory(env), name));
+  const directories = [...new Set([cache, ...(dataDir === undefined ? [] : [resolve(dataDir, name)])])];
+  return { directories, writable: directories.find(isWritable) ?? cache };
 }
 
 /** The default, except for the MongoDB of agents and of `belay install`. */

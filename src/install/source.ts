@@ -1,4 +1,6 @@
 /** What the installer needs to know about a piece of software and the places it comes from. */
+import { type ExecFileException, execFile } from 'node:child_process';
+import { MIB } from '../base/units.ts';
 
 export interface InstallJob {
   readonly version: string;
@@ -28,3 +30,27 @@ export interface Software {
 
 /** From `verify`: the build does not run on this host, so downloading it again would not help. */
 export class UnusableBuild extends Error {}
+
+/** Belay's own variables can hold tokens and passwords. */
+export const withoutOwnVariables = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
+  Object.fromEntries(Object.entries(env).filter(([key]) => !key.startsWith('BELAY_')));
+
+/** Runs a package manager. Unlike with execFile's own `signal` option, an aborted one has stopped writing when this resolves. */
+export function runClient(
+  program: string,
+  args: readonly string[],
+  {
+    signal,
+    ...options
+  }: { readonly signal: AbortSignal; readonly env: NodeJS.ProcessEnv; readonly cwd?: string },
+): Promise<{ readonly error: ExecFileException | null; readonly stdout: string; readonly stderr: string }> {
+  signal.throwIfAborted();
+  return new Promise((resolve) => {
+    const child = execFile(program, args, { ...options, maxBuffer: 64 * MIB }, (error, stdout, stderr) => {
+      signal.removeEventListener('abort', stop);
+      resolve({ error, stdout, stderr });
+    });
+    const stop = (): boolean => child.kill('SIGKILL');
+    signal.addEventListener('abort', stop);
+  });
+}

@@ -1,4 +1,4 @@
-/** Finds or installs a Go program that consists of one executable. */
+/** Finds or installs the programs that backups need. */
 import { execFile } from 'node:child_process';
 import { existsSync, globSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
@@ -7,15 +7,53 @@ import { BelayError } from '../base/error.ts';
 import { HOUR, MINUTE } from '../base/units.ts';
 import { compareVersions } from '../model/mongodb/series.ts';
 import { processEnvironment } from '../system/environment.ts';
-import { isWritable } from './cache.ts';
 import { condaSource } from './conda.ts';
 import { goSource } from './go.ts';
 import { Installer } from './installer.ts';
 import { mirrorSource } from './mirror.ts';
-import { cacheDirectory, chooseSources, type InstallFlags } from './settings.ts';
+import { chooseSources, directoriesFor, type InstallFlags } from './settings.ts';
 import type { InstallJob, Software, Source } from './source.ts';
 
 export const GO_ARCH: string = process.arch === 'arm64' ? 'arm64' : 'amd64';
+
+/** A program of which Belay runs the best build that it finds. */
+export interface Program<Build extends { readonly version: string }> extends Software {
+  /** How to get it if no source offers it. */
+  readonly fix: string;
+  /** Throws unless the directory has a build. */
+  inspect(root: string): Promise<Build>;
+  /** The supported versions, in the order of preference. */
+  bestFirst(versions: readonly string[]): readonly string[];
+}
+
+/** Looks in `searchPath`, which is a list like PATH, then for the best build in these caches. */
+export async function findBuild<Build extends { readonly version: string }>(
+  program: Program<Build>,
+  directories: readonly string[],
+  searchPath: string,
+): Promise<Build | null> {
+  const versions = program.bestFirst(directories.flatMap((cwd) => globSync('*', { cwd })));
+  const cached = versions.flatMap((version) => directories.map((directory) => join(directory, version)));
+  for (const root of [...searchPath.split(delimiter).filter(Boolean), ...cached]) {
+    const build = await program.inspect(root).catch(() => null);
+    if (build !== null && program.supports(build.version)) return build;
+  }
+  return null;
+}
+
+/** Installs the best version of the first source that offers one. Without an offer, returns a cached build. */
+export async function installBest<Build extends { readonly version: string }>(
+  program: Program<Build>,
+  installer: Installer,
+  progress: InstallJob['progress'],
+): Promise<Build> {
+  const [version] = program.bestFirst(await installer.firstOffer());
+  if (version !== undefined) return program.inspect(await installer.install(version, progress));
+  const cached = await findBuild(program, installer.directories, '');
+  if (cached !== null) return cached;
+  const message = [`no source offers ${program.name}`, ...installer.problems].join('; ');
+  throw new BelayError('InstallFailed', message, { fix: program.fix });
+}
 
 export interface ToolBuild {
   readonly executable: string;
@@ -35,12 +73,16 @@ interface Definition {
   readonly versionLine: RegExp;
 }
 
-export class Tool implements Software {
+/** A Go program that consists of one executable. */
+export class Tool implements Program<ToolBuild> {
   readonly name: string;
+  readonly fix: string;
   readonly #definition: Definition;
 
   constructor(definition: Definition) {
-    this.name = definition.name;
+    const { name, oldest } = definition;
+    this.name = name;
+    this.fix = `put ${name} ${oldest} or later on PATH, or run belay install ${name} --archive FILE`;
     this.#definition = definition;
   }
 
@@ -48,7 +90,7 @@ export class Tool implements Software {
     /^\d+\.\d+\.\d+$/.test(version) && compareVersions(version, this.#definition.oldest) >= 0;
 
   readonly verify = async (directory: string, version: string): Promise<void> => {
-    const build = await this.#inspect(directory);
+    const build = await this.inspect(directory);
     if (build.version !== version)
       throw new Error(`${this.name} has version ${build.version}, not ${version}`);
   };
@@ -65,9 +107,7 @@ export class Tool implements Software {
   /** When the cache is not writable, builds go below `dataDir`. Throws `Usage` for invalid settings. */
   readonly installer = (flags: InstallFlags, env: NodeJS.ProcessEnv, dataDir?: string): Installer => {
     const { name, pinned, cacheVariable, goPackage } = this.#definition;
-    const cache = resolve(env[cacheVariable] || join(env['BELAY_INSTALL_DIR'] || cacheDirectory(env), name));
-    const directories = [...new Set([cache, ...(dataDir === undefined ? [] : [resolve(dataDir, name)])])];
-    const directory = directories.find(isWritable) ?? cache;
+    const { directories, writable: directory } = directoriesFor(name, cacheVariable, env, dataDir);
     const sources = chooseSources(flags, env, this.#versionOf, {
       conda: [condaSource(name, env, join(directory, '.conda'))],
       vendor: [this.vendorSource()],
@@ -81,25 +121,12 @@ export class Tool implements Software {
     installer: Installer,
     searchPath: string,
     progress: InstallJob['progress'] = () => {},
-  ): Promise<ToolBuild> => (await this.#find(installer, searchPath)) ?? this.install(installer, progress);
-
-  /** Installs the best version of the first source that offers one. Without an offer, returns a cached build. */
-  async install(installer: Installer, progress: InstallJob['progress']): Promise<ToolBuild> {
-    const { name, oldest } = this.#definition;
-    const [version] = this.#bestFirst(await installer.firstOffer());
-    const build =
-      version === undefined
-        ? await this.#find(installer, '')
-        : await this.#inspect(await installer.install(version, progress));
-    if (build !== null) return build;
-    throw new BelayError('InstallFailed', [`no source offers ${name}`, ...installer.problems].join('; '), {
-      fix: `put ${name} ${oldest} or later on PATH, or run belay install ${name} --archive FILE`,
-    });
-  }
+  ): Promise<ToolBuild> =>
+    (await findBuild(this, installer.directories, searchPath)) ?? installBest(this, installer, progress);
 
   readonly #versionOf = (file: string): string | undefined => this.#definition.fileName.exec(file)?.[1];
 
-  async #inspect(root: string): Promise<ToolBuild> {
+  async inspect(root: string): Promise<ToolBuild> {
     const executable = [resolve(root, 'bin', this.name), resolve(root, this.name)].find(existsSync);
     if (executable === undefined) throw new Error(`${this.name} is missing`);
     const options = { timeout: MINUTE, env: processEnvironment({}) };
@@ -108,21 +135,10 @@ export class Tool implements Software {
   }
 
   /** The pinned release comes first, and then the newest. */
-  #bestFirst(versions: readonly string[]): readonly string[] {
+  bestFirst(versions: readonly string[]): readonly string[] {
     const { pinned } = this.#definition;
     return versions
       .filter(this.supports)
       .sort((a, b) => Number(b === pinned) - Number(a === pinned) || compareVersions(b, a));
-  }
-
-  async #find({ directories }: Installer, searchPath: string): Promise<ToolBuild | null> {
-    const cached = this.#bestFirst(directories.flatMap((cwd) => globSync('*', { cwd }))).flatMap((version) =>
-      directories.map((directory) => join(directory, version)),
-    );
-    for (const root of [...searchPath.split(delimiter).filter(Boolean), ...cached]) {
-      const build = await this.#inspect(root).catch(() => null);
-      if (build !== null && this.supports(build.version)) return build;
-    }
-    return null;
   }
 }

@@ -6,7 +6,7 @@ import { Worker } from 'node:worker_threads';
 import { HOUR, MINUTE, type Millis, SECOND } from '../base/units.ts';
 import { CATALOG, distributionOf, SERIES, seriesOf } from '../model/index.ts';
 import { proxiedFetch } from '../net/proxy.ts';
-import { installArchive, NotPublished, readChecksums } from './archive.ts';
+import { installArchive, NotPublished, published, readChecksums } from './archive.ts';
 import type { Source } from './source.ts';
 
 /** Longer than one lost DNS query takes, and shorter than admission waits for the sources. */
@@ -55,11 +55,8 @@ export function perconaSource(
     maxAge: 6 * HOUR,
     versions: async (signal) => {
       await reach(site, signal);
-      const results = await Promise.allSettled(
-        CATALOG.map(({ version }) => locate(version, signal).then(() => version)),
-      );
-      if (results.every((result) => result.status === 'rejected')) throw results[0]?.reason;
-      return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+      const pinned = CATALOG.map(({ version }) => version);
+      return published(pinned, (version) => locate(version, signal));
     },
     install: async (job) => {
       if (distributionOf(job.version) !== 'percona') throw new Error('not a Percona version');
@@ -76,6 +73,7 @@ export function communitySource(
     readonly versionListUrl?: string;
   },
 ): Source {
+  const series = SERIES.map(({ name }) => name);
   const lookUp = async (
     versions: readonly string[],
     signal: AbortSignal,
@@ -97,13 +95,7 @@ export function communitySource(
   return {
     name: 'vendor (Community)',
     maxAge: 6 * HOUR,
-    versions: async (signal) =>
-      (
-        await lookUp(
-          SERIES.map(({ name }) => name),
-          signal,
-        )
-      ).map(({ version }) => version),
+    versions: async (signal) => (await lookUp(series, signal)).map(({ version }) => version),
     install: async (job) => {
       if (distributionOf(job.version) !== 'community') throw new Error('not a Community version');
       const [download] = await lookUp([job.version], job.signal);

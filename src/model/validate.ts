@@ -230,9 +230,9 @@ export function validateChange(before: CurrentObject, after: CurrentObject): Fin
 }
 
 /** Identity of a document for messages and comparison: kind, namespace and name. */
-export function documentId(document: unknown): string | undefined {
+export function documentId(document: unknown, namespace: string = DEFAULT_NAMESPACE): string | undefined {
   const kind = textAt(document, 'kind');
   const name = textAt(document, 'metadata', 'name');
   if (kind === undefined || name === undefined) return undefined;
-  return `${kind} ${textAt(document, 'metadata', 'namespace') ?? DEFAULT_NAMESPACE}/${name}`;
+  return `${kind} ${textAt(document, 'metadata', 'namespace') ?? namespace}/${name}`;
 }

@@ -8,7 +8,7 @@ import { type Json, orders } from '../../test/support/server/rig.ts';
 import { FakeZerops } from '../../test/support/zerops/fake.ts';
 import { Secret } from '../base/secret.ts';
 import { objectPath } from '../cli/core/connection/client.ts';
-import { zeropsOf } from '../cli/features/daemons/zeropsFlags.ts';
+import { zeropsOf } from '../cli/features/daemons/serverOptions.ts';
 import { runtimeName } from '../platforms/zerops/names.ts';
 import { type RunningServer, startServer } from './start.ts';
 import type { ZeropsOptions } from './zerops.ts';

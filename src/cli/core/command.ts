@@ -56,7 +56,7 @@ export class CliCommand extends Command {
           context,
           context.output.replace(JSONPATH, ''),
         );
-      await action(context, options, words);
+      await action(context, options as never, ...words);
     });
   }
 }

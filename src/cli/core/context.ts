@@ -6,9 +6,9 @@ import { asText, type Terminal, terminalOf } from './output.ts';
 
 /** The options of every subcommand. They can precede or follow it. */
 export interface GlobalOptions {
-  readonly namespace?: string;
+  readonly namespace?: string | undefined;
   readonly output?: string;
-  readonly server?: string;
+  readonly server?: string | undefined;
   readonly token?: string;
   readonly caFile?: string;
   readonly color?: boolean;
@@ -43,10 +43,7 @@ export function makeContext(options: GlobalOptions, io: Io): Context {
   const own = profile !== null && serverUrl(profile.server) === server ? profile : null;
   const caFile = options.caFile ?? (env['BELAY_CA_FILE'] || undefined) ?? own?.caFile;
   return {
-    client: new ApiClient(server, () => findToken(options.token, env, own), {
-      fetcher: io.fetch,
-      ...(caFile === undefined ? {} : { caFile }),
-    }),
+    client: new ApiClient(server, () => findToken(options.token, env, own), { fetcher: io.fetch, caFile }),
     namespace: options.namespace ?? (env['BELAY_NAMESPACE'] || undefined) ?? 'default',
     terminal: terminalOf(io, options.color === false),
     output: (options.output ?? 'table') as Output,
@@ -59,6 +56,11 @@ export function makeContext(options: GlobalOptions, io: Io): Context {
 /** `json` or `yaml`; null for the other formats. */
 export const structured = (context: Pick<Context, 'output'>): 'json' | 'yaml' | null =>
   context.output === 'json' || context.output === 'yaml' ? context.output : null;
+
+/** Prints progress, a warning or advice to stderr, unless `--quiet` is set. */
+export function inform({ quiet, terminal }: Context, text: string): void {
+  if (!quiet) terminal.err(text);
+}
 
 /** Prints a value as YAML under `-o yaml`, and otherwise as JSON. */
 export const printData = async (context: Context, value: unknown): Promise<void> =>

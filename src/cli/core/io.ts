@@ -9,6 +9,7 @@ export interface Io {
   readonly out: (text: string) => void;
   readonly err: (text: string) => void;
   readonly outIsTty: boolean;
+  /** stderr is a terminal, so progress can be redrawn. */
   readonly errIsTty: boolean;
   readonly columns: number;
   readonly rows: number;

@@ -3,14 +3,14 @@
 import { randomBytes } from 'node:crypto';
 import type { ApiObject } from '../../api/objects.ts';
 import { belay } from '../../base/commandLine.ts';
-import { hasCode, usage } from '../../base/error.ts';
+import { usage } from '../../base/error.ts';
 import { formatMoment, type Millis } from '../../base/units.ts';
 import { nextSteps, nextStepText } from '../../model/display/summary.ts';
 import { API_VERSION } from '../../model/schema/meta.ts';
 import type { Loose } from '../../model/schema/paths.ts';
 import { hasKind } from './connection/client.ts';
 import { type ApiKind, type Context, kindOf, printResult } from './context.ts';
-import { follow } from './display/progress.ts';
+import { follow, named } from './display/progress.ts';
 import { statusOf } from './display/status.ts';
 import { EXIT, Exit } from './exit.ts';
 import { type Options, text } from './options.ts';
@@ -27,38 +27,20 @@ export const isJob = (kind: string): boolean => kind in STATES;
 export const stateOf = (job: ApiObject): string =>
   (hasKind(job, 'Backup') ? job.status?.problem?.reason : undefined) ?? statusOf(job).state ?? 'Waiting';
 
-type JobRef = Pick<ApiObject, 'kind'> & {
-  readonly metadata: Pick<ApiObject['metadata'], 'namespace' | 'name'>;
-};
-
 /** Shows progress until the job ends or has the wanted state. A timeout or Ctrl-C leaves it running. */
 export async function followJob(
   context: Context,
-  job: JobRef,
+  job: ObjectRef,
   timeoutMillis: Millis,
   wanted = 'Succeeded',
 ): Promise<ApiObject> {
-  const kind = await kindOf(job.kind);
   const { namespace, name } = job.metadata;
-  const what = `${kind.plural}/${name}`;
+  const what = `${(await kindOf(job.kind)).plural}/${name}`;
   const reached = (object: ApiObject | null): boolean =>
     object !== null && (stateOf(object) === wanted || !['Waiting', 'Running'].includes(stateOf(object)));
-  try {
-    return (await follow(context, {
-      kind,
-      namespace,
-      name,
-      timeoutMillis,
-      reached,
-      goal: `${what} to be ${wanted}`,
-    })) as ApiObject;
-  } catch (error) {
-    if (!context.quiet && (error instanceof Exit || hasCode(error, 'WaitTimedOut')))
-      context.terminal.err(
-        `${what} continues in the background; to follow it, run: ${belay(namespace, 'wait', what)}`,
-      );
-    throw error;
-  }
+  const goal = `${what} to be ${wanted}`;
+  const hint = `${what} continues in the background; to follow it, run: ${belay(namespace, 'wait', what)}`;
+  return (await follow(context, job, { timeoutMillis, reached, goal, hint })) as ApiObject;
 }
 
 export const resultOf = (job: ApiObject): string =>
@@ -70,16 +52,22 @@ export async function show(context: Context, object: ApiObject, text: string): P
   await printResult(context, object, inLine(`${what} ${text}`), what);
 }
 
-/** Follows a job and prints its result. Exits with 1 if it ends in another state. */
-export async function finishJob(
-  context: Context,
-  job: JobRef,
-  timeoutMillis: Millis,
-  wanted = 'Succeeded',
-): Promise<void> {
-  const ended = await followJob(context, job, timeoutMillis, wanted);
+/** Prints the result of a job or an operation. Exits with 1 if it has ended in another state. */
+export async function showResult(context: Context, ended: ApiObject, wanted: string): Promise<void> {
   await show(context, ended, resultOf(ended));
   if (stateOf(ended) !== wanted) throw new Exit(EXIT.failed);
+}
+
+export async function cancelJob(
+  context: Context,
+  plural: 'backups' | 'rehearsals',
+  name: string,
+  { wait, timeout }: WaitOptions,
+): Promise<void> {
+  const params = { ns: context.namespace, name };
+  const job = await context.client.call(`POST namespaces/{ns}/${plural}/{name}/cancel`, { params });
+  if (!wait) return show(context, job, 'is being cancelled');
+  await showResult(context, await followJob(context, job, timeout, 'Cancelled'), 'Cancelled');
 }
 
 /** `belay wait`. Ready means Succeeded. */
@@ -100,13 +88,14 @@ export async function waitForJobs(
     throw usage(`${goal} is not a state of ${kind.plural}`, `states: ${states.join(', ')}; or --for delete`);
   if (names.length === 0) throw usage(`no ${kind.plural} specified`, 'specify at least one name');
   const until = context.now() + timeoutMillis;
-  for (const name of names)
-    await finishJob(
+  for (const name of names) {
+    const left = Math.max(1, until - context.now());
+    await showResult(
       context,
-      { kind: kind.kind, metadata: { namespace: context.namespace, name } },
-      Math.max(1, until - context.now()),
+      await followJob(context, named(context, kind.kind, name), left, wanted),
       wanted,
     );
+  }
 }
 
 /** Exits with 1 if a restore left the database in a state that waiting cannot change. */

@@ -6,8 +6,17 @@ import type { Context } from './context.ts';
 
 /** A subcommand's options, merged with its parents'. */
 export type Options = Readonly<Record<string, unknown>>;
-/** A subcommand's handler. `words` are the positional arguments. */
-export type Action = (context: Context, options: Options, words: readonly string[]) => Promise<void> | void;
+/**
+ * A subcommand's handler. `words` are the positional arguments; an optional one may be missing. Commander does not know the types
+ * of the options. They are `never` here, so that the handler can pass them to a function that declares them.
+ */
+export type Action = (context: Context, options: never, ...words: string[]) => Promise<unknown>;
+
+/** The options of a subcommand that waits for its result. */
+export interface WaitOptions {
+  readonly wait: boolean;
+  readonly timeout: Millis;
+}
 
 /** A duration such as `90s` or `1h30m`, in milliseconds. A number without a unit means seconds. */
 export function parseMillis(text: string): number {
@@ -50,8 +59,7 @@ export const fileOption = (): Option =>
     .argParser(collect)
     .default([], 'none');
 
-export function files(options: Options): readonly string[] {
-  const given = options['filename'] as readonly string[];
-  if (given.length > 0) return given;
+export function files({ filename }: { readonly filename: readonly string[] }): readonly string[] {
+  if (filename.length > 0) return filename;
   throw usage('no file specified', 'pass -f with a file, a directory, or - for standard input');
 }

@@ -1,18 +1,13 @@
 import type { Io } from './io.ts';
 
 /** Results go to `out`, progress and warnings to `err`. Both append a newline and escape control characters. */
-export interface Terminal {
+export interface Terminal extends Pick<Io, 'outIsTty' | 'errIsTty' | 'columns' | 'rows'> {
   readonly out: (text: string) => void;
   readonly err: (text: string) => void;
   /** For text with colours or cursor movements. The caller escapes any user input in it. */
   readonly outRaw: (text: string) => void;
   readonly errRaw: (text: string) => void;
-  /** stdout is a terminal. */
-  readonly outIsTty: boolean;
-  /** stderr is a terminal, so progress can be redrawn. */
-  readonly errIsTty: boolean;
-  readonly columns: number;
-  readonly rows: number;
+
   readonly color: boolean;
 }
 

@@ -1,20 +1,19 @@
 /** Finds or installs Percona Backup for MongoDB. */
 import { execFile } from 'node:child_process';
-import { existsSync, globSync } from 'node:fs';
-import { delimiter, join, resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { BelayError } from '../../base/error.ts';
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts';
 import { pbmSupports, pbmVersionFor } from '../../model/mongodb/pbm/support.ts';
 import { compareVersions, DEFAULT_SERIES, OLDEST_PBM, SERIES } from '../../model/mongodb/series.ts';
 import { processEnvironment } from '../../system/environment.ts';
-import { installArchive, readChecksums } from '../archive.ts';
-import { isWritable } from '../cache.ts';
+import { installArchive, published, readChecksums } from '../archive.ts';
 import { goSource } from '../go.ts';
 import { Installer } from '../installer.ts';
-import { cacheDirectory, chooseSources, type InstallFlags } from '../settings.ts';
+import { chooseSources, directoriesFor, type InstallFlags } from '../settings.ts';
 import type { InstallJob, Software, Source } from '../source.ts';
+import { findBuild, installBest } from '../tool.ts';
 
 /** PBM's 2.x tags are not valid Go module versions, so commits are pinned. */
 const goPackages = (commit: string): readonly string[] =>
@@ -53,6 +52,19 @@ async function inspect(root: string): Promise<PbmBuild> {
   return { directory, version: String(JSON.parse(stdout).Version) };
 }
 
+/** Releases that support the MongoDB version come first, and among them the newest. */
+const pbmFor = (mongodb: string = DEFAULT_SERIES): Program<PbmBuild> => ({
+  ...PBM,
+  inspect,
+  fix: `put pbm and pbm-agent ${OLDEST_PBM} or later on PATH, or run belay install pbm --archive FILE`,
+  bestFirst: (versions) =>
+    versions
+      .filter(PBM.supports)
+      .sort(
+        (a, b) => Number(pbmSupports(b, mongodb)) - Number(pbmSupports(a, mongodb)) || compareVersions(b, a),
+      ),
+});
+
 export function pbmVendorSource(
   site = 'https://downloads.percona.com/downloads',
   pinned: readonly string[] = [...new Set(SERIES.map(({ name }) => pbmVersionFor(name)))],
@@ -67,11 +79,7 @@ export function pbmVendorSource(
   return {
     name: 'vendor',
     maxAge: 6 * HOUR,
-    versions: async (signal) => {
-      const results = await Promise.allSettled(pinned.map((version) => locate(version, signal)));
-      if (results.every((result) => result.status === 'rejected')) throw results[0]?.reason;
-      return pinned.filter((_, index) => results[index]?.status === 'fulfilled');
-    },
+    versions: (signal) => published(pinned, (version) => locate(version, signal)),
     install: async (job) => installArchive(...(await locate(job.version, job.signal)), job),
   };
 }
@@ -81,46 +89,25 @@ const versionOf = (file: string): string | undefined =>
 
 /** When the cache is not writable, builds go below `dataDir`. Throws `Usage` for invalid settings. */
 export function pbmInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dataDir?: string): Installer {
-  const shared = env['BELAY_INSTALL_DIR'];
-  const cache = resolve(env['BELAY_PBM_DIR'] || join(shared || cacheDirectory(env), 'pbm'));
-  const directories = [...new Set([cache, ...(dataDir === undefined ? [] : [resolve(dataDir, 'pbm')])])];
+  const { directories, writable } = directoriesFor('pbm', 'BELAY_PBM_DIR', env, dataDir);
   const sources = chooseSources(flags, env, versionOf, {
-    conda: [],
     vendor: [pbmVendorSource()],
-    go: [goSource(GO_BUILDS, env, join(directories.find(isWritable) ?? cache, '.go'))],
+    go: [goSource(GO_BUILDS, env, join(writable, '.go'))],
   });
   return new Installer(PBM, directories, sources);
 }
 
-/** Releases that support the MongoDB version come first, and among them the newest. */
-const bestFirst = (versions: readonly string[], mongodb: string): readonly string[] =>
-  versions
-    .filter(PBM.supports)
-    .sort(
-      (a, b) => Number(pbmSupports(b, mongodb)) - Number(pbmSupports(a, mongodb)) || compareVersions(b, a),
-    );
-
-async function firstBuild(roots: readonly string[]): Promise<PbmBuild | null> {
-  for (const root of roots.filter(Boolean)) {
-    const build = await inspect(root).catch(() => null);
-    if (build !== null && PBM.supports(build.version)) return build;
-  }
-  return null;
-}
-
-/** Looks in `searchPath`, which is a list like PATH, then for the best build in the cache. */
-export function findPbm(
+export const findPbm = (
   { directories }: Installer,
   searchPath: string,
-  mongodb: string = DEFAULT_SERIES,
-): Promise<PbmBuild | null> {
-  const versions = bestFirst(
-    directories.flatMap((cwd) => globSync('*', { cwd })),
-    mongodb,
-  );
-  const cached = versions.flatMap((version) => directories.map((directory) => join(directory, version)));
-  return firstBuild([...searchPath.split(delimiter), ...cached]);
-}
+  mongodb?: string,
+): Promise<PbmBuild | null> => findBuild(pbmFor(mongodb), directories, searchPath);
+
+export const installPbm = (
+  installer: Installer,
+  progress: InstallJob['progress'],
+  mongodb?: string,
+): Promise<PbmBuild> => installBest(pbmFor(mongodb), installer, progress);
 
 /**
  * The build for a member. One in `searchPath` is the administrator's choice, unless only a cached one supports the MongoDB
@@ -132,31 +119,14 @@ export async function obtainPbm(
   mongodb: string,
   progress: InstallJob['progress'],
 ): Promise<PbmBuild> {
-  const chosen = await firstBuild(searchPath.split(delimiter));
+  const chosen = await findBuild(pbmFor(mongodb), [], searchPath);
   if (chosen !== null && pbmSupports(chosen.version, mongodb)) return chosen;
   const cached = await findPbm(installer, '', mongodb);
   if (chosen !== null) return cached !== null && pbmSupports(cached.version, mongodb) ? cached : chosen;
   if (cached === null) return installPbm(installer, progress, mongodb);
   const beats = (others: readonly string[]): boolean =>
-    bestFirst([cached.version, ...others], mongodb)[0] === cached.version;
+    pbmFor(mongodb).bestFirst([cached.version, ...others])[0] === cached.version;
   if (beats([pbmVersionFor(mongodb)])) return cached;
   const offered = await Promise.race([installer.firstOffer(), sleep(UPGRADE_PROBE_WAIT, [], { ref: false })]);
   return beats(offered) ? cached : installPbm(installer, progress, mongodb).catch(() => cached);
-}
-
-/** Installs the best version of the first source that offers one. Without an offer, returns a cached build. */
-export async function installPbm(
-  installer: Installer,
-  progress: InstallJob['progress'],
-  mongodb: string = DEFAULT_SERIES,
-): Promise<PbmBuild> {
-  const [version] = bestFirst(await installer.firstOffer(), mongodb);
-  const build =
-    version === undefined
-      ? await findPbm(installer, '', mongodb)
-      : await inspect(await installer.install(version, progress));
-  if (build !== null) return build;
-  throw new BelayError('InstallFailed', ['no source offers PBM', ...installer.problems].join('; '), {
-    fix: `put pbm and pbm-agent ${OLDEST_PBM} or later on PATH, or run belay install pbm --archive FILE`,
-  });
 }

@@ -42,7 +42,7 @@ export interface ClientOptions {
   readonly fetcher?: typeof fetch;
   readonly sleep?: typeof sleep;
   /** A CA to trust in addition to the system's. */
-  readonly caFile?: string;
+  readonly caFile?: string | undefined;
 }
 
 /** The REST client. It throws BelayErrors with the server's code, detail, problems and fix. */

@@ -1,7 +1,6 @@
 /** Converts common file system errors to messages with a fix. */
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError, isDiskFull } from '../../../base/error.ts';
 
-const FULL: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT']);
 /** Fixes by error code. */
 const FIXES: Readonly<Record<string, string>> = {
   EACCES: 'permission denied: give the current user access, or choose another path',
@@ -17,13 +16,9 @@ const FIXES: Readonly<Record<string, string>> = {
 /** Like `asBelayError`, but an unusable path becomes `FileNotWritable` and a full disk `DiskFull`. */
 export function asFailure(failure: unknown): BelayError {
   if (failure instanceof BelayError) return failure;
-  const { code, path, message } = (failure ?? {}) as {
-    readonly code?: unknown;
-    readonly path?: unknown;
-    readonly message?: string;
-  };
+  const { code, path, message } = (failure ?? {}) as Partial<NodeJS.ErrnoException>;
   if (typeof path !== 'string' || typeof code !== 'string') return asBelayError(failure);
-  if (FULL.has(code))
+  if (isDiskFull(failure))
     return new BelayError('DiskFull', `no space left to write ${path}`, {
       retry: 'never',
       fix: 'free disk space, or choose another directory',

@@ -17,7 +17,7 @@ import {
 import type { MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { getObject, objectPath } from '../connection/client.ts';
-import type { ApiKind, Context } from '../context.ts';
+import { type Context, inform, kindOf } from '../context.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { inLine, type Terminal } from '../output.ts';
 import { lag, statusOf } from './status.ts';
@@ -153,10 +153,18 @@ export function makePainter(terminal: Terminal): (lines: readonly string[]) => v
   };
 }
 
-export interface FollowOptions {
-  readonly kind: ApiKind;
-  readonly namespace: string;
-  readonly name: string;
+/** An object, or enough to find it. */
+export interface ObjectRef {
+  readonly kind: string;
+  readonly metadata: { readonly namespace: string; readonly name: string };
+}
+
+export const named = ({ namespace }: Context, kind: string, name: string): ObjectRef => ({
+  kind,
+  metadata: { namespace, name },
+});
+
+interface FollowOptions {
   readonly timeoutMillis: Millis;
   /** Whether the goal is reached. Null means that the object does not exist. */
   readonly reached: (object: ApiObject | null) => boolean;
@@ -164,18 +172,26 @@ export interface FollowOptions {
   readonly goal: string;
   /** Why the goal is not reached, if the phase does not say so. */
   readonly obstacle?: (object: ApiObject) => string | undefined;
+  /** Printed after Ctrl-C or a timeout, for work that continues. */
+  readonly hint?: string;
 }
 
 /**
  * Throws `WaitTimedOut` with the last status, and `NotFound` if the object does not exist and its absence is not the
  * goal. Ctrl-C exits with 130.
  */
-export async function follow(context: Context, options: FollowOptions): Promise<ApiObject | null> {
-  const { kind, namespace, name } = options;
+export async function follow(
+  context: Context,
+  target: ObjectRef,
+  options: FollowOptions,
+): Promise<ApiObject | null> {
+  const kind = await kindOf(target.kind);
+  const { name } = target.metadata;
+  const namespace = kind.namespaced ? target.metadata.namespace : null;
   const paint = makePainter(context.terminal);
   const timeout = AbortSignal.timeout(options.timeoutMillis);
   const interrupted = context.io.interrupted();
-  const path = objectPath(kind.plural, kind.namespaced ? namespace : null);
+  const path = objectPath(kind.plural, namespace);
   const query = { fieldSelector: `metadata.name=${name}` };
   let last: ApiObject | null = null;
   /** The object itself, or the database that it refers to. */
@@ -196,16 +212,18 @@ export async function follow(context: Context, options: FollowOptions): Promise<
       if (done()) return null;
       throw notFound(
         `${kind.plural} ${kind.namespaced ? `${namespace}/` : ''}${name} does not exist`,
-        `list them with: ${belay(kind.namespaced ? namespace : null, 'get', kind.plural)}`,
+        `list them with: ${belay(namespace, 'get', kind.plural)}`,
       );
     }
     last = event.type === 'DELETED' ? null : event.object;
     database = last?.kind === 'MongoDB' ? last : await obstructingDatabase(context, last);
     if (done()) return last;
-    if (last === null) throw deletedError(options);
+    if (last === null)
+      throw permanent('Deleted', `${kind.plural}/${name} was deleted while waiting for ${options.goal}`);
   }
+  if (options.hint !== undefined) inform(context, options.hint);
   if (interrupted.aborted) throw new Exit(EXIT.interrupted);
-  throw timedOut(options, last, database);
+  throw timedOut(options, last, database, belay(namespace, 'describe', kind.plural, name));
 }
 
 /** The database of an unfinished operation, job or user, if it is down or blocked. Only it has the remedies. */
@@ -222,13 +240,11 @@ async function obstructingDatabase({ client }: Context, object: ApiObject | null
     : null;
 }
 
-const deletedError = ({ kind, name, goal }: FollowOptions): BelayError =>
-  permanent('Deleted', `${kind.plural}/${name} was deleted while waiting for ${goal}`);
-
 function timedOut(
-  { kind, namespace, name, goal, timeoutMillis, obstacle }: FollowOptions,
+  { goal, timeoutMillis, obstacle }: FollowOptions,
   last: ApiObject | null,
   database: ApiObject | null,
+  describe: string,
 ): BelayError {
   const [step] = database !== null && needsAttention(labelOf(database)) ? nextSteps(database) : [];
   const remedy = step === undefined ? '' : `${inLine(nextStepText(step))}; `;
@@ -240,9 +256,6 @@ function timedOut(
   return new BelayError(
     'WaitTimedOut',
     `timed out after ${formatLimit(timeoutMillis)} waiting for ${goal}; ${inLine((last && obstacle?.(last)) ?? state)}`,
-    {
-      retry: 'later',
-      fix: `${remedy}for details, run: ${belay(kind.namespaced ? namespace : null, 'describe', kind.plural, name)}`,
-    },
+    { fix: `${remedy}for details, run: ${describe}` },
   );
 }

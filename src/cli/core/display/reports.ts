@@ -1,5 +1,5 @@
 /** Formats the errors and warnings of documents, with file, line, column and field. */
-import type { BelayError, Problem } from '../../../base/error.ts';
+import { BelayError, type Problem } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
 import { documentId, type SourceDocument, type SourceProblem } from '../../../model/index.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
@@ -11,11 +11,11 @@ import { asText } from '../output.ts';
 
 /** The errors of one document or unreadable file. */
 export interface Report {
-  readonly document: Pick<SourceDocument, 'file' | 'locate' | 'origin'>;
+  readonly document: Pick<SourceDocument, 'file' | 'locate' | 'origin'> & { readonly value?: unknown };
   readonly title: string;
   /** Such as `was not applied`. */
   readonly what: string;
-  readonly error: Pick<BelayError, 'code' | 'message' | 'fix' | 'problems'>;
+  readonly error: Pick<BelayError, 'code' | 'message' | 'problems'> & { readonly fix?: string | undefined };
 }
 
 interface Row {
@@ -41,18 +41,24 @@ const REFUSALS: ReadonlySet<string> = new Set([
 ]);
 
 /** The error concerns one document, so the others are still checked. */
-export const isDocumentRefusal = (error: BelayError): boolean =>
-  error.problems.length > 0 || REFUSALS.has(error.code);
+export const isDocumentRefusal = (error: unknown): error is BelayError =>
+  error instanceof BelayError && (error.problems.length > 0 || REFUSALS.has(error.code));
 
-/** `KIND NAMESPACE/NAME`, with placeholders for missing parts. */
-export function titleOf(document: SourceDocument, namespace: string): string {
+/** The title is `KIND NAMESPACE/NAME`, with placeholders for missing parts. */
+export function reportOn(
+  document: SourceDocument,
+  namespace: string,
+  error: Report['error'],
+  what = 'was not applied',
+): Report {
   const value = document.value as {
     kind?: unknown;
     metadata?: { name?: unknown; namespace?: unknown } | null;
   };
   const place = value.metadata?.namespace ?? namespace;
   const kind = typeof value.kind === 'string' ? value.kind : 'document';
-  return `${kind} ${String(place)}/${String(value.metadata?.name ?? `#${document.index + 1}`)}`;
+  const title = `${kind} ${String(place)}/${String(value.metadata?.name ?? `#${document.index + 1}`)}`;
+  return { document, title, what, error };
 }
 
 /** One report for each parse error. */
@@ -61,13 +67,14 @@ export function syntaxReports(problems: readonly SourceProblem[]): readonly Repo
     document: { file, locate: () => position },
     title: '',
     what: 'cannot be read',
-    error: {
-      code: path === '' ? 'Unreadable' : 'Invalid',
-      message,
-      fix: undefined,
-      problems: [{ path, message }],
-    },
+    error: { code: path === '' ? 'Unreadable' : 'Invalid', message, problems: [{ path, message }] },
   }));
+}
+
+/** Prints the reports and exits with 4. */
+export async function refuse(context: Context, reports: readonly Report[]): Promise<never> {
+  await report(context, reports);
+  throw new Exit(EXIT.refused);
 }
 
 /** Reads the files. If one cannot be parsed, it prints the errors and exits with 4. */
@@ -76,79 +83,59 @@ export async function readDocuments(
   files: readonly string[],
 ): Promise<readonly SourceDocument[]> {
   const { documents, problems } = await readSources(files, context.io.stdin);
-  if (problems.length === 0) return documents;
-  await report(context, syntaxReports(problems));
-  throw new Exit(EXIT.refused);
-}
-
-/** Reports the objects that are defined twice. */
-export function repeatedNames(documents: readonly SourceDocument[], namespace: string): readonly Report[] {
-  const seen = new Map<string, SourceDocument>();
-  const reports: Report[] = [];
-  for (const document of documents) {
-    const id = idOf(document, namespace);
-    const first = id === undefined ? undefined : seen.get(id);
-    if (id !== undefined && first === undefined) seen.set(id, document);
-    if (first === undefined) continue;
-    const position = first.locate('metadata.name');
-    const message = `${id} is defined twice (first in ${first.file}:${position.line}:${position.column})`;
-    const problems = [{ path: 'metadata.name', message }];
-    const error = { code: 'Invalid', message, fix: undefined, problems };
-    reports.push({ document, title: titleOf(document, namespace), what: 'was not applied', error });
-  }
-  return reports;
+  return problems.length === 0 ? documents : refuse(context, syntaxReports(problems));
 }
 
 /**
- * Reports the databases whose names clash with an earlier document's. The server would notice only after storing the
- * first. Errors that are already in `reported` are omitted.
+ * Reports the objects that are defined twice, and the databases whose names clash with an earlier document's. The server would
+ * notice a clash only after storing the first. Clashes that are already in `reported` are omitted.
  */
-export function clashingNames(
+export function nameReports(
   documents: readonly SourceDocument[],
   namespace: string,
   reported: readonly Report[],
 ): readonly Report[] {
-  const before: NamedDatabase[] = [];
-  const reports: Report[] = [];
-  for (const document of documents) {
-    const database = databaseOf(document, namespace);
-    if (database === null) continue;
+  const reportNames = (document: SourceDocument, messages: readonly string[]): readonly Report[] => {
+    const problems = messages.map((message) => ({ path: 'metadata.name', message }));
+    const error = { code: 'Invalid', message: 'the name is already in use', problems };
+    return messages.length === 0 ? [] : [reportOn(document, namespace, error)];
+  };
+  const ids = documents.map((document) => documentId(document.value, namespace));
+  const repeated = documents.flatMap((document, index) => {
+    const first = documents[ids.indexOf(ids[index])] ?? document;
+    if (ids[index] === undefined || first === document) return [];
+    const { line, column } = first.locate('metadata.name');
+    return reportNames(document, [
+      `${ids[index]} is defined twice (first in ${first.file}:${line}:${column})`,
+    ]);
+  });
+  const databases = documents.flatMap((document) => databaseOf(document, namespace) ?? []);
+  const clashing = databases.flatMap((database, index) => {
     const known = reported
-      .filter((each) => each.document === document)
-      .flatMap(({ error }) => error.problems);
-    const problems = before
+      .filter(({ document }) => document === database.document)
+      .flatMap(({ error }) => error.problems.map(({ message }) => message));
+    const clashes = databases
+      .slice(0, index)
       .filter((other) => other.namespace === database.namespace)
       .flatMap((other) => nameClash(database, other) ?? [])
-      .map((message) => ({ path: 'metadata.name', message }))
-      .filter(({ message }) => !known.some((problem) => problem.message === message));
-    before.push(database);
-    if (problems.length === 0) continue;
-    const error = { code: 'Invalid', message: 'the name is already in use', fix: undefined, problems };
-    reports.push({ document, title: titleOf(document, namespace), what: 'was not applied', error });
-  }
-  return reports;
-}
-
-/** Null unless the document is a MongoDB with a name. */
-function databaseOf({ value }: SourceDocument, namespace: string): NamedDatabase | null {
-  const name = textAt(value, 'metadata', 'name');
-  if (textAt(value, 'kind') !== 'MongoDB' || name === undefined) return null;
-  return {
-    name,
-    namespace: textAt(value, 'metadata', 'namespace') ?? namespace,
-    spec: mapAt(value, 'spec'),
-  };
+      .filter((message) => !known.includes(message));
+    return reportNames(database.document, clashes);
+  });
+  return [...repeated, ...clashing];
 }
 
 interface NamedDatabase extends NamedSpec {
   readonly namespace: string;
+  readonly document: SourceDocument;
 }
 
-function idOf(document: SourceDocument, namespace: string): string | undefined {
-  const value = document.value as { metadata?: { namespace?: unknown } | null };
-  const given = typeof value.metadata?.namespace === 'string';
-  const placed = given ? value : { ...value, metadata: { ...value.metadata, namespace } };
-  return documentId(placed);
+/** Null unless the document is a MongoDB with a name. */
+function databaseOf(document: SourceDocument, byDefault: string): NamedDatabase | null {
+  const { value } = document;
+  const name = textAt(value, 'metadata', 'name');
+  const namespace = textAt(value, 'metadata', 'namespace') ?? byDefault;
+  if (textAt(value, 'kind') !== 'MongoDB' || name === undefined) return null;
+  return { document, name, namespace, spec: mapAt(value, 'spec') };
 }
 
 /** Gives findings about a converted document the paths that the user wrote. */
@@ -205,12 +192,8 @@ export async function report(context: Context, reports: readonly Report[]): Prom
   const same = reports.every((each) => each.error.code === first?.error.code);
   const detail = `${formatCount(reports.length, 'document')} refused`;
   // The same fields as other errors have (`main.ts`).
-  context.terminal.err(
-    await asText(
-      { code: same ? first?.error.code : 'Invalid', detail, fix: first?.error.fix, errors },
-      format,
-    ),
-  );
+  const error = { code: same ? first?.error.code : 'Invalid', detail, fix: first?.error.fix, errors };
+  context.terminal.err(await asText(error, format));
 }
 
 /** One warning or note, with its position and field. */

@@ -2,21 +2,26 @@ import type { SourceDocument, Warning } from '../../../model/index.ts';
 import { windowOf, windowStorages } from '../../../model/kinds/recoveryWindow.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
 
-/** Whether a warning is about a missing object that one of the documents declares. */
-export function isResolvedInBatch(
-  { missing }: Warning,
+/** Leaves out the warnings about missing objects that one of the documents declares. */
+export function unresolved(
+  warnings: readonly Warning[],
   documents: readonly SourceDocument[],
   namespace: string,
-): boolean {
-  if (missing === undefined) return false;
-  const { kind, namespace: inNamespace, name, key } = missing;
-  return documents.some(
-    ({ value }) =>
-      textAt(value, 'kind') === kind &&
-      textAt(value, 'metadata', 'name') === name &&
-      (textAt(value, 'metadata', 'namespace') ?? namespace) === inNamespace &&
-      (key === undefined || hasKey(value, key)),
-  );
+): readonly Warning[] {
+  const isDeclared = ({
+    kind,
+    namespace: inNamespace,
+    name,
+    key,
+  }: NonNullable<Warning['missing']>): boolean =>
+    documents.some(
+      ({ value }) =>
+        textAt(value, 'kind') === kind &&
+        textAt(value, 'metadata', 'name') === name &&
+        (textAt(value, 'metadata', 'namespace') ?? namespace) === inNamespace &&
+        (key === undefined || hasKey(value, key)),
+    );
+  return warnings.filter(({ missing }) => missing === undefined || !isDeclared(missing));
 }
 
 /** Keeps a request below the server's size limit. */

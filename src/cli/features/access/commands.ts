@@ -1,6 +1,6 @@
 /** `belay console` and `belay audit`. */
 
-import { type Context, printData, structured, targetOf } from '../../core/context.ts';
+import { type Context, inform, printData, structured, targetOf } from '../../core/context.ts';
 import { type Options, text } from '../../core/options.ts';
 import { table } from '../../core/output.ts';
 import { timestampOf } from '../../core/time.ts';
@@ -10,7 +10,7 @@ export async function consoleLink(context: Context): Promise<void> {
   const link = await client.call('POST sign-in-links');
   const url = link.url ?? client.url + link.path;
   if (structured(context)) return printData(context, { url, expiresAt: link.expiresAt });
-  if (!context.quiet) terminal.err(`single-use link, valid until ${link.expiresAt}`);
+  inform(context, `single-use link, valid until ${link.expiresAt}`);
   terminal.out(url);
 }
 
@@ -43,6 +43,5 @@ export async function audit(context: Context, options: Options, words: readonly 
   if (structured(context)) await printData(context, page.items);
   else if (rows.length === 0) terminal.err('no audit records match');
   else terminal.out(table(headings, rows));
-  if (page.continue !== null && !context.quiet)
-    terminal.err(`for older records, add --continue ${page.continue}`);
+  if (page.continue !== null) inform(context, `for older records, add --continue ${page.continue}`);
 }

@@ -1,8 +1,8 @@
 /** Declares `belay token`, `belay console` and `belay audit`. */
 import { Option } from 'commander';
-import { AUDIT_TYPES, type Role } from '../../../base/access.ts';
+import { AUDIT_TYPES, ROLES } from '../../../base/access.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { flag, parseCount, parseMillis, text } from '../../core/options.ts';
+import { flag, parseCount, parseMillis } from '../../core/options.ts';
 
 export function accessCommands(program: CliCommand): void {
   program
@@ -17,31 +17,22 @@ export function accessCommands(program: CliCommand): void {
     .option('--limit <number>', 'maximum number of records', parseCount, 100)
     .option('--continue <id>', 'list the records that precede this one')
     .examples('belay audit --type denial --since 1d', 'belay audit mongodb orders -n shop -o wide')
-    .run(async (context, options, words) => (await import('./commands.ts')).audit(context, options, words));
+    .run(async (c, o, ...words) => (await import('./commands.ts')).audit(c, o, words));
 }
 
 export function tokenCommands(program: CliCommand): void {
   const token = program.command('token').description('manage API tokens');
   token
     .subcommand('create <name>', 'create an API token')
-    .addOption(
-      new Option('--role <role>', 'role of the token')
-        .choices(['admin', 'operator', 'viewer'])
-        .default('viewer'),
-    )
+    .addOption(new Option('--role <role>', 'role of the token').choices(ROLES).default('viewer'))
     .option('--namespaces <a,b>', 'limit the role to these namespaces (default: the whole installation)')
     .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseMillis)
-    .run(async (c, o, [name = '']) =>
-      (await import('./tokens.ts')).createToken(c, name, o['role'] as Role, o['ttl'] as number | undefined, {
-        namespaces: text(o, 'namespaces'),
-        namespace: text(o, 'namespace'),
-      }),
-    );
+    .run(async (c, o, name) => (await import('./tokens.ts')).createToken(c, name, o));
   token
     .subcommand('list', 'list API tokens, without their values')
     .option('--sessions', 'list browser sessions instead')
     .run(async (c, o) => (await import('./tokens.ts')).listTokens(c, flag(o, 'sessions')));
   token
     .subcommand('revoke <id>', 'revoke an API token or a browser session')
-    .run(async (c, _, [id = '']) => (await import('./tokens.ts')).revokeToken(c, id));
+    .run(async (c, _, id) => (await import('./tokens.ts')).revokeToken(c, id));
 }

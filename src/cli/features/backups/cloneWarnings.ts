@@ -9,7 +9,7 @@ import {
   selectBackup,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { type Options, text } from '../../core/options.ts';
-import { LATEST } from './time.ts';
+import { LATEST } from './restorePoint.ts';
 
 /** Warns about a clone with less data or fewer members than it could have. */
 export function cloneWarnings(

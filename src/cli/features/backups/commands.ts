@@ -2,7 +2,7 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError, hasCode, refused, usage } from '../../../base/error.ts';
+import { BelayError, refused, usage } from '../../../base/error.ts';
 import { pointOf } from '../../../base/oplogPosition.ts';
 import { formatCount, MINUTE, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
@@ -18,20 +18,25 @@ import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayo
 import { specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/source.ts';
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
-import { type Context, kindOf } from '../../core/context.ts';
+import { type Context, inform, kindOf } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
-import { create, finishJob, jobDocument, show } from '../../core/jobs.ts';
-import { type Action, flag, type Options, text } from '../../core/options.ts';
+import { create, followJob, jobDocument, show, showResult } from '../../core/jobs.ts';
+import { flag, type Options, text } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
 import { confirmRestore, planOf, showPlans } from '../preview/commands.ts';
 import { untilReady } from '../resources/apply.ts';
+import { remove } from '../resources/delete.ts';
 import { print } from '../resources/get.ts';
-import { candidateOf, listCandidates } from './candidates.ts';
 import { cloneWarnings } from './cloneWarnings.ts';
-import { deletedSource } from './deletedDatabase.ts';
-import { withLastWrites } from './lastWrites.ts';
-import { LATEST } from './time.ts';
-import { unsavedOplogFix } from './unsavedOplog.ts';
+import { backupsOfDeleted, deletedSource } from './deletedDatabase.ts';
+import {
+  candidateOf,
+  findDatabase,
+  LATEST,
+  listCandidates,
+  unsavedOplogFix,
+  withLastWrites,
+} from './restorePoint.ts';
 
 /** Above the server's limit for listing a storage. */
 const SCAN_TIMEOUT: Millis = 5 * MINUTE;
@@ -40,7 +45,8 @@ const timeoutOf = (options: Options): Millis => options['timeout'] as Millis;
 
 async function runJob(context: Context, document: Loose, options: Options): Promise<void> {
   const job = await create(context, document);
-  return flag(options, 'wait') ? finishJob(context, job, timeoutOf(options)) : show(context, job, 'created');
+  if (!flag(options, 'wait')) return show(context, job, 'created');
+  await showResult(context, await followJob(context, job, timeoutOf(options)), 'Succeeded');
 }
 
 type Job = ApiObject<'Backup' | 'Restore'>;
@@ -50,13 +56,6 @@ const read = <Plural extends string>(
   plural: Plural,
   name: string,
 ): Promise<ObjectOf<Plural>> => getObject(client, plural, namespace, name);
-
-/** Backups can outlive their database. */
-export const findDatabase = (context: Context, name: string): Promise<ApiObject<'MongoDB'> | null> =>
-  read(context, 'mongodb', name).catch((error: unknown) => {
-    if (hasCode(error, 'NotFound')) return null;
-    throw error;
-  });
 
 /** The values of --time and --position, with `latest` resolved for this backup. */
 async function targetOf(context: Context, backup: string, options: Options): Promise<RestoreTarget> {
@@ -107,37 +106,28 @@ async function chooseBackup(context: Context, database: string, options: Options
   );
 }
 
-async function createBackup(
-  context: Context,
-  options: Options,
-  [database = '']: readonly string[],
-): Promise<void> {
+export async function createBackup(context: Context, options: Options, database: string): Promise<void> {
   const { type, compression, expireAfter } = options;
   const storage = text(options, 'storage');
   // The server accepts missing references and waits for them, which would hide a typo.
   await read(context, 'mongodb', database);
   if (storage !== undefined) await read(context, 'backupstorages', storage);
-  await runJob(
-    context,
-    jobDocument(context, 'Backup', database, options, { storage, type, compression, expireAfter }),
-    options,
-  );
+  const spec = { storage, type, compression, expireAfter };
+  await runJob(context, jobDocument(context, 'Backup', database, options, spec), options);
 }
 
-async function cancelBackup(
+export async function deleteBackups(
   context: Context,
-  options: Options,
-  [name = '']: readonly string[],
+  options: Options & WaitOptions,
+  ...names: string[]
 ): Promise<void> {
-  const backup = await context.client.call('POST namespaces/{ns}/backups/{name}/cancel', {
-    params: { ns: context.namespace, name },
-  });
-  return flag(options, 'wait')
-    ? finishJob(context, backup, timeoutOf(options), 'Cancelled')
-    : show(context, backup, 'is being cancelled');
+  const database = text(options, 'ofDeleted');
+  if (database !== undefined && names.length > 0) throw usage('specify names or --of-deleted, not both');
+  const backups = database === undefined ? names : await backupsOfDeleted(context, database);
+  await remove(context, ['backup', ...backups], options);
 }
 
-async function drill(context: Context, options: Options, [database = '']: readonly string[]): Promise<void> {
+export async function drill(context: Context, options: Options, database: string): Promise<void> {
   const { backup, collection, filter, minCount, host: hosts, memory, timeLimit } = options;
   if (collection === undefined && (filter ?? minCount) !== undefined)
     throw usage('--filter and --min-count need --collection', 'add --collection DB.COLLECTION');
@@ -147,18 +137,11 @@ async function drill(context: Context, options: Options, [database = '']: readon
   const given = Object.entries({ backup, query, hosts, memory, timeLimit }).filter(
     ([, value]) => value !== undefined,
   );
-  await runJob(
-    context,
-    jobDocument(context, 'RestoreDrill', database, options, { ...defaults, ...Object.fromEntries(given) }),
-    options,
-  );
+  const spec = { ...defaults, ...Object.fromEntries(given) };
+  await runJob(context, jobDocument(context, 'RestoreDrill', database, options, spec), options);
 }
 
-async function createRestore(
-  context: Context,
-  options: Options,
-  [database = '']: readonly string[],
-): Promise<void> {
+export async function createRestore(context: Context, options: Options, database: string): Promise<void> {
   const { time, position: oplogPosition, collection: namespaces, backupNamespace, as: restoreAs } = options;
   if (restoreAs !== undefined && namespaces === undefined)
     throw usage('--as needs --collection', 'add --collection DB.COLLECTION');
@@ -179,11 +162,7 @@ async function createRestore(
   });
 }
 
-async function undoRestore(
-  context: Context,
-  options: Options,
-  [undo = '']: readonly string[],
-): Promise<void> {
+export async function undoRestore(context: Context, options: Options, undo: string): Promise<void> {
   const { spec } = await read(context, 'restores', undo);
   await runRestore(context, spec.mongodbResourceRef.name, options, { undo });
 }
@@ -219,11 +198,7 @@ async function declaredDatabase(context: Context, file: string, name: string): P
   );
 }
 
-async function clone(
-  context: Context,
-  options: Options,
-  [source = '', name = '']: readonly string[],
-): Promise<void> {
+export async function clone(context: Context, options: Options, source: string, name: string): Promise<void> {
   const backup = await chooseBackup(context, source, options);
   const target = await targetOf(context, backup.name, options);
   const file = text(options, 'filename');
@@ -266,7 +241,7 @@ async function clone(
   await untilReady(context, [database], timeoutOf(options));
   const restores = await listAll(context.client, 'restores', context.namespace);
   const result = restores.find(({ metadata }) => metadata.name === cloneRestoreName(database.metadata));
-  if (!context.quiet && result !== undefined) context.terminal.err(result.status?.message ?? '');
+  if (result !== undefined) inform(context, result.status?.message ?? '');
   await show(context, await read(context, 'mongodb', name), `Ready: cloned from backup ${backup.name}`);
 }
 
@@ -301,18 +276,14 @@ async function printJobs(
   const timeOf = (job: Job): number => Date.parse(job.status?.startedAt ?? job.metadata.creationTimestamp);
   const objects = jobs.toSorted((a, b) => timeOf(a) - timeOf(b));
   const sources = plural === 'backups' ? ambiguousSources(jobs) : [];
-  if (sources.length > 0 && !context.quiet)
-    context.terminal.err(
+  if (sources.length > 0)
+    inform(
+      context,
       inLine(
         `these backups are of different databases with the same name; -o wide shows each one's source, and --source selects one of: ${sources.join(', ')}`,
       ),
     );
-  await print(
-    context,
-    [{ kind: await kindOf(plural), objects }],
-    { watch: false, selector: undefined, allNamespaces, none },
-    false,
-  );
+  await print(context, [{ kind: await kindOf(plural), objects }], { allNamespaces, none }, false);
 }
 
 async function list(
@@ -334,22 +305,19 @@ async function list(
   const none = `no ${plural}${database ? ` of ${database}` : ''} found${storage ? ` on ${storage}` : ''}`;
   await printJobs(context, plural, jobs, allNamespaces, none);
   const unknown = jobs.filter(({ metadata }) => metadata.uid === undefined).length;
-  if (unknown > 0 && !context.quiet)
-    context.terminal.err(
+  if (unknown > 0)
+    inform(
+      context,
       `${formatCount(unknown, 'backup')} not imported yet; run: ${belay(context.namespace, 'backup', 'import', storage ?? '')}`,
     );
 }
 
-const listBackups = (context: Context, options: Options, [database]: readonly string[]): Promise<void> =>
+export const listBackups = (context: Context, options: Options, database?: string): Promise<void> =>
   list(context, 'backups', options, database);
-const listRestores = (context: Context, options: Options, [database]: readonly string[]): Promise<void> =>
+export const listRestores = (context: Context, options: Options, database?: string): Promise<void> =>
   list(context, 'restores', options, database);
 
-async function importBackups(
-  context: Context,
-  options: Options,
-  [storage = '']: readonly string[],
-): Promise<void> {
+export async function importBackups(context: Context, options: Options, storage: string): Promise<void> {
   const query = {
     source: text(options, 'source'),
     originalNames: flag(options, 'originalNames') || undefined,
@@ -360,15 +328,3 @@ async function importBackups(
   });
   await printJobs(context, 'backups', items, false, `no new backups found on ${storage}`);
 }
-
-export const ACTIONS = {
-  createBackup,
-  cancelBackup,
-  drill,
-  createRestore,
-  undoRestore,
-  clone,
-  listBackups,
-  listRestores,
-  importBackups,
-} satisfies Record<string, Action>;

@@ -1,31 +1,29 @@
 /** The options of `belay backup` and `belay restore`. Their code is loaded when they run. */
 
 import { InvalidArgumentError, Option } from 'commander';
-import { usage } from '../../../base/error.ts';
 import { POSITION_EXAMPLE, parsePosition } from '../../../base/oplogPosition.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { type Action, collect, flag, parseCount, text, timeOption } from '../../core/options.ts';
-import type { ACTIONS } from './commands.ts';
+import { type Action, collect, parseCount, text, timeOption } from '../../core/options.ts';
 
 /** Accepts names as commands print them, such as `backups/nightly`. */
 const bare = (word: string): string =>
   word.replace(/^(mongodb|mdb|backups?|restores?|backupstorages?)\//i, '');
 
 const action =
-  (name: keyof typeof ACTIONS): Action =>
-  async (context, options, words) => {
-    const { ACTIONS: actions } = await import('./commands.ts');
+  (name: keyof typeof import('./commands.ts')): Action =>
+  async (context, options: Options, ...words) => {
+    const run: Action = (await import('./commands.ts'))[name];
     const backup = text(options, 'backup');
     const given = text(options, 'time');
     const time =
-      given === undefined ? undefined : (await import('./time.ts')).parseTime(given, context.now());
-    await actions[name](context, { ...options, time, backup: backup && bare(backup) }, words.map(bare));
+      given === undefined ? undefined : (await import('./restorePoint.ts')).parseTime(given, context.now());
+    await run(context, { ...options, time, backup: backup && bare(backup) } as never, ...words.map(bare));
   };
 
 const describe =
   (kind: string): Action =>
-  async (context, _, words) =>
-    (await import('../resources/describe.ts')).describe(context, [kind, ...words.map(bare)]);
+  async (context, _, name) =>
+    (await import('../resources/describe.ts')).describe(context, [kind, bare(name)]);
 
 const waiting = (command: CliCommand, timeout = '24h'): CliCommand =>
   command
@@ -59,29 +57,14 @@ export function backupCommands(program: CliCommand): void {
     .run(action('listBackups'));
   backup.subcommand('describe <backup>', 'show the details of a backup').run(describe('backup'));
   waiting(backup.subcommand('cancel <backup>', 'cancel a waiting or running backup'), '5m').run(
-    action('cancelBackup'),
+    async (c, o, name) => (await import('../../core/jobs.ts')).cancelJob(c, 'backups', bare(name), o),
   );
-  const remove: Action = async (context, options, words) => {
-    const database = text(options, 'ofDeleted');
-    if (database !== undefined && words.length > 0) throw usage('specify names or --of-deleted, not both');
-    const names =
-      database === undefined
-        ? words.map(bare)
-        : await (await import('./deletedDatabase.ts')).backupsOfDeleted(context, database);
-    return (await import('../resources/delete.ts')).remove(context, ['backup', ...names], {
-      keepVolumes: false,
-      keepBackups: flag(options, 'keepBackups'),
-      yes: flag(options, 'yes'),
-      wait: flag(options, 'wait'),
-      timeoutMillis: options['timeout'] as number,
-      files: [],
-    });
-  };
+
   waiting(backup.subcommand('delete [backups...]', 'delete backups and their files'), '5m')
     .option('--of-deleted <database>', 'delete all backups of the deleted databases with this name')
     .option('--keep-backups', 'delete only the objects and leave the files on the storage')
     .option('-y, --yes', 'skip the confirmation prompt')
-    .run(remove);
+    .run(action('deleteBackups'));
   backup
     .subcommand('import <storage>', 'create Backup objects for the backups on a storage')
     .option('--source <directory>', 'import only the backups of this source, as shown by backup list -o wide')
@@ -209,9 +192,7 @@ export function restoreCommands(program: CliCommand): void {
       parseCount,
     )
     .examples('belay restore find orders --since 2d --collection shop.orders')
-    .run(async (context, options, [name = '']) =>
-      (await import('./find.ts')).find(context, options, bare(name)),
-    );
+    .run(async (c, o, name) => (await import('./find.ts')).find(c, o, bare(name)));
   replacing(restore.subcommand('undo <restore>', 'return to the data that a restore replaced'))
     .examples('belay restore undo orders-20261129-100000-3fa1')
     .run(action('undoRestore'));

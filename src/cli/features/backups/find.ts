@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { DestructiveWrites } from '../../../api/oplogSearch.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import { type Context, printData, structured } from '../../core/context.ts';
+import { type Context, inform, printData, structured } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { inLine, table } from '../../core/output.ts';
 import { timeOf } from '../../core/time.ts';
-import { findDatabase } from './commands.ts';
+import { findDatabase } from './restorePoint.ts';
 
 type Write = DestructiveWrites['items'][number];
 
@@ -29,8 +29,8 @@ async function search(context: Context, name: string, options: Options): Promise
     });
     if (report.done) return report;
     period = { since: Date.parse(report.since), until: Date.parse(report.until) };
-    if (report.percent !== shown && !context.quiet)
-      context.terminal.err(`reading the oplog: ${report.percent}%, ${report.items.length} found`);
+    if (report.percent !== shown)
+      inform(context, `reading the oplog: ${report.percent}%, ${report.items.length} found`);
     shown = report.percent;
   }
 }

@@ -9,7 +9,7 @@ import { inLine } from '../../core/output.ts';
 export async function issueCertificate(
   context: Context,
   name: string,
-  { user, out, days }: { readonly user: string; readonly out: string; readonly days: number | undefined },
+  { user, out, days }: { readonly user: string; readonly out: string; readonly days?: number },
 ): Promise<void> {
   const { keyPem, csrPem } = await makeSigningRequest('client');
   const issued = await context.client.call('POST namespaces/{ns}/mongodb/{name}/client-certificates', {

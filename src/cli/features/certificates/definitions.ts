@@ -9,11 +9,5 @@ export function certificateCommand(program: CliCommand): void {
     .requiredOption('--out <file>', 'new file for the key and the certificate')
     .option('--days <count>', 'validity (default: 90)', parseCount)
     .examples('belay certificate issue orders --user orders-billing --out billing.pem')
-    .run(async (c, o, [name = '']) =>
-      (await import('./commands.ts')).issueCertificate(c, name, {
-        user: String(o['user']),
-        out: String(o['out']),
-        days: o['days'] as number | undefined,
-      }),
-    );
+    .run(async (c, o, name) => (await import('./commands.ts')).issueCertificate(c, name, o));
 }

@@ -1,28 +1,31 @@
 import { spawn } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { createHash, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { Connection } from '../../../api/connections.ts';
+import { attempt } from '../../../base/attempt.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, permanent, usage } from '../../../base/error.ts';
-import { type Context, databaseName, printData, structured } from '../../core/context.ts';
+import { type Context, databaseName, inform, printData, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { inLine } from '../../core/output.ts';
-import { loginProblem } from './clientCertificate.ts';
 
-export interface ConnectOptions {
-  readonly print: boolean;
+interface ConnectOptions {
+  readonly print?: boolean;
   readonly public?: boolean;
-  readonly user: string | undefined;
+  readonly user?: string;
   /** A file with the client's key and certificate. */
-  readonly certificate?: string | undefined;
-  /** The arguments after `--`, for mongosh. */
-  readonly shellArguments: readonly string[];
+  readonly certificate?: string;
 }
 
 /** `belay connect`: prints the string (`--print`) or starts mongosh, whose password never appears in its arguments. */
-export async function connect(context: Context, word: string, options: ConnectOptions): Promise<void> {
+export async function connect(
+  context: Context,
+  word: string,
+  userArguments: readonly string[],
+  options: ConnectOptions,
+): Promise<void> {
   const name = databaseName(word);
   const resource = 'namespaces/{ns}/mongodb/{name}/connection';
   const params = { ns: context.namespace, name };
@@ -36,17 +39,14 @@ export async function connect(context: Context, word: string, options: ConnectOp
       connection.tls ? cacheCaFile(connection.caPem, context.io.env) : null,
     ) + certificateOption(connection, options.certificate);
   if (connection.username !== undefined && uri.includes('authMechanism=MONGODB-X509') && !context.quiet) {
-    const problem = loginProblem(
-      options.certificate && readFileSync(options.certificate, 'utf8'),
-      connection.username,
-    );
+    const pem = options.certificate && readFileSync(options.certificate, 'utf8');
+    const problem = loginProblem(pem, connection.username);
     if (problem !== undefined) context.terminal.err(`warning: ${problem}`);
   }
-  if (connection.warning !== undefined && !context.quiet)
-    context.terminal.err(inLine(`warning: ${connection.warning}`));
+  if (connection.warning !== undefined) inform(context, inLine(`warning: ${connection.warning}`));
   if (structured(context)) await printData(context, { ...connection, connectionString: uri });
   else if (options.print) context.terminal.out(uri);
-  else throw new Exit(await startShell(context, name, uri, options.shellArguments));
+  else throw new Exit(await startShell(context, name, uri, userArguments));
 }
 
 function certificateOption({ tls }: Connection, file: string | undefined): string {
@@ -151,3 +151,13 @@ const shellError = (namespace: string, name: string, cause: NodeJS.ErrnoExceptio
         `install it, or print the connection string for another client: ${belay(namespace, 'connect', name, '--print')}`,
       )
     : new BelayError('NoShell', `cannot start mongosh: ${cause.message}`, { retry: 'never', cause });
+
+/** Why an X.509 user cannot log in with this PEM file. Drivers report only a failed handshake or login. */
+export function loginProblem(pem: string | undefined, username: string): string | undefined {
+  if (pem === undefined) return `${username} logs in with a certificate; add --certificate FILE`;
+  const subject = attempt(() => new X509Certificate(pem).subject.split('\n').reverse().join(','), undefined);
+  if (subject === undefined || !pem.includes('PRIVATE KEY-----'))
+    return 'the file of --certificate must contain both the private key and the certificate, in PEM format';
+  if (subject === username) return undefined;
+  return `the certificate's subject is ${subject}, but the username is ${username}; they must match, in the same order`;
+}

@@ -1,7 +1,7 @@
 /** Declares `belay connect` and `belay reset-password`. */
 
 import type { CliCommand } from '../../core/command.ts';
-import { flag, text } from '../../core/options.ts';
+import { text } from '../../core/options.ts';
 
 export function passwordCommand(program: CliCommand): void {
   program
@@ -10,7 +10,7 @@ export function passwordCommand(program: CliCommand): void {
       '--password-file <file>',
       'file with the password, or - for standard input (default: generate one)',
     )
-    .run(async (c, o, [user = '']) =>
+    .run(async (c, o, user) =>
       (await import('./password.ts')).resetPassword(c, user, text(o, 'passwordFile')),
     );
 }
@@ -27,13 +27,7 @@ export function connectCommand(program: CliCommand): void {
       'belay connect orders --user orders-app --print',
       "belay connect orders --user orders-app -- --eval 'db.hello().primary'",
     )
-    .run(async (c, o, [name = '', ...shellArguments]) =>
-      (await import('./connect.ts')).connect(c, name, {
-        shellArguments,
-        print: flag(o, 'print'),
-        public: flag(o, 'public'),
-        certificate: text(o, 'certificate'),
-        user: text(o, 'user'),
-      }),
+    .run(async (c, o, name, ...shellArguments) =>
+      (await import('./connect.ts')).connect(c, name, shellArguments, o),
     );
 }

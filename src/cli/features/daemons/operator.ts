@@ -11,23 +11,21 @@ import { parseAddress } from '../../../server/core/address.ts';
 import { systemClock } from '../../../server/core/clock.ts';
 import { untilSignal } from './signals.ts';
 
-interface OperatorFlags {
+/** The operator's options that have a flag of the same name and type. */
+type Direct = Omit<
+  Parameters<typeof runOperator>[0],
+  'listen' | 'webhookListen' | 'pods' | 'namespaces' | 'useVault' | 'log' | 'clock'
+>;
+
+interface OperatorFlags extends Direct {
   readonly image: string;
   readonly imagePullPolicy: string | undefined;
   readonly imagePullSecret: readonly string[];
   readonly podTemplate: string | undefined;
   readonly defaultArchitecture: Architecture | undefined;
   readonly watchNamespace: readonly string[];
-  readonly clusterRoles: boolean;
-  readonly clusterDomain: string;
-  readonly secretsDir: string | undefined;
-  readonly kubeconfig: string | undefined;
-  readonly leaseNamespace: string | undefined;
-  readonly leaseName: string;
   readonly listen: string;
   readonly webhookListen: string;
-  readonly webhookCertDir: string | undefined;
-  readonly releaseConfig: string | undefined;
 }
 
 export async function operator(flags: OperatorFlags): Promise<void> {

@@ -11,29 +11,29 @@ import { runAgent } from '../../../agent/index.ts';
 import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
-import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
+import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { startServer } from '../../../server/start.ts';
 import { ownVersion } from '../../core/version.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
 import { surviveFullDisk } from './fullDisk.ts';
-import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
-import { type SignInFlags, signInOf, type TlsFlags, tlsOf } from './serverOptions.ts';
+import {
+  maintenanceOf,
+  signInOf,
+  type TlsFlags,
+  tlsOf,
+  type ZeropsFlags,
+  zeropsOf,
+} from './serverOptions.ts';
 import { shutDown, untilSignal } from './signals.ts';
-import { type ZeropsFlags, zeropsOf } from './zeropsFlags.ts';
 
-export interface ServerFlags extends InstallFlags, MaintenanceListen, TlsFlags, ZeropsFlags, SignInFlags {
+interface ServerFlags
+  extends ControlPlaneFlags,
+    TlsFlags,
+    ZeropsFlags,
+    Pick<ServerOptions, 'masterKeyFile' | 'opsManagerBootstrap' | 'notificationsFile' | 'metricsTokenFile'> {
   readonly data: string;
-  readonly listen: string;
-  readonly agentListen: string;
-  readonly store?: string;
-  readonly metricHistory?: boolean;
-  readonly masterKeyFile?: string;
-  readonly opsManagerBootstrap?: string;
-  readonly incidentQuietPeriod?: number;
-  readonly notificationsFile?: string;
-  readonly metricsTokenFile?: string;
   readonly publicUrl?: readonly string[];
 }
 
@@ -97,9 +97,9 @@ export async function agent(options: AgentFlags): Promise<void> {
       address: options.address ?? os.hostname(),
       ...networkOptions(options, options.address ?? os.hostname()),
       urls: options.server ?? [],
-      ...(token === undefined ? {} : { joinToken: new Secret(token) }),
-      ...(options.caFingerprint === undefined ? {} : { caFingerprint: options.caFingerprint }),
-      ...(options.binDir === undefined ? {} : { binDir: options.binDir }),
+      joinToken: token === undefined ? null : new Secret(token),
+      caFingerprint: options.caFingerprint ?? null,
+      binDir: options.binDir ?? null,
       installer: mongodbInstaller(options, process.env, options.data),
       backupInstallers: backupInstallers(options, process.env, options.data),
       labels: labelsOf(options.label),

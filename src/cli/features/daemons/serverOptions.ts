@@ -1,4 +1,4 @@
-/** Checks the control plane's TLS and sign-in flags. */
+/** Checks the flags of a control plane, and converts them to its options. */
 
 import { isIP } from 'node:net';
 import { z } from 'zod';
@@ -11,6 +11,15 @@ import type { OidcOptions } from '../../../server/auth/oidc.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import type { SignInOptions } from '../../../server/deps.ts';
 import { isLoopback, type ServerOptions } from '../../../server/start.ts';
+import type { ZeropsOptions } from '../../../server/zerops.ts';
+
+/** The flags that `belay server` and `belay up` share. */
+export interface ControlPlaneFlags extends InstallFlags, MaintenanceListen, SignInFlags {
+  readonly agentListen: string;
+  readonly store?: string;
+  readonly metricHistory?: boolean;
+  readonly incidentQuietPeriod?: number;
+}
 
 export interface TlsFlags {
   readonly tlsSan?: readonly string[];
@@ -19,12 +28,8 @@ export interface TlsFlags {
   readonly tlsKeyFile?: string;
 }
 
-export function tlsOf({
-  tls = false,
-  tlsSan,
-  tlsCertFile: certFile,
-  tlsKeyFile: keyFile,
-}: TlsFlags): Pick<ServerOptions, 'tls' | 'certificate' | 'tlsNames'> {
+export function tlsOf(flags: TlsFlags): Pick<ServerOptions, 'tls' | 'certificate' | 'tlsNames'> {
+  const { tls = false, tlsSan, tlsCertFile: certFile, tlsKeyFile: keyFile } = flags;
   if (tlsSan !== undefined) {
     if (!tls || certFile !== undefined || keyFile !== undefined)
       throw usage(
@@ -118,4 +123,106 @@ function secureUrl(flag: string, text: string): URL {
     `${flag} must be an https URL without credentials, query or fragment`,
     'correct the URL; http is allowed only on loopback',
   );
+}
+
+/** The maintenance options of `belay server` and `belay up`. */
+interface MaintenanceListen {
+  readonly maintenanceListen?: string;
+  readonly maintenanceCompat?: boolean;
+  readonly maintenanceTopology?: string;
+  readonly maintenanceScope?: readonly string[];
+  readonly maintenanceStepDown?: boolean;
+  readonly maintenanceLegacyNames?: boolean;
+  readonly maintenanceTenants?: boolean;
+  readonly maintenancePriority?: number;
+  readonly maintenanceMaxUnavailable?: string;
+}
+
+/** Converts the command-line options to server options. */
+export function maintenanceOf(
+  options: MaintenanceListen,
+): Pick<ServerOptions, 'maintenance' | 'maintenancePriority' | 'maintenanceLimit'> {
+  const { maintenanceListen: at, maintenanceCompat: compat = false, maintenanceTopology: topology } = options;
+  const { maintenancePriority, maintenanceMaxUnavailable: limit } = options;
+  const own = {
+    ...(maintenancePriority === undefined ? {} : { maintenancePriority }),
+    ...(limit === undefined ? {} : { maintenanceLimit: parseLimit(limit) }),
+  };
+  const settings = {
+    ...(options.maintenanceScope === undefined ? {} : { scopes: parseScopes(options.maintenanceScope) }),
+    ...(options.maintenanceStepDown === true ? { stepDown: true } : {}),
+    ...(options.maintenanceLegacyNames === true ? { legacyNames: true } : {}),
+    ...(options.maintenanceTenants === true ? { tenants: true } : {}),
+  };
+  if (at === undefined && Object.keys(settings).length > 0)
+    throw usage(
+      '--maintenance-legacy-names, --maintenance-scope, --maintenance-step-down and --maintenance-tenants apply only to the gRPC endpoint',
+      'add --maintenance-listen HOST:PORT',
+    );
+  if (at === undefined) return own;
+  const endpoint = { ...parseAddress(at), compat, ...settings };
+  return { ...own, maintenance: topology === undefined ? endpoint : { ...endpoint, topology } };
+}
+
+function parseLimit(text: string): ServerOptions['maintenanceLimit'] {
+  const [, nodes, percent] = /^(?:([1-9]\d{0,8})(?:,(?=.)|$))?(?:(100|[1-9]\d?)%)?$/.exec(text) ?? [];
+  if (nodes === undefined && percent === undefined)
+    throw usage(
+      `--maintenance-max-unavailable ${text} is not a limit`,
+      'use a positive number (5), a percentage up to 100 (10%), or both (5,10%)',
+    );
+  return { nodes: Number(nodes ?? 0), percent: Number(percent ?? 0) };
+}
+
+type Scopes = NonNullable<NonNullable<ServerOptions['maintenance']>['scopes']>;
+
+function parseScopes(texts: readonly string[]): Scopes {
+  const seen = new Set<string | undefined>();
+  return texts.map((text) => {
+    const match = /^(?:(.+)=)?(?:topology\/([^/]+)|mongodb(?:\/([^/]+\/[^/]+))?)$/.exec(text);
+    if (match === null)
+      throw usage(
+        `--maintenance-scope ${text} is not a scope`,
+        'use mongodb, mongodb/NAMESPACE/NAME or topology/NAME, optionally after TOKEN_NAME=',
+      );
+    const [, token, topology, managed = null] = match;
+    if (seen.has(token))
+      throw usage(`--maintenance-scope is given twice for ${token ?? 'the endpoint'}`, 'remove one of them');
+    seen.add(token);
+    return {
+      ...(token === undefined ? {} : { token }),
+      ...(topology === undefined ? { managed } : { topology }),
+    };
+  });
+}
+
+export interface ZeropsFlags {
+  readonly zeropsUrl?: string;
+  readonly zeropsProject?: string;
+  readonly zeropsTokenFile?: string;
+  readonly zeropsPublicName?: string;
+  readonly zeropsNamespaces?: string;
+  readonly zeropsNode?: string;
+}
+
+export function zeropsOf(
+  flags: ZeropsFlags & { readonly publicUrl?: readonly string[] },
+): ZeropsOptions | undefined {
+  if (!Object.keys(flags).some((name) => name.startsWith('zerops'))) return undefined;
+  const { zeropsUrl: url, zeropsProject: project, zeropsTokenFile: tokenFile } = flags;
+  if (!url || !project || !tokenFile || !flags.publicUrl) {
+    const required = {
+      '--zerops-url': url,
+      '--zerops-project': project,
+      '--zerops-token-file': tokenFile,
+      '--public-url': flags.publicUrl,
+    };
+    const missing = Object.entries(required).flatMap(([flag, value]) => (value ? [] : [flag]));
+    throw usage(
+      `the Zerops settings lack ${missing.join(', ')}`,
+      'set --zerops-url, --zerops-project, --zerops-token-file, and a --public-url that the project can reach',
+    );
+  }
+  const namespaces = flags.zeropsNamespaces?.split(',');
+  return { url, project, tokenFile, namespaces, publicName: flags.zeropsPublicName, node: flags.zeropsNode };
 }

@@ -12,9 +12,8 @@ import {
 import { type RunningAgent, runAgent } from '../../../agent/index.ts';
 import { isDiskFull, permanent } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
-import { type BackupInstallers, backupInstallers } from '../../../install/backupTools.ts';
-import type { Installer } from '../../../install/installer.ts';
-import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
+import { backupInstallers } from '../../../install/backupTools.ts';
+import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { CATALOG } from '../../../model/index.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
@@ -26,17 +25,11 @@ import { ownVersion } from '../../core/version.ts';
 import { packageFile } from '../../packageFile.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
 import { surviveFullDisk } from './fullDisk.ts';
-import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
-import { type SignInFlags, signInOf } from './serverOptions.ts';
+import { maintenanceOf, signInOf } from './serverOptions.ts';
 import { shutDown, untilSignal } from './signals.ts';
 
-export interface UpOptions extends NetworkFlags, MaintenanceListen, InstallFlags, SignInFlags {
+interface UpOptions extends ControlPlaneFlags, NetworkFlags {
   readonly data?: string;
-  readonly listen: string;
-  readonly agentListen: string;
-  readonly store?: string;
-  readonly metricHistory?: boolean;
-  readonly incidentQuietPeriod?: number;
   readonly binDir?: string;
   readonly simulate?: boolean;
   readonly address: string;
@@ -54,27 +47,18 @@ export interface Local {
   close(): Promise<void>;
 }
 
-export interface LocalOptions {
+interface LocalOptions extends Pick<ControlPlaneFlags, 'listen' | 'agentListen' | 'store'> {
   readonly dataDir: string;
-  readonly listen: string;
-  readonly agentListen: string;
-  readonly store?: string | undefined;
-  /** Null: executables on PATH. */
-  readonly binDir: string | null;
-  /** Null for the simulator. */
-  readonly installer: Installer | null;
-  readonly backupInstallers?: BackupInstallers | undefined;
-  readonly mcpInstaller?: Installer | null;
-  readonly address: string;
-  readonly logFile: string;
-  readonly network?: ReturnType<typeof networkOptions>;
-  readonly server?: Partial<ServerOptions>;
+  readonly agent: Omit<AgentOptions, 'dataDir' | 'name' | 'urls' | 'log'>;
+  readonly server: Partial<ServerOptions>;
 }
+
+const logFileIn = (dataDir: string): string => path.join(dataDir, 'belay.log');
 
 /** Starts both. The agent joins with a single-use token, like any other. */
 export async function startLocal(options: LocalOptions): Promise<Local> {
   mkdirSync(options.dataDir, { recursive: true, mode: 0o700 });
-  const log = makeLog({ level: 'info', destination: options.logFile });
+  const log = makeLog({ level: 'info', destination: logFileIn(options.dataDir) });
   const listen = parseAddress(options.listen);
   const server = await startServer({
     dataDir: path.join(options.dataDir, 'server'),
@@ -84,7 +68,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     // The API carries passwords and tokens, so only loopback may be unencrypted.
     tls: !isLoopback(listen.host),
     ...options.server,
-    mcpInstaller: options.mcpInstaller ?? null,
+
     version: ownVersion(),
     log,
   });
@@ -95,24 +79,15 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     const agent = await runAgent({
       dataDir: agentDir,
       name: 'local',
-      address: options.address,
-      ...options.network,
+      ...options.agent,
       urls: server.agentUrls,
       ...(join === null ? {} : { joinToken: new Secret(join.token), caFingerprint: join.caFingerprint }),
-      binDir: options.binDir,
-      installer: options.installer,
-      backupInstallers: options.backupInstallers,
+
       labels: {},
       log,
     });
-    return {
-      server,
-      agent,
-      close: async () => {
-        await agent.close();
-        await server.close();
-      },
-    };
+    const close = (): Promise<void> => agent.close().then(() => server.close());
+    return { server, agent, close };
   } catch (error) {
     await server.close();
     throw error;
@@ -143,7 +118,7 @@ async function chooseBinaries(
   dataDir: string,
   env: Io['env'],
   terminal: Terminal,
-): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'backupInstallers' | 'mcpInstaller'>> {
+): Promise<Pick<AgentOptions, 'binDir' | 'installer' | 'backupInstallers'>> {
   if (options.simulate) {
     terminal.err('MongoDB executables   the simulator (not real MongoDB)');
     return { binDir: simulatedBuilds(dataDir), installer: null };
@@ -163,12 +138,7 @@ async function chooseBinaries(
   terminal.err(
     `MongoDB executables   ${installed}${sources === '' ? '' : `; missing versions are installed from ${sources}`}`,
   );
-  return {
-    binDir,
-    installer,
-    backupInstallers: backupInstallers(options, env, path.join(dataDir, 'agent')),
-    mcpInstaller: mcpInstaller(options, env, path.join(dataDir, 'server')),
-  };
+  return { binDir, installer, backupInstallers: backupInstallers(options, env, path.join(dataDir, 'agent')) };
 }
 
 /** A real mongod would start as an empty member on a volume that the simulator wrote. */
@@ -198,23 +168,21 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
   // A failed start closes the installers, so each attempt needs its own.
   const binaries = () =>
     chooseBinaries(options, dataDir, io.env, attempts++ === 0 ? terminal : { ...terminal, err: () => {} });
-  const { listen, agentListen, store, address, metricHistory, incidentQuietPeriod } = options;
-  const logFile = path.join(dataDir, 'belay.log');
-  const local = await surviveFullDisk(
-    { error: (message, fields) => terminal.err(`warning: ${message}: ${fields?.['error']}`) },
-    async () =>
-      startLocal({
-        network: networkOptions(options, options.address),
-        dataDir,
-        listen,
-        agentListen,
-        store,
-        ...(await binaries()),
-        address,
-        logFile,
-        server: { signIn, metricHistory, incidentQuietPeriod, ...maintenanceOf(options) },
-      }),
-  );
+  const { address, metricHistory, incidentQuietPeriod } = options;
+  const start = async (): Promise<Local> => {
+    const agent = { address, ...networkOptions(options, address), ...(await binaries()) };
+    const mcp = options.simulate ? null : mcpInstaller(options, io.env, path.join(dataDir, 'server'));
+    const server = {
+      signIn,
+      metricHistory,
+      incidentQuietPeriod,
+      mcpInstaller: mcp,
+      ...maintenanceOf(options),
+    };
+    return startLocal({ ...options, dataDir, agent, server });
+  };
+  const error: Log['error'] = (message, fields) => terminal.err(`warning: ${message}: ${fields?.['error']}`);
+  const local = await surviveFullDisk({ error }, start);
   const { url, tokenFile, caFile, agentUrls, maintenancePort } = local.server;
   const link = await local.server
     .createSignInLink()
@@ -227,7 +195,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
   if (maintenancePort !== null)
     terminal.out(`maintenance     grpc${tls ? 's' : ''}://localhost:${maintenancePort}`);
   terminal.out(`data            ${dataDir}`);
-  terminal.out(`log             ${logFile}`);
+  terminal.out(`log             ${logFileIn(dataDir)}`);
   terminal.out(`token           ${tokenFile}`);
   if (tls) terminal.out(`CA              ${caFile}`);
   terminal.out(

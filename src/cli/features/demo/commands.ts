@@ -11,12 +11,12 @@ import { Secret } from '../../../base/secret.ts';
 import { formatDuration } from '../../../base/units.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { INSTALL_TIMEOUT, type Installer } from '../../../install/installer.ts';
-import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
+import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { preferConda } from '../../../install/settings.ts';
 import { distributionOf } from '../../../model/index.ts';
 import { ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import { readProfile, removeProfile, writeProfile } from '../../core/connection/profile.ts';
-import { type Context, kindOf } from '../../core/context.ts';
+import type { Context } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
 import type { Io } from '../../core/io.ts';
@@ -86,16 +86,15 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
   const { stopped, release } = untilSignal();
   try {
     installer = options.simulate ? null : mongodbInstaller(preferConda(options, io.env), io.env, scratch);
+    const executables = installer
+      ? { installer, backupInstallers: backupInstallers(options, io.env, scratch) }
+      : { binDir: simulatedBuilds(scratch) };
     local = await startLocal({
       dataDir: scratch,
       listen: '127.0.0.1:0',
       agentListen: '127.0.0.1:0',
-      binDir: options.simulate ? simulatedBuilds(scratch) : null,
-      installer,
-      backupInstallers: installer ? backupInstallers(options, io.env, scratch) : undefined,
-      mcpInstaller: installer && mcpInstaller(options, io.env, scratch),
-      address: 'localhost',
-      logFile: path.join(scratch, 'belay.log'),
+      agent: { address: 'localhost', ...executables },
+      server: { mcpInstaller: installer && mcpInstaller(options, io.env, scratch) },
     });
     terminal.err(`  control plane         ${local.server.url}   state in a temporary directory`);
     const created = createDatabases(contextFor(local, terminal, io, ended.signal), options, local, scratch);
@@ -136,7 +135,7 @@ async function createDatabases(
   const { terminal } = context;
   const file = options.filename ?? EXAMPLE;
   const silent = { ...context, terminal: { ...terminal, out: () => undefined } };
-  const applied = await apply(silent, { files: [file], dryRun: false, waitMillis: null });
+  const applied = await apply(silent, { filename: [file] });
   const clusters = applied.filter((o) => o.kind === 'MongoDB');
   if (clusters.length === 0) throw usage(`${file} contains no MongoDB document`);
   if (options.simulate) {
@@ -147,15 +146,13 @@ async function createDatabases(
     );
     await local.agent.rescan();
   }
-  for (const { metadata, spec } of clusters) {
-    const { namespace, name } = metadata;
+  for (const cluster of clusters) {
+    const { spec } = cluster;
+    const { namespace, name } = cluster.metadata;
     const summary = `${namespace}/${name} (${String(spec['type'])}, ${String(spec['version'])})`;
     terminal.err(`  applied               ${path.relative(process.cwd(), file)} → MongoDB ${summary}\n`);
     const printed = new Set<string>();
-    const ready = await follow(terminal.errIsTty ? context : { ...context, quiet: true }, {
-      kind: await kindOf('mongodb'),
-      namespace,
-      name,
+    const ready = await follow(terminal.errIsTty ? context : { ...context, quiet: true }, cluster, {
       timeoutMillis: READY_TIMEOUT + ((await isInstalled(context, spec['version'])) ? 0 : INSTALL_TIMEOUT),
       reached: (object) => {
         const lines = object === null || terminal.errIsTty ? [] : milestones(object);
@@ -228,18 +225,10 @@ const appUser = (cluster: ApiObject) => ({
 async function writeAndRead(context: Context, cluster: ApiObject, scratch: string): Promise<void> {
   const { terminal } = context;
   const { namespace, name } = cluster.metadata;
-  await context.client.call('POST apply', { body: appUser(cluster) });
-  await follow(
-    { ...context, quiet: true },
-    {
-      kind: await kindOf('mongodbuser'),
-      namespace,
-      name: `${name}-app`,
-      timeoutMillis: READY_TIMEOUT,
-      reached: goalTest('Ready'),
-      goal: 'user app to be Ready',
-    },
-  );
+  const user = appUser(cluster);
+  await context.client.call('POST apply', { body: user });
+  const wait = { timeoutMillis: READY_TIMEOUT, reached: goalTest('Ready'), goal: 'user app to be Ready' };
+  await follow({ ...context, quiet: true }, user, wait);
   const connection = await context.client.call('POST namespaces/{ns}/mongodb/{name}/connection', {
     params: { ns: namespace, name },
     body: { user: `${name}-app` },
@@ -300,21 +289,17 @@ async function cleanUp(local: Local | null, scratch: string, terminal: Terminal,
 }
 
 async function deleteAll(context: Context): Promise<void> {
-  const kind = await kindOf('mongodb');
-  for (const { metadata, spec } of await listAll(context.client, 'mongodb', null)) {
-    const { namespace, name } = metadata;
+  for (const database of await listAll(context.client, 'mongodb', null)) {
+    const { namespace, name } = database.metadata;
     await context.client.call('DELETE namespaces/{ns}/mongodb/{name}', {
       params: { ns: namespace, name },
-      query: spec.backup?.recoveryWindow ? { keepBackups: true } : {},
+      query: database.spec.backup?.recoveryWindow ? { keepBackups: true } : {},
     });
-    const reached = (o: ApiObject | null): boolean => o === null;
-    await follow(context, {
-      kind,
-      namespace,
-      name,
+    const wait = {
       timeoutMillis: DELETION_TIMEOUT,
-      reached,
+      reached: goalTest('delete'),
       goal: `deletion of ${name}`,
-    });
+    };
+    await follow(context, database, wait);
   }
 }

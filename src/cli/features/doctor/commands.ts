@@ -11,18 +11,22 @@ import { type Context, printData, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { switchedOff, tasksOf } from '../maintenance/commands.ts';
 import { inMaintenance } from '../maintenance/display.ts';
-import { databaseFindings, updateFindings } from './databaseFindings.ts';
-import { hostFindings } from './hostFindings.ts';
-import { type Finding, taskFindings } from './taskFindings.ts';
+import {
+  databaseFindings,
+  type Finding,
+  hostFindings,
+  ok,
+  problem,
+  taskFindings,
+  updateFindings,
+  warning,
+} from './findings.ts';
 
 /** `belay doctor`. It changes nothing, and exits with 1 if it finds a problem. */
-export async function doctor(
-  context: Context,
-  options: { readonly binDir: string | undefined },
-): Promise<void> {
+export async function doctor(context: Context, binDir: string | undefined): Promise<void> {
   const findings = [
     nodeVersion(),
-    await executables(options.binDir, context.io.env),
+    await executables(binDir, context.io.env),
     disk(),
     homeWritable(),
     shell(context.io.env),
@@ -42,30 +46,21 @@ function nodeVersion(): Finding {
   const [major = 0] = process.versions.node.split('.').map(Number);
   const message = `Node ${process.versions.node}`;
   return major >= 24
-    ? { level: 'ok', about: 'node', message }
-    : { level: 'problem', about: 'node', message, fix: 'Node 24 is required; npm ci installs it' };
+    ? ok('node', message)
+    : problem('node', message, 'Node 24 is required; npm ci installs it');
 }
 
 async function executables(binDir: string | undefined, env: NodeJS.ProcessEnv): Promise<Finding> {
   const about = 'executables';
   const { directories } = mongodbInstaller({ installSources: 'none' }, env);
   const { mongod = [] } = await openExecutables(binDir ?? null, undefined, directories).found();
-  if (mongod.length === 0)
-    return {
-      level: 'warning',
-      about,
-      message: 'no mongod found',
-      fix: 'run belay install 8.0, specify a directory with --bin-dir, or use the simulator: belay up --simulate',
-    };
+  const fix =
+    'run belay install 8.0, specify a directory with --bin-dir, or use the simulator: belay up --simulate';
+  if (mongod.length === 0) return warning(about, 'no mongod found', fix);
   const message = `mongod ${mongod.join(', ')}`;
   const unknown = mongod.filter((v) => resolveVersion(v).kind === 'refused');
-  if (unknown.length === 0) return { level: 'ok', about, message };
-  return {
-    level: 'warning',
-    about,
-    message: `${message}; not supported: ${unknown.join(', ')}`,
-    fix: 'see: belay catalog',
-  };
+  if (unknown.length === 0) return ok(about, message);
+  return warning(about, `${message}; not supported: ${unknown.join(', ')}`, 'see: belay catalog');
 }
 
 /** Only `belay connect` needs it. */
@@ -73,40 +68,24 @@ function shell(env: Readonly<Record<string, string | undefined>>): Finding {
   const found = (env['PATH'] ?? '')
     .split(path.delimiter)
     .find((directory) => directory !== '' && existsSync(path.join(directory, 'mongosh')));
-  if (found !== undefined) return { level: 'ok', about: 'mongosh', message: `in ${found}` };
-  return {
-    level: 'warning',
-    about: 'mongosh',
-    message: 'not on PATH',
-    fix: 'install mongosh to use belay connect; belay connect NAME --print does not need it',
-  };
+  const fix = 'install mongosh to use belay connect; belay connect NAME --print does not need it';
+  return found === undefined ? warning('mongosh', 'not on PATH', fix) : ok('mongosh', `in ${found}`);
 }
 
 function disk(): Finding {
   const stat = statfsSync(os.tmpdir());
   const free = stat.bavail * stat.bsize;
   const message = `${formatBytes(free)} free in ${os.tmpdir()}`;
-  return free > 2 * GIB
-    ? { level: 'ok', about: 'disk', message }
-    : {
-        level: 'warning',
-        about: 'disk',
-        message,
-        fix: 'free disk space; mongod stops when its disk is full',
-      };
+  if (free > 2 * GIB) return ok('disk', message);
+  return warning('disk', message, 'free disk space; mongod stops when its disk is full');
 }
 
 function homeWritable(): Finding {
   try {
     accessSync(os.homedir(), constants.W_OK);
-    return { level: 'ok', about: 'home', message: `${os.homedir()} is writable` };
+    return ok('home', `${os.homedir()} is writable`);
   } catch {
-    return {
-      level: 'warning',
-      about: 'home',
-      message: `${os.homedir()} is not writable`,
-      fix: 'pass --data and set XDG_CONFIG_HOME',
-    };
+    return warning('home', `${os.homedir()} is not writable`, 'pass --data and set XDG_CONFIG_HOME');
   }
 }
 
@@ -119,43 +98,29 @@ async function disconnectedHostFindings(
   const { items } = await context.client.call('GET maintenance/hosts');
   return names.map((name): Finding => {
     const held = items.find(({ host }) => host === name)?.held ?? null;
-    if (held !== null)
-      return { level: 'ok', about: 'agent', message: `host ${name} is ${inMaintenance(held)}` };
-    return {
-      level: 'problem',
-      about: 'agent',
-      message: `host ${name} is not connected`,
-      fix: 'on that host, run: systemctl status belay-agent',
-    };
+    if (held !== null) return ok('agent', `host ${name} is ${inMaintenance(held)}`);
+    return problem(
+      'agent',
+      `host ${name} is not connected`,
+      'on that host, run: systemctl status belay-agent',
+    );
   });
 }
 
 async function server(context: Context): Promise<readonly Finding[]> {
+  const reachable = `${context.client.url} is reachable`;
   try {
     const hosts = await context.client.call('GET hosts');
-    const disconnected = hosts.items.filter((h) => h.spec.lost !== true && h.status?.connected !== true);
-    const findings: Finding[] = [
-      {
-        level: 'ok',
-        about: 'control plane',
-        message: `${context.client.url} is reachable, ${formatCount(hosts.items.length, 'host')}`,
-      },
-    ];
-    if (hosts.items.length === 0)
-      findings.push({
-        level: 'warning',
-        about: 'agent',
-        message: 'no host has joined, so no member can be scheduled',
-        fix: 'add a host with belay host token NAME, or use this machine with belay up',
-      });
+    const disconnected = hosts.items
+      .filter((h) => h.spec.lost !== true && h.status?.connected !== true)
+      .map((h) => h.metadata.name);
+    const findings = [ok('control plane', `${reachable}, ${formatCount(hosts.items.length, 'host')}`)];
+    if (hosts.items.length === 0) {
+      const fix = 'add a host with belay host token NAME, or use this machine with belay up';
+      findings.push(warning('agent', 'no host has joined, so no member can be scheduled', fix));
+    }
     const off = await switchedOff(context);
-    if (off !== null)
-      findings.push({
-        level: 'warning',
-        about: 'maintenance',
-        message: off,
-        fix: 'belay maintenance switch on',
-      });
+    if (off !== null) findings.push(warning('maintenance', off, 'belay maintenance switch on'));
     // A token that cannot list all databases still gets the other findings.
     const databases = await listAll(context.client, 'mongodb', null).catch(() => []);
     return [
@@ -164,29 +129,12 @@ async function server(context: Context): Promise<readonly Finding[]> {
       ...databaseFindings(databases),
       ...updateFindings(databases),
       ...taskFindings(await tasksOf(context), context.now()),
-      ...(await disconnectedHostFindings(
-        context,
-        disconnected.map((h) => h.metadata.name),
-      )),
+      ...(await disconnectedHostFindings(context, disconnected)),
     ];
   } catch (error) {
-    const known = error instanceof BelayError ? error : new BelayError('Internal', String(error));
-    if (known.code === 'Forbidden')
-      return [
-        {
-          level: 'ok',
-          about: 'control plane',
-          message: `${context.client.url} is reachable; this token cannot check its hosts`,
-        },
-      ];
-    const level = known.code === 'ServerUnreachable' ? 'warning' : 'problem';
-    return [
-      {
-        level,
-        about: 'control plane',
-        message: known.message,
-        ...(known.fix === undefined ? {} : { fix: known.fix }),
-      },
-    ];
+    const { code, message, fix } =
+      error instanceof BelayError ? error : new BelayError('Internal', String(error));
+    if (code === 'Forbidden') return [ok('control plane', `${reachable}; this token cannot check its hosts`)];
+    return [(code === 'ServerUnreachable' ? warning : problem)('control plane', message, fix)];
   }
 }

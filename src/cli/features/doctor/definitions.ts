@@ -10,6 +10,6 @@ export function doctorCommand(program: CliCommand): void {
     .run(async (c, o) =>
       flag(o, 'production')
         ? (await import('./production.ts')).checkProduction(c)
-        : (await import('./commands.ts')).doctor(c, { binDir: text(o, 'binDir') }),
+        : (await import('./commands.ts')).doctor(c, text(o, 'binDir')),
     );
 }

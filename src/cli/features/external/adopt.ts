@@ -1,7 +1,5 @@
 /** `belay adopt NAME`. Files are read here and sent to the control plane, which connects to the replica set. */
 import { readFileSync, statSync } from 'node:fs';
-import { createInterface } from 'node:readline/promises';
-import { Writable } from 'node:stream';
 import type { DiscoveryReport } from '../../../api/external.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
@@ -14,12 +12,12 @@ import { asText, inLine, table } from '../../core/output.ts';
 
 const MAX_FILE = 256 * KIB;
 
-export interface AdoptOptions {
-  readonly watch: boolean;
-  readonly kubernetes: boolean;
-  readonly keyfile: string | undefined;
-  readonly certificate: string | undefined;
-  readonly dryRun: boolean;
+interface AdoptOptions {
+  readonly watch?: boolean;
+  readonly kubernetes?: boolean;
+  readonly keyfile?: string;
+  readonly certificate?: string;
+  readonly dryRun?: boolean;
 }
 
 export async function discover(context: Context, name: string, options: AdoptOptions): Promise<void> {
@@ -29,7 +27,7 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   const connectionString = await readUri(context);
   const body = {
     name,
-    watch: options.watch,
+    watch: options.watch === true,
     // An older control plane refuses the field.
     ...(options.kubernetes && { kubernetes: true }),
     connectionString,
@@ -132,15 +130,8 @@ function readFile(option: string, file: string | undefined): string | undefined 
 async function readUri({ io }: Context): Promise<string> {
   const given = io.env['BELAY_ADOPT_URI']?.trim();
   if (given) return given;
-  if (io.ask !== null) {
-    io.err('Connection string (not shown): ');
-    const output = new Writable({ write: (_chunk, _encoding, done) => done() });
-    const lines = createInterface({ input: process.stdin, output, terminal: true });
-    const typed = await lines.question('').catch(() => '');
-    lines.close();
-    io.err('\n');
-    if (typed.trim() !== '') return typed.trim();
-  }
+  const typed = await io.prompt?.('Connection string (not shown)', true).catch(() => '');
+  if (typed) return typed;
   throw usage(
     'no connection string was given',
     'set BELAY_ADOPT_URI, such as mongodb://USER:PASSWORD@db1:27017,db2:27017/',

@@ -3,13 +3,13 @@
 import { belay } from '../../../base/commandLine.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { getObject } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
+import { type Context, inform, structured } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { inLine, table } from '../../core/output.ts';
 import { type OperationOptions, requestOperation } from '../operations/commands.ts';
 import { remove } from '../resources/delete.ts';
 
-type Options = OperationOptions & { readonly yes: boolean };
+type Options = OperationOptions & { readonly yes?: boolean };
 type Adoption = NonNullable<MongoDBStatus['adoption']>;
 
 export async function finish(context: Context, name: string, options: Options): Promise<void> {
@@ -21,7 +21,7 @@ export async function finish(context: Context, name: string, options: Options): 
     const request = { params: { ns: context.namespace }, body, query: { dryRun: 'plan' } } as const;
     const plan = options.plan ? null : await context.client.call('POST namespaces/{ns}/operations', request);
     const warnings = plan?.warnings.map(({ message }) => inLine(`warning: ${message}`)) ?? [];
-    if (!context.quiet) context.terminal.err([clientsText(adoption), ...warnings].join('\n'));
+    inform(context, [clientsText(adoption), ...warnings].join('\n'));
     const consequence = `cannot be undone, and applications then need ${connectionString} to restart`;
     if (!options.yes && !options.plan) await confirm(context, consequence, 'add --yes to confirm');
   }
@@ -47,10 +47,11 @@ export async function abort(context: Context, name: string, options: Options): P
   if (options.wait) {
     // Structured output stays one document.
     const out = structured(context) === null ? context.terminal.out : context.terminal.err;
-    const deletion = { ...options, yes: true, keepVolumes: false, keepBackups: true, files: [] };
+    const deletion = { ...options, yes: true, keepBackups: true };
     await remove({ ...context, terminal: { ...context.terminal, out } }, ['mongodb', name], deletion);
-  } else if (!context.quiet)
-    context.terminal.err(
+  } else
+    inform(
+      context,
       `afterwards, delete Belay's members: ${belay(context.namespace, 'delete', 'mongodb', name)}`,
     );
 }

@@ -1,7 +1,7 @@
 /** Declares `belay adopt` and its subcommands. */
 
 import type { CliCommand } from '../../core/command.ts';
-import { flag, text, timeOption } from '../../core/options.ts';
+import { timeOption } from '../../core/options.ts';
 
 export function adoptCommands(program: CliCommand): void {
   const adopt = program
@@ -16,29 +16,14 @@ export function adoptCommands(program: CliCommand): void {
       'belay adopt orders --keyfile mongodb.key > orders.yaml',
       'belay adopt orders --watch | belay apply -f -',
     )
-    .run(async (c, o, [name = '']) =>
-      (await import('./adopt.ts')).discover(c, name, {
-        watch: flag(o, 'watch'),
-        kubernetes: flag(o, 'kubernetes'),
-        keyfile: text(o, 'keyfile'),
-        certificate: text(o, 'certificate'),
-        dryRun: flag(o, 'dryRun'),
-      }),
-    );
+    .run(async (c, o, name) => (await import('./adopt.ts')).discover(c, name, o));
   const add = (name: 'finish' | 'abort' | 'resume', description: string): CliCommand =>
     adopt
       .subcommand(`${name} <name>`, description)
       .option('--no-wait', 'do not wait for the operation to finish')
       .option('--plan', 'show the steps without running them')
       .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '6h'))
-      .run(async (context, options, [database = '']) =>
-        (await import('./adoption.ts'))[name](context, database, {
-          wait: options['wait'] !== false,
-          plan: flag(options, 'plan'),
-          yes: flag(options, 'yes'),
-          timeoutMillis: options['timeout'] as number,
-        }),
-      );
+      .run(async (c, o, database) => (await import('./adoption.ts'))[name](c, database, o));
   add('finish', 'remove the last old member and replace the old key')
     .option('-y, --yes', 'do not ask')
     .examples('belay adopt finish orders');

@@ -8,9 +8,7 @@ export function hostCommands(program: CliCommand): void {
     .subcommand('token [name]', 'create a single-use join token for an agent')
     .option('--setup', 'print a command that installs the agent as a systemd service')
     .addOption(timeOption('--ttl <duration>', 'token lifetime', '1h').argParser(parseMillis))
-    .run(async (c, o, [name]) =>
-      (await import('./joinToken.ts')).hostToken(c, name, o['ttl'] as number, flag(o, 'setup')),
-    );
+    .run(async (c, o, name) => (await import('./joinToken.ts')).hostToken(c, name, o));
   host
     .subcommand('drain <name>', 'stop scheduling on a host and move its members')
     .option('--plan', 'show the moves and change nothing')
@@ -18,24 +16,14 @@ export function hostCommands(program: CliCommand): void {
     .option('-y, --yes', 'do not ask for confirmation')
     .addOption(timeOption('--timeout <duration>', 'time to wait for each move', '6h'))
     .examples('belay host drain db3 --plan', 'belay host drain db3 --yes')
-    .run(async (c, o, [name = '']) => {
+    .run(async (c, o, name) => {
       const { drain, undoDrain } = await import('./drain.ts');
-      if (flag(o, 'undo')) return undoDrain(c, name);
-      return drain(c, name, {
-        plan: flag(o, 'plan'),
-        yes: flag(o, 'yes'),
-        timeoutMillis: o['timeout'] as number,
-      });
+      return flag(o, 'undo') ? undoDrain(c, name) : drain(c, name, o);
     });
   host
     .subcommand('lost <name>', 'declare a host lost and replace its members')
     .option('--undo', 'use a host again after it has returned')
     .option('-y, --yes', 'do not ask for confirmation')
     .examples('belay host lost db3', 'belay host lost db3 --undo')
-    .run(async (c, o, [name = '']) =>
-      (await import('./lostHost.ts')).declareLost(c, name, {
-        undo: flag(o, 'undo'),
-        yes: flag(o, 'yes'),
-      }),
-    );
+    .run(async (c, o, name) => (await import('./lostHost.ts')).declareLost(c, name, o));
 }

@@ -2,11 +2,11 @@
 
 import type { Input, Rest } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError, hasCode, refused } from '../../../base/error.ts';
+import { BelayError, ignoring, refused } from '../../../base/error.ts';
 import { formatCount, type Millis } from '../../../base/units.ts';
 import type { OperationSpec } from '../../../model/index.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
-import { type Context, printResult } from '../../core/context.ts';
+import { type Context, inform, printResult } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { confirm } from '../../core/input/confirm.ts';
@@ -39,7 +39,7 @@ const setUnschedulable = ({ client }: Context, name: string, unschedulable: bool
 export async function drain(
   context: Context,
   name: string,
-  options: { readonly plan: boolean; readonly yes: boolean; readonly timeoutMillis: Millis },
+  options: { readonly plan?: boolean; readonly yes?: boolean; readonly timeout: Millis },
 ): Promise<void> {
   const host = await getObject(context.client, 'hosts', 'default', name);
   const plans: Report[] = [];
@@ -47,7 +47,7 @@ export async function drain(
     plans.push(await reported(resident, preview(context, host, resident)));
   if (options.plan)
     return finish(context, name, plans, `${formatCount(plans.length, 'member')} on host ${name}`);
-  if (!context.quiet) for (const plan of plans) context.terminal.err(textOf(plan));
+  for (const plan of plans) inform(context, textOf(plan));
   if (!options.yes && plans.length > 0)
     await confirm(
       context,
@@ -55,9 +55,8 @@ export async function drain(
       'add --yes to confirm',
     );
   await setUnschedulable(context, name, true);
-  if (!context.quiet)
-    context.terminal.err(`host ${name} is unschedulable; if interrupted, repeat this command or add --undo`);
-  const reports = await moveAll(context, name, options.timeoutMillis);
+  inform(context, `host ${name} is unschedulable; if interrupted, repeat this command or add --undo`);
+  const reports = await moveAll(context, name, options.timeout);
   const left = reports.filter(({ state }) => state !== 'Moved').length;
   const summary =
     left === 0 ? 'is drained' : `still has ${formatCount(left, 'member')} and stays unschedulable`;
@@ -188,10 +187,8 @@ export async function undoDrain(context: Context, name: string): Promise<void> {
       .call('POST namespaces/{ns}/operations/{name}/cancel', {
         params: { ns: metadata.namespace, name: metadata.name },
       })
-      .catch((failure: unknown) => {
-        // The move has just ended.
-        if (!hasCode(failure, 'Refused')) throw failure;
-      });
+      // The move has just ended.
+      .catch(ignoring('Refused'));
   const cancelling = moves.map(({ metadata }) => metadata.name);
   const lines = [
     ...cancelling.map((operation) => `operations/${operation}: cancellation requested`),

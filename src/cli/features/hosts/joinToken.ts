@@ -5,11 +5,10 @@ import { type Context, printData, structured } from '../../core/context.ts';
 export async function hostToken(
   context: Context,
   host: string | undefined,
-  ttlMillis: number,
-  setup: boolean,
+  { ttl, setup }: { readonly ttl: number; readonly setup?: boolean },
 ): Promise<void> {
   const joinToken = await context.client.call('POST join-tokens', {
-    body: { host, ttlSeconds: Math.round(ttlMillis / 1000) },
+    body: { host, ttlSeconds: Math.round(ttl / 1000) },
   });
   if (structured(context)) return printData(context, joinToken);
   const command = setup

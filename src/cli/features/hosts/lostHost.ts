@@ -8,7 +8,7 @@ import { inLine } from '../../core/output.ts';
 export async function declareLost(
   context: Context,
   name: string,
-  { undo, yes }: { readonly undo: boolean; readonly yes: boolean },
+  { undo, yes }: { readonly undo?: boolean; readonly yes?: boolean },
 ): Promise<void> {
   const { client } = context;
   const members = (await getObject(client, 'hosts', 'default', name)).status?.members?.join(', ') ?? '';

@@ -3,7 +3,14 @@ import type { Incident } from '../../../api/incidents.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, usage } from '../../../base/error.ts';
 import { DAY, formatLimit, formatMoment } from '../../../base/units.ts';
-import { type Context, databaseName, printData, printResult, structured } from '../../core/context.ts';
+import {
+  type Context,
+  databaseName,
+  inform,
+  printData,
+  printResult,
+  structured,
+} from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { table } from '../../core/output.ts';
 import { periodOf } from '../../core/time.ts';
@@ -32,7 +39,7 @@ export async function listIncidents(
   // A misspelt name must not look like a quiet night.
   if (newest === undefined && database && !all)
     await client.call('GET namespaces/{ns}/mongodb/{name}', { params: { ns, name: database } });
-  if (more !== null && !context.quiet) terminal.err('there are older incidents; use --limit or --until');
+  if (more !== null) inform(context, 'there are older incidents; use --limit or --until');
   if (structured(context)) return printData(context, items);
   if (newest === undefined) return terminal.err(`no incidents${all ? '' : ` in namespace ${ns}`}`);
   if (context.output === 'name') return terminal.out(items.map(({ id }) => id).join('\n'));
@@ -46,8 +53,7 @@ export async function listIncidents(
     incident.cause,
   ]);
   terminal.out(table(['ID', 'DATABASE', 'STARTED', 'DURATION', 'STATE', 'IMPACT', 'CAUSE'], rows));
-  if (!context.quiet)
-    terminal.err(`see a timeline: ${belay(newest.namespace, 'incident', 'show', newest.id)}`);
+  inform(context, `see a timeline: ${belay(newest.namespace, 'incident', 'show', newest.id)}`);
 }
 
 /** For `belay describe`: the database's silence, and its latest incidents of the last week. */

@@ -14,15 +14,15 @@ export function incidentCommands(program: CliCommand): void {
     .option('--limit <number>', 'maximum number of incidents', parseCount, 50)
     .option('-A, --all-namespaces', 'list the incidents of all namespaces')
     .examples('belay incidents --since 12h -A', 'belay incidents orders')
-    .run(async (c, o, [name]) => (await load()).listIncidents(c, name, o));
+    .run(async (c, o, name) => (await load()).listIncidents(c, name, o));
   const group = program.command('incident').description('show or acknowledge an incident');
   group
     .subcommand('show <id>', 'show an incident with its timeline')
-    .run(async (c, _, [id = '']) => (await load()).showIncident(c, id));
+    .run(async (c, _, id) => (await load()).showIncident(c, id));
   group
     .subcommand('acknowledge <id>', 'stop the reminders of an incident until it becomes worse')
     .option('--note <text>', 'shown with the incident')
-    .run(async (c, o, [id = '']) => (await load()).acknowledge(c, id, text(o, 'note')));
+    .run(async (c, o, id) => (await load()).acknowledge(c, id, text(o, 'note')));
 }
 
 export function silenceCommand(program: CliCommand): void {
@@ -32,5 +32,5 @@ export function silenceCommand(program: CliCommand): void {
     .option('--reason <text>', 'shown with the silence')
     .addOption(new Option('--end', 'end the silence now').conflicts(['for', 'reason']))
     .examples('belay silence orders --for 2h --reason "moving the rack"', 'belay silence orders --end')
-    .run(async (c, o, [name]) => (await load()).silence(c, name, o));
+    .run(async (c, o, name) => (await load()).silence(c, name, o));
 }

@@ -31,5 +31,5 @@ export function initCommand(program: CliCommand): void {
       'belay init orders --bucket shop-backups --credentials-file s3.keys',
       'belay init billing --storage orders-backups --memory 8Gi',
     )
-    .run(async (c, o, [name = '']) => (await import('./commands.ts')).init(c, name, o));
+    .run(async (c, o, name) => (await import('./commands.ts')).init(c, name, o));
 }

@@ -4,10 +4,11 @@ import path from 'node:path';
 import { openExecutables } from '../../../agent/core/host/executables.ts';
 import { BelayError, usage } from '../../../base/error.ts';
 import type { Installer } from '../../../install/installer.ts';
-import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
+import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { installPbm, pbmInstaller } from '../../../install/pbm/installer.ts';
-import { RCLONE, rcloneInstaller } from '../../../install/rclone.ts';
-import { RESTIC, resticInstaller } from '../../../install/restic.ts';
+import { RCLONE } from '../../../install/rclone.ts';
+import { RESTIC } from '../../../install/restic.ts';
+import { installBest } from '../../../install/tool.ts';
 import { chooseBuild, resolveVersion } from '../../../model/index.ts';
 import { findSeries, SUPPORTED_SERIES } from '../../../model/mongodb/series.ts';
 import { MCP_VERSION } from '../../../server/features/mcp/installation.ts';
@@ -18,8 +19,8 @@ import { mcpInstaller } from './mcpInstaller.ts';
 
 const TOOLS = new Map([
   ['pbm', pbmInstaller],
-  ['restic', resticInstaller],
-  ['rclone', rcloneInstaller],
+  ['restic', RESTIC.installer],
+  ['rclone', RCLONE.installer],
   ['mcp', mcpInstaller],
 ]);
 
@@ -42,30 +43,22 @@ export async function install(
   const installer = (TOOLS.get(wanted) ?? mongodbInstaller)(flags, io.env);
   const interrupted = io.interrupted();
   interrupted.addEventListener('abort', () => void installer.close());
+  const installed = (software: string, directory: string): void => {
+    terminal.err(`${software} is installed`);
+    terminal.out(directory);
+  };
+  const tool = [RESTIC, RCLONE].find(({ name }) => name === wanted);
   try {
-    if (wanted === 'mcp') {
-      const directory = await installer.install(MCP_VERSION, terminal.err);
-      terminal.err(`mongodb-mcp-server ${MCP_VERSION} is installed`);
-      terminal.out(directory);
-      return;
-    }
-    const tool = [RESTIC, RCLONE].find(({ name }) => name === wanted);
-    if (tool !== undefined) {
-      const build = await tool.install(installer, terminal.err);
-      terminal.err(`${wanted} ${build.version} is installed`);
-      terminal.out(path.dirname(build.executable));
-      return;
-    }
-    if (parsed === null) {
-      const build = await installPbm(installer, terminal.err, flags.mongodb);
-      terminal.err(`PBM ${build.version} is installed`);
-      terminal.out(build.directory);
-      return;
-    }
-    const version = parsed.kind === 'exact' ? wanted : await installSeries(installer, wanted, terminal.err);
-    const directory = await installer.install(version, terminal.err);
-    terminal.err(`MongoDB ${version} is installed`);
-    terminal.out(path.join(directory, 'bin'));
+    if (parsed !== null) {
+      const version = parsed.kind === 'exact' ? wanted : await installSeries(installer, wanted, terminal.err);
+      installed(`MongoDB ${version}`, path.join(await installer.install(version, terminal.err), 'bin'));
+    } else if (tool !== undefined) {
+      const { version, executable } = await installBest(tool, installer, terminal.err);
+      installed(`${wanted} ${version}`, path.dirname(executable));
+    } else if (wanted === 'pbm') {
+      const { version, directory } = await installPbm(installer, terminal.err, flags.mongodb);
+      installed(`PBM ${version}`, directory);
+    } else installed(`mongodb-mcp-server ${MCP_VERSION}`, await installer.install(MCP_VERSION, terminal.err));
   } catch (error) {
     throw interrupted.aborted ? new Exit(EXIT.interrupted) : error;
   }

@@ -1,12 +1,12 @@
 /** Installs mongodb-mcp-server on the machine of a control plane. */
 
 import { execFile } from 'node:child_process';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MINUTE } from '../../../base/units.ts';
 import { Installer } from '../../../install/installer.ts';
 import { npmSource } from '../../../install/npm.ts';
-import { cacheDirectory, chooseSources, type InstallFlags } from '../../../install/settings.ts';
+import { chooseSources, directoriesFor, type InstallFlags } from '../../../install/settings.ts';
 import type { Software } from '../../../install/source.ts';
 import { MCP_ENTRY, MCP_VERSION } from '../../../server/features/mcp/installation.ts';
 import { packageFile } from '../../packageFile.ts';
@@ -34,11 +34,7 @@ const versionOf = (file: string): string | undefined =>
 
 /** When the cache is not writable, the build goes below `dataDir`. Throws `Usage` for invalid settings. */
 export function mcpInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dataDir?: string): Installer {
-  const cache = resolve(env['BELAY_MCP_DIR'] || join(env['BELAY_INSTALL_DIR'] || cacheDirectory(env), 'mcp'));
+  const { directories } = directoriesFor('mcp', 'BELAY_MCP_DIR', env, dataDir);
   const npm = [npmSource(MCP_VERSION, LOCK_FILE, env)];
-  return new Installer(
-    MCP_SERVER,
-    dataDir === undefined ? [cache] : [cache, resolve(dataDir, 'mcp')],
-    chooseSources(flags, env, versionOf, { npm }),
-  );
+  return new Installer(MCP_SERVER, directories, chooseSources(flags, env, versionOf, { npm }));
 }

@@ -17,13 +17,13 @@ import {
 import { advisoriesFor } from '../../../model/mongodb/advisories.ts';
 import { catalogAgeWarning } from '../../../model/mongodb/catalog.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
-import { type Context, kindOf, printData, printResult, structured } from '../../core/context.ts';
+import { type Context, inform, kindOf, printData, printResult, structured } from '../../core/context.ts';
 import {
   noteText,
   type Report,
   report,
+  reportOn,
   syntaxReports,
-  titleOf,
   warningsOf,
 } from '../../core/display/reports.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
@@ -57,7 +57,7 @@ export async function explainKind(context: Context, what: string | undefined): P
 /** `belay catalog`. */
 export async function catalog(context: Context): Promise<void> {
   const old = catalogAgeWarning(Date.now());
-  if (old !== null && !context.quiet) context.terminal.err(`warning: ${old}`);
+  if (old !== null) inform(context, `warning: ${old}`);
   if (structured(context)) return printData(context, CATALOG);
   if (context.output === 'name') {
     for (const build of CATALOG) context.terminal.out(build.version);
@@ -88,20 +88,15 @@ export async function convert(context: Context, files: readonly string[]): Promi
     const { value, warnings: versionNotes } = withSeries(document.value);
     const result = validate(document.value);
     if (result.problems.length > 0) {
-      const error = { code: 'Invalid', message: '', fix: undefined, problems: result.problems };
-      reports.push({
-        document,
-        title: titleOf(document, context.namespace),
-        what: 'cannot be converted',
-        error,
-      });
+      const error = { code: 'Invalid', message: '', problems: result.problems };
+      reports.push(reportOn(document, context.namespace, error, 'cannot be converted'));
       continue;
     }
     const notes = conversionNotes({
       ...result,
       warnings: [...versionNotes, ...warningsOf(document, result.warnings)],
     });
-    if (!context.quiet) for (const note of notes) context.terminal.err(noteText(document, note.kind, note));
+    for (const note of notes) inform(context, noteText(document, note.kind, note));
     if (result.object !== undefined) converted.push(toBelayDocument(value));
   }
   await report(context, reports);

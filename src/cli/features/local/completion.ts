@@ -86,7 +86,7 @@ export async function candidates(
   if (command.name() === 'completion') return positional.length === 0 ? matching(Object.keys(SCRIPTS)) : [];
   const given = (name: string): string | undefined =>
     options.find((o) => o.option.attributeName() === name)?.value;
-  const source: Source = { namespace: given('namespace'), server: given('server'), io };
+  const source: Source = () => makeContext({ namespace: given('namespace'), server: given('server') }, io);
   const named = NAME_COMMANDS[`${command.parent?.name()} ${command.name()}`] ?? NAME_COMMANDS[command.name()];
   if (named !== undefined)
     return positional.length === 0
@@ -149,11 +149,8 @@ async function kinds(): Promise<readonly string[]> {
   return [...KINDS.map((kind) => kind.plural), 'secrets', 'all'];
 }
 
-interface Source {
-  readonly namespace: string | undefined;
-  readonly server: string | undefined;
-  readonly io: Io;
-}
+/** Throws for an invalid --server. */
+type Source = () => Context;
 
 /** A slow control plane must not block the shell. */
 const LIST_TIMEOUT_MILLIS = 800;
@@ -166,16 +163,9 @@ async function members(cluster: string, source: Source): Promise<readonly string
   return object === undefined ? [] : (statusOf(object).members ?? []).map((m) => m.name);
 }
 
-async function listObjects(
-  kindName: string,
-  { namespace, server, io }: Source,
-): Promise<readonly ApiObject[]> {
+async function listObjects(kindName: string, source: Source): Promise<readonly ApiObject[]> {
   try {
-    const options = {
-      ...(namespace === undefined ? {} : { namespace }),
-      ...(server === undefined ? {} : { server }),
-    };
-    const context = makeContext(options, io);
+    const context = source();
     const kind = await kindOf(kindName);
     const { list: path, params } = locate(kind.plural, namespaceFor(context, kind));
     const signal = AbortSignal.timeout(LIST_TIMEOUT_MILLIS);

@@ -6,7 +6,7 @@ export function localCommands(program: CliCommand): void {
   program
     .subcommand('explain [field]', 'show the documentation of a kind or field')
     .examples('belay explain', 'belay explain mongodb.spec.members')
-    .run(async (c, _, [what]) => (await import('./commands.ts')).explainKind(c, what));
+    .run(async (c, _, what) => (await import('./commands.ts')).explainKind(c, what));
   program
     .subcommand('catalog', 'list the preferred Percona Server for MongoDB builds')
     .run(async (c) => (await import('./commands.ts')).catalog(c));

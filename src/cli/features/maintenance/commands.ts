@@ -4,7 +4,7 @@ import type { BodyOf } from '../../../api/client.ts';
 import type { ActionRow, NodeRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, notFound, usage } from '../../../base/error.ts';
-import { type Context, printData, printResult, structured } from '../../core/context.ts';
+import { type Context, inform, printData, printResult, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { inLine } from '../../core/output.ts';
 import {
@@ -21,27 +21,27 @@ import {
   tasksTable,
   waiting,
 } from './display.ts';
-import { pause } from './pause.ts';
-import { Reconnector } from './reconnector.ts';
+import { pause, Reconnector } from './reconnector.ts';
 
 /** The options that describe a task. */
 export interface TaskRequest {
   readonly hosts: readonly string[];
   readonly nodes: readonly string[];
-  readonly topology: string | undefined;
+  readonly topology?: string;
   readonly mode: BodyOf<'POST maintenance/tasks'>['mode'];
   readonly duration: string;
   readonly priority: number;
   readonly reason: string;
-  readonly name: string | undefined;
-  readonly together: boolean;
-  readonly maxInFlight: number;
-  readonly stepDown: boolean;
+  readonly name?: string;
+  readonly together?: boolean;
+  readonly inFlight?: number;
+  readonly stepDown?: boolean;
 }
 
 /** Builds the request body. Unqualified member names get the current namespace. */
 function bodyOf(context: Context, request: TaskRequest): BodyOf<'POST maintenance/tasks'> {
-  const { hosts, nodes, topology, name, ...rest } = request;
+  const { hosts, nodes, topology, name, mode, duration, priority, reason } = request;
+  const { together = false, inFlight: maxInFlight = 0, stepDown = false } = request;
   if (hosts.length + nodes.length === 0)
     throw usage(
       'no hosts or nodes specified',
@@ -50,13 +50,11 @@ function bodyOf(context: Context, request: TaskRequest): BodyOf<'POST maintenanc
   const keys = nodes.map((n) =>
     topology !== undefined || n.includes('/') ? n : `${context.namespace}/${n}`,
   );
-  return {
-    ...rest,
+  const targets = {
     ...(hosts.length === 0 ? {} : { hosts: once(context, hosts) }),
     ...(nodes.length === 0 ? {} : { nodes: once(context, keys) }),
-    topology,
-    name,
   };
+  return { ...targets, topology, name, mode, duration, priority, reason, together, maxInFlight, stepDown };
 }
 
 /** Sends the request. Validation errors name the command-line options. */
@@ -94,8 +92,7 @@ const OPTION_OF: readonly (readonly [RegExp, string])[] = [
 /** Removes duplicates, with a warning. */
 function once(context: Context, names: readonly string[]): readonly string[] {
   const twice = new Set(names.filter((name, i) => names.indexOf(name) !== i));
-  for (const name of context.quiet ? [] : twice)
-    context.terminal.err(`${name} is specified more than once; duplicates are ignored`);
+  for (const name of twice) inform(context, `${name} is specified more than once; duplicates are ignored`);
   return [...new Set(names)];
 }
 
@@ -127,7 +124,11 @@ async function refreshUntilGranted(context: Context, initial: TaskRow, waitMilli
   while (waiting(task).length > 0 && context.now() < until) {
     await pause(context, Math.min(refreshDelay(task, context.now()), until - context.now()), stop());
     const refresh = () => context.client.call('POST maintenance/tasks/{name}/refresh', { params: task });
-    if (!stop().aborted) task = await reconnector.send(refresh, stop()).catch(unlessAborted(stop(), task));
+    try {
+      if (!stop().aborted) task = await reconnector.send(refresh, stop());
+    } catch (failure) {
+      if (!stop().aborted) throw failure;
+    }
     if (stop().aborted) return leave(context, task);
   }
   return task;
@@ -141,13 +142,6 @@ function failIfPending(task: TaskRow): void {
     fix: `retry: ${belay(null, 'maintenance', 'refresh', task.name)}   or delete the task: ${belay(null, 'maintenance', 'drop', task.name)}`,
   });
 }
-
-const unlessAborted =
-  <T>(signal: AbortSignal, before: T) =>
-  (failure: unknown): T => {
-    if (signal.aborted) return before;
-    throw failure;
-  };
 
 /** Ctrl-C stops the wait but keeps the task and its locks. */
 function leave(context: Context, task: TaskRow): never {
@@ -163,7 +157,7 @@ function leave(context: Context, task: TaskRow): never {
 export async function explain(context: Context, request: TaskRequest): Promise<void> {
   const reported = await send(context, 'explain', request);
   // The reply to a dry run omits the task's options.
-  const task = { ...reported, stepDown: request.stepDown };
+  const task = { ...reported, stepDown: request.stepDown === true };
   const off = task.switch?.disabled === true ? offText(task.switch) : null;
   if (structured(context)) await printData(context, task);
   else {
@@ -203,35 +197,33 @@ export async function get(context: Context, name: string): Promise<void> {
 }
 
 export async function refresh(context: Context, name: string): Promise<void> {
-  await print(
-    context,
-    await context.client.call('POST maintenance/tasks/{name}/refresh', { params: { name } }),
-  );
+  const task = await context.client.call('POST maintenance/tasks/{name}/refresh', { params: { name } });
+  await print(context, task);
 }
 
 /** Selects locks of a task. Empty lists select all of them. */
 export interface LockSelection {
   readonly hosts: readonly string[];
-  readonly actions: readonly string[];
+  /** Their ids. */
+  readonly action: readonly string[];
 }
 
 const selectionBody = ({
   hosts,
-  actions,
+  action,
 }: LockSelection): BodyOf<'POST maintenance/tasks/{name}/complete'> => ({
   ...(hosts.length > 0 ? { hosts } : {}),
-  ...(actions.length > 0 ? { ids: actions } : {}),
-  all: hosts.length + actions.length === 0,
+  ...(action.length > 0 ? { ids: action } : {}),
+  all: hosts.length + action.length === 0,
 });
 
 /** Extends the locks to `duration` from now. A lock is never shortened. */
 export async function extend(
   context: Context,
   name: string,
-  duration: string,
-  selection: LockSelection,
+  selection: LockSelection & { readonly duration: string },
 ): Promise<void> {
-  const body = { ...selectionBody(selection), duration };
+  const body = { ...selectionBody(selection), duration: selection.duration };
   const before = await context.client.call('GET maintenance/tasks/{name}', { params: { name } });
   const after = await context.client.call('POST maintenance/tasks/{name}/extend', { params: { name }, body });
   await print(context, after);
@@ -239,11 +231,11 @@ export async function extend(
 }
 
 /** Lists the selected locks that already lasted longer, one line per deadline. */
-function unchanged(before: TaskRow, after: TaskRow, { hosts, actions }: LockSelection): readonly string[] {
+function unchanged(before: TaskRow, after: TaskRow, { hosts, action }: LockSelection): readonly string[] {
   const was = new Map(before.groups.flat().map((a) => [a.id, a.deadline]));
-  const all = hosts.length + actions.length === 0;
+  const all = hosts.length + action.length === 0;
   const isSelected = ({ id, scope }: ActionRow): boolean =>
-    id !== null && (all || actions.includes(id) || hosts.includes(scope.host ?? ''));
+    id !== null && (all || action.includes(id) || hosts.includes(scope.host ?? ''));
   const same = after.groups.flat().filter((a) => isSelected(a) && was.get(a.id) === a.deadline);
   return [...new Set(same.map((a) => a.deadline))].map((deadline) => {
     const names = namesText(same.filter((a) => a.deadline === deadline).map(nameOf));

@@ -11,7 +11,6 @@ import {
   text,
   timeOption,
 } from '../../core/options.ts';
-import type { LockSelection, TaskRequest } from './commands.ts';
 
 const parseNames = (value: string, previous: string[]): string[] => [
   ...previous,
@@ -41,20 +40,6 @@ function withTaskOptions(command: CliCommand, duration: string): CliCommand {
     .option('--name <name>', 'task name (default: generated)');
 }
 
-const taskRequestOf = (o: Options): TaskRequest => ({
-  hosts: o['hosts'] as readonly string[],
-  nodes: o['nodes'] as readonly string[],
-  topology: text(o, 'topology'),
-  mode: o['mode'] as TaskRequest['mode'],
-  duration: String(o['duration']),
-  priority: o['priority'] as number,
-  reason: String(o['reason']),
-  name: text(o, 'name'),
-  together: flag(o, 'together'),
-  maxInFlight: (o['inFlight'] as number | undefined) ?? 0,
-  stepDown: flag(o, 'stepDown'),
-});
-
 const WAIT_DEFAULT = '1h';
 
 /** The timeout of --wait; null without --wait. */
@@ -74,11 +59,6 @@ const selection = (command: CliCommand): CliCommand =>
     .option('--host, --hosts <hosts>', 'only these hosts (default: all locks of the task)', parseNames, [])
     .option('--action <ids>', 'only these action IDs', parseNames, []);
 
-const selectionOf = (o: Options): LockSelection => ({
-  hosts: o['hosts'] as readonly string[],
-  actions: o['action'] as readonly string[],
-});
-
 const load = () => import('./commands.ts');
 
 export function maintenanceCommands(program: CliCommand): void {
@@ -94,11 +74,7 @@ function taskCommands(parent: CliCommand): void {
     .option('--together', 'grant all locks together or none')
     .option('--in-flight <number>', 'maximum number of locks held at a time', parseCount)
     .option('--wait', 'wait until all locks are granted')
-    .addOption(
-      new Option('--timeout <duration>', `timeout for --wait (default: ${WAIT_DEFAULT})`).argParser(
-        parseTimeout,
-      ),
-    )
+    .option('--timeout <duration>', `timeout for --wait (default: ${WAIT_DEFAULT})`, parseTimeout)
     .examples('belay maintenance create --host db6 --mode strong --duration 30m --reason "kernel update"')
     .addHelpText(
       'after',
@@ -106,7 +82,7 @@ function taskCommands(parent: CliCommand): void {
 Exit codes: 0 task created, even if still pending; 2 usage error; 3 --wait timed out; 4 refused.
 In scripts, use --wait, or check first with belay maintenance explain, which exits with 4 if a lock would be pending.`,
     )
-    .run(async (c, o) => (await load()).create(c, taskRequestOf(o), waitOf(o)));
+    .run(async (c, o) => (await load()).create(c, o, waitOf(o)));
   parent
     .subcommand('list', 'list maintenance tasks')
     .option('--owner <name>', 'only tasks of this owner')
@@ -114,10 +90,10 @@ In scripts, use --wait, or check first with belay maintenance explain, which exi
     .run(async (c, o) => (await load()).list(c, text(o, 'owner'), flag(o, 'all')));
   parent
     .subcommand('get <name>', "show a task's owner, locks and pending actions")
-    .run(async (c, _, [name = '']) => (await load()).get(c, name));
+    .run(async (c, _, name) => (await load()).get(c, name));
   parent
     .subcommand('refresh <name>', "retry a task's pending actions")
-    .run(async (c, _, [name = '']) => (await load()).refresh(c, name));
+    .run(async (c, _, name) => (await load()).refresh(c, name));
 }
 
 function lockCommands(parent: CliCommand): void {
@@ -132,16 +108,16 @@ function lockCommands(parent: CliCommand): void {
 Exit codes: 0 locked for at least that long; 1 task or lock not found; 2 usage error;
 4 refused: the task has another owner or holds no locks yet.`,
     )
-    .run(async (c, o, [name = '']) => (await load()).extend(c, name, String(o['duration']), selectionOf(o)));
+    .run(async (c, o, name) => (await load()).extend(c, name, o));
   selection(parent.subcommand('complete <name>', "release a task's locks before they expire"))
     .addHelpText(
       'after',
       '\nExit codes: 0 released; 1 task or lock not found; 2 usage error; 4 the task holds no locks yet.',
     )
-    .run(async (c, o, [name = '']) => (await load()).complete(c, name, selectionOf(o)));
+    .run(async (c, o, name) => (await load()).complete(c, name, o));
   parent
     .subcommand('drop <name>', 'delete a task and release its locks')
-    .run(async (c, _, [name = '']) => (await load()).drop(c, name));
+    .run(async (c, _, name) => (await load()).drop(c, name));
 }
 
 function fleetCommands(parent: CliCommand): void {
@@ -159,10 +135,10 @@ function fleetCommands(parent: CliCommand): void {
       'after',
       '\nExit codes: 0 all locks would be granted; 2 usage error; 4 a lock would be pending or refused, or maintenance is switched off.',
     )
-    .run(async (c, o) => (await load()).explain(c, taskRequestOf(o)));
+    .run(async (c, o) => (await load()).explain(c, o));
   parent
     .subcommand('switch <on|off>', 'enable or disable the granting of new locks')
-    .run(async (c, _, [to = '']) => (await load()).switchGrants(c, to));
+    .run(async (c, _, to) => (await load()).switchGrants(c, to));
 }
 
 function runCommand(parent: CliCommand): void {
@@ -179,12 +155,5 @@ function runCommand(parent: CliCommand): void {
       'after',
       '\nExit codes: 0 succeeded on all hosts; 1 failed on some (failed and skipped hosts are listed); 2 usage error; 4 refused; 130 interrupted.',
     )
-    .run(async (c, o, command) =>
-      (await import('./run.ts')).run(c, taskRequestOf(o), {
-        command,
-        allHosts: flag(o, 'allHosts'),
-        settleMillis: o['settle'] as number,
-        keepGoing: flag(o, 'keepGoing'),
-      }),
-    );
+    .run(async (c, o, ...command) => (await import('./run.ts')).run(c, command, o));
 }

@@ -26,20 +26,13 @@ export function taskLines(task: TaskRow, details: readonly string[], now: number
   ];
 }
 
-export const detailsOf = ({
-  owner,
-  mode,
-  priority,
-  maxInFlight = 0,
-  stepDown,
-  reason,
-}: TaskRow): readonly string[] => [
-  `owner ${owner}`,
-  `mode ${mode}`,
-  `priority ${priority ?? 0}`,
-  ...(maxInFlight > 0 ? [`at most ${maxInFlight} at a time`] : []),
-  ...(stepDown === true ? ['primaries step down first'] : []),
-  ...(reason === '' ? [] : [`reason: ${reason}`]),
+export const detailsOf = (task: TaskRow): readonly string[] => [
+  `owner ${task.owner}`,
+  `mode ${task.mode}`,
+  `priority ${task.priority ?? 0}`,
+  ...(task.maxInFlight ? [`at most ${task.maxInFlight} at a time`] : []),
+  ...(task.stepDown === true ? ['primaries step down first'] : []),
+  ...(task.reason === '' ? [] : [`reason: ${task.reason}`]),
 ];
 
 export function nameOf({ scope }: ActionRow): string {
@@ -184,13 +177,12 @@ export function hostsTable(items: readonly HostRow[]): string {
   return table(['HOST', 'STATE', 'NODES', 'HELD BY', 'WAITING'], rows);
 }
 
-export function inMaintenance({ task, owner, until }: HolderRow): string {
-  return `in maintenance: ${task} (${owner})${until === null ? '' : ` until ${until}`}`;
-}
+const holderText = ({ task, owner, until }: HolderRow): string =>
+  `${task} (${owner})${until === null ? '' : ` until ${until}`}`;
 
-const holdersText = (holders: readonly HolderRow[]): string =>
-  holders.map((h) => `${h.task} (${h.owner})${h.until === null ? '' : ` until ${h.until}`}`).join(', ') ||
-  '–';
+export const inMaintenance = (holder: HolderRow): string => `in maintenance: ${holderText(holder)}`;
+
+const holdersText = (holders: readonly HolderRow[]): string => holders.map(holderText).join(', ') || '–';
 
 export function offText({ since, by }: SwitchRow): string {
   const who = by ? ` by ${by}` : '';

@@ -2,7 +2,6 @@
 import { BelayError } from '../../../base/error.ts';
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { Context } from '../../core/context.ts';
-import { pause } from './pause.ts';
 
 /** Longer than an upgrade of the control plane or a failover of its store. */
 export const RECONNECT_TIMEOUT: Millis = 15 * MINUTE;
@@ -58,3 +57,7 @@ export class Reconnector {
     this.#disconnectedAt = null;
   }
 }
+
+/** Resolves early if the signal aborts. */
+export const pause = (context: Context, millis: Millis, signal: AbortSignal): Promise<void> =>
+  signal.aborted ? Promise.resolve() : context.io.sleep(Math.max(0, millis), signal);

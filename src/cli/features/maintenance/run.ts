@@ -4,37 +4,36 @@
  * members of a replica set.
  */
 
-import type { ActionRow, HostRow, NodeRow, TaskRow } from '../../../api/maintenance.ts';
+import { aborted } from 'node:util';
+import type { ActionRow, NodeRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { hasCode, ignoring } from '../../../base/error.ts';
+import { asBelayError, hasCode, ignoring } from '../../../base/error.ts';
 import { formatDuration, formatLimit, type Millis, SECOND } from '../../../base/units.ts';
 import type { Context } from '../../core/context.ts';
 import { makePainter } from '../../core/display/progress.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { send, type TaskRequest } from './commands.ts';
 import { nameOf, refreshDelay, waiting } from './display.ts';
-import { pause } from './pause.ts';
-import { Reconnector } from './reconnector.ts';
+import { pause, Reconnector } from './reconnector.ts';
 import { type CommandTarget, checkCommand, type Started, start, targetOf } from './rollCommand.ts';
 
-export interface RunOptions {
-  readonly command: readonly string[];
-  readonly allHosts: boolean;
+interface RunOptions extends TaskRequest {
+  readonly allHosts?: boolean;
   /** The delay between the command and the health check. */
-  readonly settleMillis: Millis;
+  readonly settle: Millis;
   /** Continue with the other hosts after a failure. */
-  readonly keepGoing: boolean;
+  readonly keepGoing?: boolean;
 }
 
 /** The longest sleep between renewal checks, so that a clock change or system suspend is noticed in time. */
 const RENEWAL_CHECK: Millis = 30 * SECOND;
 
 /** Exits with 1 if a command failed or was never started, and with 130 after Ctrl-C. */
-export async function run(context: Context, initial: TaskRequest, options: RunOptions): Promise<void> {
-  checkCommand(options.command, options.allHosts || initial.hosts.length > 0);
-  const hosts = options.allHosts ? (await hostsOf(context)).map((h) => h.host) : initial.hosts;
-  const task = await send(context, 'tasks', { ...initial, hosts });
-  const rolling = new RollingRun(context, task, options, initial.topology);
+export async function run(context: Context, command: readonly string[], options: RunOptions): Promise<void> {
+  checkCommand(command, options.allHosts || options.hosts.length > 0);
+  const hosts = options.allHosts ? await allHosts(context) : options.hosts;
+  const task = await send(context, 'tasks', { ...options, hosts });
+  const rolling = new RollingRun(context, task, command, options);
   try {
     await rolling.go();
   } finally {
@@ -52,8 +51,8 @@ export async function run(context: Context, initial: TaskRequest, options: RunOp
   if (failed.length + left.length > 0) throw new Exit(EXIT.failed);
 }
 
-const hostsOf = async (context: Context): Promise<readonly HostRow[]> =>
-  (await context.client.call('GET maintenance/hosts')).items;
+const allHosts = async ({ client }: Context): Promise<readonly string[]> =>
+  (await client.call('GET maintenance/hosts')).items.map(({ host }) => host);
 
 interface Job {
   readonly id: string;
@@ -76,7 +75,7 @@ class RollingRun {
   done = 0;
   readonly #context: Context;
   readonly #options: RunOptions;
-  readonly #topology: string | undefined;
+  readonly #command: readonly string[];
   /** The first Ctrl-C: start no more commands. */
   readonly #stop: AbortSignal;
   /** The second Ctrl-C: stop waiting. */
@@ -95,10 +94,10 @@ class RollingRun {
   #task: TaskRow | null;
   readonly #name: string;
 
-  constructor(context: Context, task: TaskRow, options: RunOptions, topology: string | undefined) {
+  constructor(context: Context, task: TaskRow, command: readonly string[], options: RunOptions) {
     this.#context = context;
     this.#options = options;
-    this.#topology = topology;
+    this.#command = command;
     this.#task = task;
     this.#name = task.name;
     this.total = task.groups.flat().length;
@@ -120,7 +119,7 @@ class RollingRun {
     while (this.#task !== null && !this.#stop.aborted) {
       this.#begin(this.#task);
       this.#show();
-      if (this.#running.size > 0) await Promise.race([...this.#running, aborted(this.#stop)]);
+      if (this.#running.size > 0) await Promise.race([...this.#running, aborted(this.#stop, this)]);
       else await pause(this.#context, refreshDelay(this.#task, this.#context.now()), this.#stop);
       if (this.#fault !== null) throw this.#fault;
       if (this.#stop.aborted || (this.failed.length > 0 && !this.#options.keepGoing)) return;
@@ -146,7 +145,7 @@ class RollingRun {
         startedAt: now,
         duration: action.durationMillis,
         until: now + Math.min(action.durationMillis, Math.max(0, reported)),
-        doing: this.#options.command[0] ?? '',
+        doing: this.#command[0] ?? '',
         command: null,
         lost: false,
       };
@@ -161,12 +160,12 @@ class RollingRun {
   }
 
   async #work(job: Job): Promise<void> {
-    const target = targetOf(job.action, this.#topology, await this.#nodes());
+    const target = targetOf(job.action, this.#options.topology, await this.#nodes());
     if (this.#stop.aborted) return;
     const over = new AbortController();
     const renewal = this.#renewLock(job, AbortSignal.any([over.signal, this.#quit]));
     try {
-      job.command = start(this.#context, this.#options.command, job.name, target);
+      job.command = start(this.#context, this.#command, job.name, target);
       this.#left.delete(job.name);
       const end = await job.command.ended;
       job.command = null;
@@ -205,7 +204,7 @@ class RollingRun {
     const keys = new Set(target.nodes.map((n) => n.key));
     const until = this.#context.now() + job.duration;
     // Give the control plane time to notice that the nodes went down.
-    await pause(this.#context, this.#options.settleMillis, this.#stop);
+    await pause(this.#context, this.#options.settle, this.#stop);
     for (;;) {
       if (this.#stop.aborted) return [];
       const unhealthy = (await this.#nodes()).filter((n) => keys.has(n.key) && n.state !== 'Up');
@@ -224,14 +223,14 @@ class RollingRun {
         await pause(this.#context, Math.min(wait, RENEWAL_CHECK), over);
         continue;
       }
-      const body = { ids: [job.id], duration: `${job.duration}ms` };
+      const request = {
+        params: { name: this.#name },
+        body: { ids: [job.id], duration: `${job.duration}ms` },
+      };
       try {
         const requestedAt = await this.#reconnector.send(async () => {
           const at = this.#context.now();
-          await this.#context.client.call('POST maintenance/tasks/{name}/extend', {
-            params: { name: this.#name },
-            body,
-          });
+          await this.#context.client.call('POST maintenance/tasks/{name}/extend', request);
           return at;
         }, over);
         job.until = requestedAt + job.duration;
@@ -245,7 +244,7 @@ class RollingRun {
   #warnRenewalFailed(job: Job, failure: unknown): void {
     const { terminal } = this.#context;
     job.lost = hasCode(failure, 'NotFound');
-    const why = failure instanceof Error ? failure.message : String(failure);
+    const why = asBelayError(failure).message;
     terminal.err(
       job.lost
         ? `warning: ${job.name} is no longer locked but its command is still running; other tasks can now lock its members`
@@ -263,19 +262,13 @@ class RollingRun {
 
   /** Sets `#task` to null if the task has ended. */
   async #refresh(): Promise<void> {
-    this.#task = await this.#reconnector
-      .send(
-        () =>
-          this.#context.client.call('POST maintenance/tasks/{name}/refresh', {
-            params: { name: this.#name },
-          }),
-        this.#stop,
-      )
-      .catch((failure) => {
-        if (this.#stop.aborted || this.#isDisabled(failure)) return this.#task;
-        if (hasCode(failure, 'NotFound')) return null;
-        throw failure;
-      });
+    const refresh = () =>
+      this.#context.client.call('POST maintenance/tasks/{name}/refresh', { params: { name: this.#name } });
+    this.#task = await this.#reconnector.send(refresh, this.#stop).catch((failure) => {
+      if (this.#stop.aborted || this.#isDisabled(failure)) return this.#task;
+      if (hasCode(failure, 'NotFound')) return null;
+      throw failure;
+    });
   }
 
   /** Maintenance is switched off; the run waits until it is switched on. */
@@ -327,7 +320,7 @@ class RollingRun {
   /** Waits for running commands, then drops the task. */
   async end(): Promise<void> {
     if (this.#running.size > 0 && this.#task !== null) await this.#withdrawPending();
-    await Promise.race([Promise.allSettled(this.#running), aborted(this.#quit)]);
+    await Promise.race([Promise.allSettled(this.#running), aborted(this.#quit, this)]);
     if (this.#quit.aborted) return this.#giveUp();
     if (this.#task === null) return;
     try {
@@ -361,9 +354,3 @@ class RollingRun {
 }
 
 const iso = (at: Millis): string => new Date(at).toISOString();
-
-const aborted = (signal: AbortSignal): Promise<void> =>
-  new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener('abort', () => resolve(), { once: true });
-  });

@@ -8,7 +8,7 @@ export function mcpCommand(program: CliCommand): void {
     .option('--read-write', 'use the endpoint that can change data')
     .option('--embed-token <file>', 'include the token in this file (default: refer to BELAY_MCP_TOKEN)')
     .examples('belay mcp config orders > .mcp.json')
-    .run(async (c, o, [name = '']) =>
+    .run(async (c, o, name) =>
       (await import('./commands.ts')).printConfig(c, name, flag(o, 'readWrite'), text(o, 'embedToken')),
     );
 }

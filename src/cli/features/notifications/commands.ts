@@ -4,8 +4,9 @@ import { belay } from '../../../base/commandLine.ts';
 import { permanent, usage } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
 import { DEFAULT_INTERVAL } from '../../../protocol/notifications.ts';
-import { type Context, printData, printResult, structured } from '../../core/context.ts';
+import { type Context, inform, printData, printResult, structured } from '../../core/context.ts';
 import { readSecretLine } from '../../core/input/secretInput.ts';
+import { text } from '../../core/options.ts';
 import { age, table } from '../../core/output.ts';
 
 function paramsOf(name: string): { readonly name: string } {
@@ -16,12 +17,17 @@ function paramsOf(name: string): { readonly name: string } {
   );
 }
 
-export async function setDestination(
-  context: Context,
-  name: string,
-  files: { readonly url: string | undefined; readonly routingKey: string | undefined },
-  settings: Readonly<Record<string, unknown>>,
-): Promise<void> {
+function settingsOf(options: Options): Options {
+  const { format, from, interval, groupAlerts, remindEvery, threshold: thresholds } = options;
+  const namespaces = (text(options, 'namespaces') ?? text(options, 'namespace'))?.split(',');
+  const to = text(options, 'to')
+    ?.split(',')
+    .map((address) => address.trim());
+  return { format, namespaces, from, to, interval, groupAlerts, remindEvery, thresholds };
+}
+
+export async function setDestination(context: Context, name: string, options: Options): Promise<void> {
+  const files = { url: text(options, 'urlFile'), routingKey: text(options, 'routingKeyFile') };
   const params = paramsOf(name);
   if (files.url === undefined && files.routingKey === undefined)
     throw usage('a destination needs --url-file, or for PagerDuty --routing-key-file');
@@ -30,7 +36,7 @@ export async function setDestination(
   const read = async (file: string | undefined, what: string): Promise<string | undefined> =>
     file === undefined ? undefined : readSecretLine(file, context.io, what);
   const body = {
-    ...settings,
+    ...settingsOf(options),
     url: await read(files.url, 'URL'),
     routingKey: await read(files.routingKey, 'routing key'),
   };
@@ -38,7 +44,7 @@ export async function setDestination(
   const { format, namespaces, interval = DEFAULT_INTERVAL } = destination;
   const scope = format === 'heartbeat' ? `every ${interval}` : (namespaces?.join(', ') ?? 'all namespaces');
   await printResult(context, destination, `destination ${name} set: ${format}, ${scope}`, name);
-  if (!context.quiet) context.terminal.err(`test it: ${belay(null, 'notifications', 'test', name)}`);
+  inform(context, `test it: ${belay(null, 'notifications', 'test', name)}`);
 }
 
 export async function listDestinations(context: Context): Promise<void> {
@@ -67,8 +73,8 @@ export async function listDestinations(context: Context): Promise<void> {
   });
   terminal.out(table(['NAME', 'FORMAT', 'DOMAIN', 'NAMESPACES', 'FIRING', 'QUEUED', 'LAST DELIVERY'], rows));
   const declared = items.flatMap(({ name, declared }) => (declared ? name : []));
-  if (declared.length > 0 && !context.quiet)
-    terminal.err(`declared in the configuration, and changed only there: ${declared.join(', ')}`);
+  if (declared.length > 0)
+    inform(context, `declared in the configuration, and changed only there: ${declared.join(', ')}`);
 }
 
 export async function testDestination(context: Context, name: string): Promise<void> {

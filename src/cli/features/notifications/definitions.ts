@@ -6,7 +6,6 @@ import {
   DESTINATION_FORMATS,
 } from '../../../protocol/notifications.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { text } from '../../core/options.ts';
 
 const THRESHOLDS = Object.entries(DEFAULT_THRESHOLDS).map(([name, value]) => `${name}=${value}`);
 
@@ -50,32 +49,14 @@ export function notificationCommands(program: CliCommand): void {
       'belay notifications set pager --routing-key-file pagerduty.key --threshold replicationLag=2m',
       'belay notifications set alive --format heartbeat --url-file heartbeat.url',
     )
-    .run(async (c, o, [name = '']) =>
-      (await load()).setDestination(
-        c,
-        name,
-        { url: text(o, 'urlFile'), routingKey: text(o, 'routingKeyFile') },
-        {
-          format: text(o, 'format'),
-          namespaces: (text(o, 'namespaces') ?? text(o, 'namespace'))?.split(','),
-          from: text(o, 'from'),
-          to: text(o, 'to')
-            ?.split(',')
-            .map((address) => address.trim()),
-          interval: text(o, 'interval'),
-          groupAlerts: o['groupAlerts'],
-          remindEvery: text(o, 'remindEvery'),
-          thresholds: o['threshold'],
-        },
-      ),
-    );
+    .run(async (c, o, name) => (await load()).setDestination(c, name, o));
   group
     .subcommand('list', 'list the destinations and their delivery state')
     .run(async (c) => (await load()).listDestinations(c));
   group
     .subcommand('test <name>', 'send a test notification')
-    .run(async (c, _, [name = '']) => (await load()).testDestination(c, name));
+    .run(async (c, _, name) => (await load()).testDestination(c, name));
   group
     .subcommand('remove <name>', 'delete a destination and its undelivered notifications')
-    .run(async (c, _, [name = '']) => (await load()).removeDestination(c, name));
+    .run(async (c, _, name) => (await load()).removeDestination(c, name));
 }

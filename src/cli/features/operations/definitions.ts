@@ -4,30 +4,33 @@ import { usage } from '../../../base/error.ts';
 import type { CliCommand } from '../../core/command.ts';
 import { collect, flag, type Options, text, timeOption } from '../../core/options.ts';
 import type { OperationSpec } from './commands.ts';
+import type { RotateCaOptions } from './rotateCa.ts';
 
 /** The default timeout, long enough for an initial sync. */
 const DEFAULT_TIMEOUT = '6h';
 
 const list = (options: Options, name: string): readonly string[] => options[name] as readonly string[];
 
-export function operationCommands(program: CliCommand): void {
-  const operation: MakeOperation = (parent, spec, description, specOf) =>
-    parent
-      .subcommand(spec, description)
-      .option('--no-wait', 'do not wait for the operation to finish')
-      .option('--plan', 'show the steps without running them')
-      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT))
-      .run(async (c, o, [name = '', ...words]) =>
-        (await import('./commands.ts')).requestOperation(c, name, specOf(o, words), {
-          wait: o['wait'] !== false,
-          plan: flag(o, 'plan'),
-          timeoutMillis: o['timeout'] as number,
-        }),
-      );
+/** Declares a subcommand that requests an operation. `member` is its second argument, if it has one. */
+const operation = (
+  parent: CliCommand,
+  spec: string,
+  description: string,
+  specOf: (options: Options, member: string) => OperationSpec,
+): CliCommand =>
+  parent
+    .subcommand(spec, description)
+    .option('--no-wait', 'do not wait for the operation to finish')
+    .option('--plan', 'show the steps without running them')
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT))
+    .run(async (c, o, name, member) =>
+      (await import('./commands.ts')).requestOperation(c, name, specOf(o, member), o),
+    );
 
-  memberCommands(program, operation);
-  rotateCaCommand(rotateCommands(program, operation));
-  databaseCommands(program, operation);
+export function operationCommands(program: CliCommand): void {
+  memberCommands(program);
+  rotateCommands(program);
+  databaseCommands(program);
   const balancer = program.command('balancer').description('start or stop the balancer of a sharded cluster');
   operation(balancer, 'on <name>', 'start the balancer', () => ({ type: 'StartBalancer' }));
   operation(balancer, 'off <name>', 'stop the balancer', () => ({ type: 'StopBalancer' }));
@@ -35,7 +38,7 @@ export function operationCommands(program: CliCommand): void {
 }
 
 /** Operations on members. */
-function memberCommands(program: CliCommand, operation: MakeOperation): void {
+function memberCommands(program: CliCommand): void {
   operation(program, 'restart <name>', 'perform a rolling restart, primary last', (o) => ({
     type: 'Restart',
     members: list(o, 'member'),
@@ -50,12 +53,12 @@ function memberCommands(program: CliCommand, operation: MakeOperation): void {
     program,
     'switchover <name> <member>',
     'make a member the primary of its replica set',
-    (_, [member = '']) => ({
+    (_, member) => ({
       type: 'Switchover',
       member,
     }),
   ).examples('belay switchover orders orders-1');
-  operation(program, 'replace <name> <member>', 'replace a member with a new one', (_, [member = '']) => ({
+  operation(program, 'replace <name> <member>', 'replace a member with a new one', (_, member) => ({
     type: 'Replace',
     member,
   })).examples('belay replace orders orders-2');
@@ -63,7 +66,7 @@ function memberCommands(program: CliCommand, operation: MakeOperation): void {
     program,
     'resync <name> <member>',
     "copy a member's data again from its replica set",
-    (o, [member = '']) => ({
+    (o, member) => ({
       type: 'Resync',
       member,
       ...(flag(o, 'discardData') && { discardData: true }),
@@ -71,7 +74,7 @@ function memberCommands(program: CliCommand, operation: MakeOperation): void {
   )
     .option('--discard-data', "delete the member's data first, if its disk cannot hold two copies")
     .examples('belay resync orders orders-2');
-  operation(program, 'move <name> <member>', 'move a member to another host', (o, [member = '']) => ({
+  operation(program, 'move <name> <member>', 'move a member to another host', (o, member) => ({
     type: 'Move',
     member,
     avoidHosts: list(o, 'avoid'),
@@ -89,7 +92,7 @@ function memberCommands(program: CliCommand, operation: MakeOperation): void {
 }
 
 /** Operations on a whole database. */
-function databaseCommands(program: CliCommand, operation: MakeOperation): void {
+function databaseCommands(program: CliCommand): void {
   operation(program, 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
     type: 'RaiseFCV',
     version: text(o, 'to'),
@@ -157,14 +160,7 @@ function acknowledged(options: Options): string {
   );
 }
 
-type MakeOperation = (
-  parent: CliCommand,
-  spec: string,
-  description: string,
-  specOf: (options: Options, words: readonly string[]) => OperationSpec,
-) => CliCommand;
-
-function rotateCommands(program: CliCommand, operation: MakeOperation): CliCommand {
+function rotateCommands(program: CliCommand): void {
   const rotate = program.command('rotate').description('rotate passwords, certificates or keys');
   operation(rotate, 'users <name>', "rotate the system users' passwords", (o) => ({
     type: 'RotateUsers',
@@ -178,10 +174,7 @@ function rotateCommands(program: CliCommand, operation: MakeOperation): CliComma
   operation(rotate, 'keyfile <name>', "replace the members' shared key, in two rolling restarts", () => ({
     type: 'RotateKeyfile',
   })).examples('belay rotate keyfile orders');
-  return rotate;
-}
 
-function rotateCaCommand(rotate: CliCommand): void {
   rotate
     .subcommand('ca [name]', 'rotate the CA of a database or of the control plane')
     .option('--all', 'rotate the CAs of the control plane and of the databases in all namespaces')
@@ -194,14 +187,8 @@ function rotateCaCommand(rotate: CliCommand): void {
       'belay rotate ca',
       'belay rotate ca --all',
     )
-    .run(async (c, o, [database]) =>
-      (await import('./rotateCa.ts')).rotateCa(c, {
-        database,
-        all: flag(o, 'all'),
-        clientsUpdated: flag(o, 'clientsUpdated'),
-        wait: o['wait'] !== false,
-        timeoutMillis: o['timeout'] as number,
-      }),
+    .run(async (c, o, database) =>
+      (await import('./rotateCa.ts')).rotateCa(c, { ...(o as RotateCaOptions), database }),
     );
 }
 
@@ -215,21 +202,15 @@ function listAndCancelCommands(program: CliCommand): void {
       'belay describe operation orders-restart-x7k2',
       'belay wait operation orders-restart-x7k2',
     )
-    .run(async (c, o, [name]) =>
-      (await import('./commands.ts')).operations(c, name, {
-        watch: flag(o, 'watch'),
-        allNamespaces: flag(o, 'allNamespaces'),
-      }),
-    );
+    .run(async (c, o, name) => (await import('./commands.ts')).operations(c, name, o));
   program
     .subcommand('cancel <operation>', 'cancel an operation at the next safe point, or rehearsals/NAME')
     .option('--no-wait', 'do not wait for the operation to stop')
     .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT))
-    .run(async (c, o, [name = '']) => {
-      const options = { wait: o['wait'] !== false, timeoutMillis: o['timeout'] as number };
+    .run(async (c, o, name) => {
       const rehearsal = /^rehearsals?\/(.+)/i.exec(name)?.[1];
       return rehearsal === undefined
-        ? (await import('./commands.ts')).cancel(c, name, options)
-        : (await import('../rehearsals/commands.ts')).cancelRehearsal(c, rehearsal, options);
+        ? (await import('./commands.ts')).cancel(c, name, o)
+        : (await import('../../core/jobs.ts')).cancelJob(c, 'rehearsals', rehearsal, o);
     });
 }

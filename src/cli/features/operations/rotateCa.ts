@@ -4,17 +4,15 @@ import type { CaStatus } from '../../../api/certificates.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, BelayError, refused, usage } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import { type Context, printData, structured } from '../../core/context.ts';
+import { type Context, inform, printData, structured } from '../../core/context.ts';
 
-export interface RotateCaOptions {
+export interface RotateCaOptions extends WaitOptions {
   /** Undefined selects the control-plane CA. */
   readonly database: string | undefined;
   /** Also rotates the CA of every database that has its own. */
-  readonly all: boolean;
+  readonly all?: boolean;
   /** Clients trust both CAs, so the new one may issue. */
-  readonly clientsUpdated: boolean;
-  readonly wait: boolean;
-  readonly timeoutMillis: Millis;
+  readonly clientsUpdated?: boolean;
 }
 
 interface Rotation {
@@ -96,7 +94,7 @@ async function run(
   options: RotateCaOptions,
   rotations: readonly Rotation[],
 ): Promise<void> {
-  const deadline = context.now() + options.timeoutMillis;
+  const deadline = context.now() + options.timeout;
   const goal: readonly CaStatus['phase'][] = options.clientsUpdated ? ['stable'] : ['stable', 'introduced'];
   let pending = rotations;
   let printed = '';
@@ -112,7 +110,7 @@ async function run(
     const [next] = pending;
     if (next === undefined || !options.wait) return;
     const line = `${options.all ? `${pending.length} of ${rotations.length} CAs left; ${nameOf(next.database)}: ` : ''}${progress(next.status)}`;
-    if (line !== printed && !context.quiet) context.terminal.err(line);
+    if (line !== printed) inform(context, line);
     printed = line;
     if (context.now() > deadline)
       throw new BelayError('WaitTimedOut', `the CA rotation has not finished: ${line}`, {
@@ -166,8 +164,7 @@ async function show(
   const skippedFor = (why: string): string =>
     listed(skipped.filter(({ reason }) => reason === why).map(nameOf));
   const [own, supplied] = [skippedFor('OwnCA'), skippedFor('SuppliedCA')];
-  if (sharedWith.length > 0 && !context.quiet)
-    terminal.err(`The control-plane CA is shared with ${sharedWith.join(', ')}.`);
+  if (sharedWith.length > 0) inform(context, `The control-plane CA is shared with ${sharedWith.join(', ')}.`);
   if (own !== '' && !options.all)
     terminal.err(`Skipped databases with their own CA: ${own}. Include them with --all.`);
   if (supplied !== '') terminal.err(`Skipped databases with supplied certificates: ${supplied}.`);

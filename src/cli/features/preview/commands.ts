@@ -1,19 +1,18 @@
 import type { PlanAnswer } from '../../../api/preview.ts';
-import { BelayError } from '../../../base/error.ts';
-import { type Context, kindOf, structured } from '../../core/context.ts';
+import { textAt } from '../../../model/schema/paths.ts';
+import { type Context, inform, kindOf, structured } from '../../core/context.ts';
 import {
   atSource,
-  clashingNames,
   isDocumentRefusal,
+  nameReports,
   type Report,
-  repeatedNames,
   report,
+  reportOn,
   syntaxReports,
-  titleOf,
   warningsOf,
 } from '../../core/display/reports.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { dryRunBody, isResolvedInBatch } from '../../core/input/batchReferences.ts';
+import { dryRunBody, unresolved } from '../../core/input/batchReferences.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { readSources } from '../../core/input/documents.ts';
 import { asText } from '../../core/output.ts';
@@ -27,22 +26,14 @@ export async function plan(context: Context, files: readonly string[]): Promise<
   for (const document of documents) {
     try {
       const answer = await planOf(context, dryRunBody(document, documents, context.namespace));
-      const warnings = answer.warnings.filter(
-        (warning) => !isResolvedInBatch(warning, documents, context.namespace),
-      );
+      const warnings = unresolved(answer.warnings, documents, context.namespace);
       plans.push({ ...answer, warnings: warningsOf(document, warnings) });
     } catch (error) {
-      if (!(error instanceof BelayError) || !isDocumentRefusal(error)) throw error;
-      reports.push({
-        document,
-        title: titleOf(document, context.namespace),
-        what: 'cannot be planned',
-        error,
-      });
+      if (!isDocumentRefusal(error)) throw error;
+      reports.push(reportOn(document, context.namespace, error, 'cannot be planned'));
     }
   }
-  reports.push(...repeatedNames(documents, context.namespace));
-  reports.push(...clashingNames(documents, context.namespace, reports));
+  reports.push(...nameReports(documents, context.namespace, reports));
   await report(context, reports);
   const all = structured(context) === null ? plans : [...plans, ...reports.map(refusedPlan)];
   await showPlans(context, all, reports.length > 0);
@@ -50,19 +41,16 @@ export async function plan(context: Context, files: readonly string[]): Promise<
 
 /** Represents a refused document as a plan, so that structured output has one shape. */
 function refusedPlan({ document, error }: Report): PlanAnswer {
-  const value = (document as { value?: unknown }).value as
-    | { kind?: unknown; metadata?: { name?: unknown; namespace?: unknown } | null }
-    | undefined;
-  const text = (given: unknown): string => (typeof given === 'string' ? given : '');
+  const text = (...path: string[]): string => textAt(document.value, ...path) ?? '';
   const problems = error.problems.length > 0 ? error.problems : [{ path: '', message: error.message }];
   const place = (path: string): string => {
     const { line, column } = document.locate(path);
     return `${document.file}:${line}:${column}`;
   };
   return {
-    kind: text(value?.kind),
-    namespace: text(value?.metadata?.namespace),
-    name: text(value?.metadata?.name),
+    kind: text('kind'),
+    namespace: text('metadata', 'namespace'),
+    name: text('metadata', 'name'),
     generation: { from: null, to: null },
     changes: [],
     steps: [],
@@ -110,6 +98,6 @@ export const planOf = ({ client, namespace }: Context, body: unknown): Promise<P
 export async function confirmRestore(context: Context, document: unknown): Promise<void> {
   const plan = await planOf(context, document);
   if (plan.destroys === undefined) return;
-  if (context.io.ask !== null && !context.quiet) context.terminal.err(planText(plan));
+  if (context.io.ask !== null) inform(context, planText(plan));
   await confirm(context, `restore ${lossText(plan)}`, 'add --yes to confirm');
 }

@@ -1,11 +1,14 @@
 /** `belay api-key`: keys for the Ops Manager API. */
 
-import type { BodyOf } from '../../../api/client.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
+import { flag, text } from '../../core/options.ts';
 import { age, table } from '../../core/output.ts';
 
 /** The output suits a shell and `kubectl create secret --from-env-file`. */
-export async function createApiKey(context: Context, body: BodyOf<'POST api-keys'>): Promise<void> {
+export async function createApiKey(context: Context, description: string, options: Options): Promise<void> {
+  const organization = flag(options, 'global') ? null : text(options, 'org');
+  const namespaces = (text(options, 'namespaces') ?? text(options, 'namespace'))?.split(',');
+  const body = { description, organization, namespaces, readOnly: flag(options, 'readOnly') };
   const key = await context.client.call('POST api-keys', { body });
   if (structured(context)) return printData(context, key);
   context.terminal.err('save the private key now; it will not be shown again');

@@ -23,11 +23,13 @@ const BARS = '▁▂▃▄▅▆▇█';
 const TREND_WIDTH = 9;
 
 interface QueryOptions {
-  readonly hours: number | undefined;
-  readonly limit: number | undefined;
-  readonly all: boolean;
-  readonly collection: string | undefined;
-  readonly unusedSeconds: number | undefined;
+  /** In hours. */
+  readonly since?: number;
+  readonly limit?: number;
+  readonly all?: boolean;
+  readonly collection?: string;
+  /** In seconds. */
+  readonly unusedFor?: number;
 }
 
 const shortened = (shape: string, wide: boolean): string =>
@@ -39,11 +41,8 @@ function warn({ terminal, quiet }: Context, missing: readonly MissingMember[], w
     terminal.err(inLine(`warning: the ${what} of ${member} are missing or incomplete: ${reason}`));
 }
 
-export async function queries(
-  context: Context,
-  name: string,
-  { hours, limit, all, collection, unusedSeconds }: QueryOptions,
-): Promise<void> {
+export async function queries(context: Context, name: string, options: QueryOptions): Promise<void> {
+  const { since: hours, limit, all = false, collection, unusedFor } = options;
   const { client, terminal } = context;
   const params = { ns: context.namespace, name: databaseName(name) };
   const [slow, unused] = await Promise.all([
@@ -53,7 +52,7 @@ export async function queries(
     }),
     client.call('GET namespaces/{ns}/mongodb/{name}/unused-indexes', {
       params,
-      query: { collection, periodSeconds: unusedSeconds },
+      query: { collection, periodSeconds: unusedFor },
     }),
   ]);
   warn(context, slow.missing, 'slow queries');

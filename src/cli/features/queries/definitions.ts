@@ -2,7 +2,7 @@ import { InvalidArgumentError } from 'commander';
 import { DAY, HOUR, SECOND } from '../../../base/units.ts';
 import { parseDuration } from '../../../model/schema/quantity.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { flag, parseCount, text } from '../../core/options.ts';
+import { flag, parseCount } from '../../core/options.ts';
 
 function parseHours(value: string): number {
   const period = parseDuration(value);
@@ -29,15 +29,7 @@ export function queryCommands(program: CliCommand): void {
     .option('--pretty', 'print readable lines instead of JSON')
     .option('-f, --follow', 'keep printing new lines')
     .examples('belay logs orders --since 15m --pretty')
-    .run(async (c, o, words) =>
-      (await import('./logs.ts')).logs(c, words, {
-        tail: o['tail'] as number | undefined,
-        since: text(o, 'since'),
-        until: text(o, 'until'),
-        follow: flag(o, 'follow'),
-        pretty: flag(o, 'pretty'),
-      }),
-    );
+    .run(async (c, o, ...words) => (await import('./logs.ts')).logs(c, words, o));
   program
     .subcommand('queries <name>', 'list slow queries, suggested indexes and unused indexes')
     .option('--since <hours>', 'length of the period, from 1h to 24h (default: 24h)', parseHours)
@@ -53,22 +45,14 @@ export function queryCommands(program: CliCommand): void {
       'belay queries orders --since 1h',
       'belay queries orders --collection shop.orders --unused-for 35d',
     )
-    .run(async (c, o, [name = '']) =>
-      (await import('./commands.ts')).queries(c, name, {
-        hours: o['since'] as number | undefined,
-        limit: o['limit'] as number | undefined,
-        all: flag(o, 'all'),
-        collection: text(o, 'collection'),
-        unusedSeconds: o['unusedFor'] as number | undefined,
-      }),
-    );
+    .run(async (c, o, name) => (await import('./commands.ts')).queries(c, name, o));
   program
     .subcommand('current-ops <name>', 'list the running operations and open transactions of a database')
     .option('--all', 'include internal operations')
-    .run(async (c, o, [name = '']) => (await import('./commands.ts')).currentOps(c, name, flag(o, 'all')));
+    .run(async (c, o, name) => (await import('./commands.ts')).currentOps(c, name, flag(o, 'all')));
   program
     .subcommand('kill-op <name> <id>', 'kill an operation or transaction that current-ops lists')
     .helpGroup('Operate:')
     .examples('belay kill-op orders orders-0:4711:9f2c1a')
-    .run(async (c, _o, [name = '', id = '']) => (await import('./commands.ts')).killOp(c, name, id));
+    .run(async (c, _, name, id) => (await import('./commands.ts')).killOp(c, name, id));
 }

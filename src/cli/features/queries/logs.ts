@@ -4,7 +4,7 @@ import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { readableEntry } from '../../../protocol/logEntry.ts';
 import type { LogPage } from '../../../protocol/monitor.ts';
 import { getObject } from '../../core/connection/client.ts';
-import type { Context } from '../../core/context.ts';
+import { type Context, inform } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { timeOf } from '../../core/time.ts';
 
@@ -16,11 +16,11 @@ const OUTAGE_LIMIT: Millis = 10 * MINUTE;
 const DEFAULT_TAIL = 100;
 
 interface Options {
-  readonly tail: number | undefined;
-  readonly since: string | undefined;
-  readonly until: string | undefined;
-  readonly follow: boolean;
-  readonly pretty: boolean;
+  readonly tail?: number;
+  readonly since?: string;
+  readonly until?: string;
+  readonly follow?: boolean;
+  readonly pretty?: boolean;
 }
 
 /** `belay logs NAME [MEMBER] [-f]`. */
@@ -29,7 +29,7 @@ export async function logs(
   [name = '', named]: readonly string[],
   options: Options,
 ): Promise<void> {
-  const { tail, since, until, pretty } = options;
+  const { tail, since, until, pretty = false } = options;
   const isRange = since !== undefined || until !== undefined;
   if (isRange && tail !== undefined)
     throw usage('--tail cannot be combined with --since or --until', 'omit --tail');
@@ -92,7 +92,7 @@ async function follow(
   start: string,
   pretty: boolean,
 ): Promise<void> {
-  const { client, io, terminal } = context;
+  const { client, io } = context;
   const interrupted = io.interrupted();
   let cursor = start;
   let failingSince: Millis | null = null;
@@ -112,8 +112,8 @@ async function follow(
       if (interrupted.aborted) return;
       const error = asBelayError(failure);
       if (error.retry === 'never' || io.now() - (failingSince ?? io.now()) > OUTAGE_LIMIT) throw error;
-      if (failingSince === null && !context.quiet)
-        terminal.err(`${timeout.aborted ? 'the request timed out' : error.message}; retrying`);
+      if (failingSince === null)
+        inform(context, `${timeout.aborted ? 'the request timed out' : error.message}; retrying`);
       failingSince ??= io.now();
     }
     await io.sleep(POLL, interrupted);

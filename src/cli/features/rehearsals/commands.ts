@@ -1,4 +1,4 @@
-/** `belay rehearse`, and cancelling a rehearsal. */
+/** `belay rehearse`. */
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { usage } from '../../../base/error.ts';
@@ -6,10 +6,10 @@ import type { Millis } from '../../../base/units.ts';
 import { isIncomplete, withQuotedFields } from '../../../model/display/rehearsalText.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { type Loose, textAt, valueAt } from '../../../model/schema/paths.ts';
-import { type Context, databaseName, structured } from '../../core/context.ts';
+import { type Context, databaseName, inform, structured } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { create, finishJob, followJob, jobDocument, resultOf, show } from '../../core/jobs.ts';
+import { create, followJob, jobDocument, show, showResult } from '../../core/jobs.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { planOf, showPlans } from '../preview/commands.ts';
 import { rehearsalLines } from './display.ts';
@@ -31,8 +31,7 @@ async function versionIn(context: Context, database: string, file: string): Prom
       `${database} in ${file} has no valid spec.version`,
       'set it to a quoted version such as "8.0"',
     );
-  if (!context.quiet)
-    context.terminal.err(`rehearsing spec.version ${version}; the file's other fields are not rehearsed`);
+  inform(context, `rehearsing spec.version ${version}; the file's other fields are not rehearsed`);
   return version.replace(/-ent$/, '');
 }
 
@@ -85,28 +84,14 @@ export async function rehearse(context: Context, word: string, options: Options)
   });
   const plan = await planOf(context, document);
   if (flag(options, 'plan')) return showPlans(context, [plan]);
-  if (!context.quiet)
-    for (const { path, message } of plan.warnings) context.terminal.err(`warning: ${path} ${message}`);
+  for (const { path, message } of plan.warnings) inform(context, `warning: ${path} ${message}`);
   const created = await create(context, document);
   if (!flag(options, 'wait')) return show(context, created, 'created');
   const ended = (await followJob(context, created, options['timeout'] as Millis)) as ApiObject<'Rehearsal'>;
-  const { state, report: found, warnings = [] } = ended.status ?? {};
+  const { report: found, warnings = [] } = ended.status ?? {};
   if (structured(context) === null && context.output !== 'name' && found !== undefined)
     context.terminal.out([...rehearsalLines(ended, warnings), ''].join('\n'));
-  await show(context, ended, resultOf(ended));
-  if (state !== 'Succeeded') throw new Exit(EXIT.failed);
+  await showResult(context, ended, 'Succeeded');
   if (found?.verdict === 'Regressions') throw new Exit(EXIT.changes);
   if (flag(options, 'strict') && isIncomplete(ended.status)) throw new Exit(EXIT.failed);
-}
-
-export async function cancelRehearsal(
-  context: Context,
-  name: string,
-  options: { readonly wait: boolean; readonly timeoutMillis: Millis },
-): Promise<void> {
-  const params = { ns: context.namespace, name };
-  const rehearsal = await context.client.call('POST namespaces/{ns}/rehearsals/{name}/cancel', { params });
-  return options.wait
-    ? finishJob(context, rehearsal, options.timeoutMillis, 'Cancelled')
-    : show(context, rehearsal, 'is being cancelled');
 }

@@ -44,7 +44,5 @@ export function rehearseCommand(program: CliCommand): void {
       'belay rehearse orders --to 8.0 --sample-for 10m',
       `belay rehearse orders --collection shop.orders --create-index '{"status": 1}'`,
     )
-    .run(async (context, options, [database = '']) =>
-      (await import('./commands.ts')).rehearse(context, database, options),
-    );
+    .run(async (c, o, database) => (await import('./commands.ts')).rehearse(c, database, o));
 }

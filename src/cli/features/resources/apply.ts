@@ -1,7 +1,7 @@
 import type { Reply } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
 import { tokenCommand } from '../../../base/commandLine.ts';
-import { BelayError, permanent } from '../../../base/error.ts';
+import { permanent } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import type { SourceDocument } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
@@ -10,22 +10,22 @@ import { hasKind } from '../../core/connection/client.ts';
 import { type Context, kindOf, printData, structured } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import {
-  clashingNames,
   isDocumentRefusal,
+  nameReports,
   noteText,
   type Report,
-  repeatedNames,
-  report,
+  refuse,
+  reportOn,
   syntaxReports,
-  titleOf,
   warningsOf,
 } from '../../core/display/reports.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { dryRunBody, inApplyOrder, isResolvedInBatch } from '../../core/input/batchReferences.ts';
+import { dryRunBody, inApplyOrder, unresolved } from '../../core/input/batchReferences.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { readSources } from '../../core/input/documents.ts';
 import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../../core/jobs.ts';
+import { files } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
 import { confirmRestore } from '../preview/commands.ts';
 import { goalTest } from './wait.ts';
@@ -33,23 +33,24 @@ import { goalTest } from './wait.ts';
 /** The server's response for one document. */
 type ApplyResponse = Reply<'POST apply'>;
 
-export interface ApplyOptions {
-  readonly files: readonly string[];
-  readonly dryRun: boolean;
+interface ApplyOptions {
+  readonly filename: readonly string[];
+  readonly dryRun?: boolean;
   /** Do not ask before a restore, or before backups are deleted. */
   readonly yes?: boolean;
-  /** How long to wait for each object to be Ready, finished or granted. Null does not wait. */
-  readonly waitMillis: Millis | null;
+  /** Wait for each object to be Ready, finished or granted. */
+  readonly wait?: boolean;
+  readonly timeout?: Millis;
 }
 
 /** Concurrent validation requests. */
 const CONCURRENCY = 8;
 /** The default timeout of `--wait`. */
-export const WAIT_DEFAULT: Millis = 5 * MINUTE;
+const WAIT_DEFAULT: Millis = 5 * MINUTE;
 
 /** `belay apply`. The server validates all documents first, so that an invalid one changes nothing. */
 export async function apply(context: Context, options: ApplyOptions): Promise<readonly ApiObject[]> {
-  const { documents: given, problems } = await readSources(options.files, context.io.stdin);
+  const { documents: given, problems } = await readSources(files(options), context.io.stdin);
   const documents = inApplyOrder(given, context.namespace);
   const dryRuns = await inChunks(documents, (document) =>
     attempt(context, document, true, dryRunBody(document, documents, context.namespace)),
@@ -59,31 +60,22 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
   const reports = [
     ...syntaxReports(problems),
     ...refused,
-    ...repeatedNames(documents, context.namespace),
-    ...clashingNames(documents, context.namespace, refused),
+    ...nameReports(documents, context.namespace, refused),
   ];
-  if (reports.length > 0) {
-    await report(context, reports);
-    throw new Exit(EXIT.refused);
-  }
+  if (reports.length > 0) return refuse(context, reports);
   if (!options.dryRun && !options.yes) await confirmLosses(context, documents, dryRuns);
   const responses: ApplyResponse[] = [];
   for (const [index, document] of documents.entries()) {
     const result = options.dryRun ? dryRuns[index] : await attempt(context, document, false);
     if (result === undefined) continue;
-    if ('report' in result) {
-      await report(context, [result.report]);
-      throw new Exit(EXIT.refused);
-    }
+    if ('report' in result) return refuse(context, [result.report]);
     responses.push(result.answer);
-    const warnings = result.answer.warnings.filter(
-      (warning) => !isResolvedInBatch(warning, documents, context.namespace),
-    );
+    const warnings = unresolved(result.answer.warnings, documents, context.namespace);
     await printOutcome(context, document, { ...result.answer, warnings }, options.dryRun ? ' (dry run)' : '');
   }
   const objects = responses.flatMap((response) => response.objects);
   if (structured(context)) await printData(context, objectOrList(objects));
-  if (options.waitMillis !== null && !options.dryRun) await untilReady(context, objects, options.waitMillis);
+  if (options.wait && !options.dryRun) await untilReady(context, objects, options.timeout ?? WAIT_DEFAULT);
   return objects;
 }
 
@@ -117,10 +109,8 @@ async function attempt(
     });
     return { answer };
   } catch (error) {
-    if (!(error instanceof BelayError) || !isDocumentRefusal(error)) throw error;
-    return {
-      report: { document, title: titleOf(document, context.namespace), what: 'was not applied', error },
-    };
+    if (!isDocumentRefusal(error)) throw error;
+    return { report: reportOn(document, context.namespace, error) };
   }
 }
 
@@ -187,25 +177,17 @@ export async function untilReady(
     throw new Exit(EXIT.failed);
   }
   for (const object of objects) {
-    const { kind, metadata } = object;
-    const { namespace, name } = metadata;
+    const { name } = object.metadata;
     if (hasKind(object, 'MaintenanceTask')) {
       const { untilGranted } = await import('../maintenance/commands.ts');
       await untilGranted(context, object.spec.uid ?? name, timeoutMillis);
     }
-    if (!['MongoDB', 'MongoDBUser', 'BackupStorage'].includes(kind)) continue;
-    const goal = `${name} to be Ready`;
-    await follow(context, {
-      kind: await kindOf(kind),
-      namespace,
-      name,
-      timeoutMillis,
-      reached: (current) => {
-        refuseHeld(context, current);
-        refuseFailedUser(context, current);
-        return goalTest('Ready')(current);
-      },
-      goal,
-    });
+    if (!['MongoDB', 'MongoDBUser', 'BackupStorage'].includes(object.kind)) continue;
+    const reached = (current: ApiObject | null): boolean => {
+      refuseHeld(context, current);
+      refuseFailedUser(context, current);
+      return goalTest('Ready')(current);
+    };
+    await follow(context, object, { timeoutMillis, reached, goal: `${name} to be Ready` });
   }
 }

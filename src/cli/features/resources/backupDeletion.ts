@@ -7,7 +7,7 @@ import { keepsBackupsByDefault } from '../../../model/kinds/deletion.ts';
 import { timeLostWith } from '../../../mongodb/plan/preview/lostTime.ts';
 import { reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { hasKind, listAll } from '../../core/connection/client.ts';
-import type { Context } from '../../core/context.ts';
+import { type Context, inform } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { table } from '../../core/output.ts';
 import { rowsOf } from './rows.ts';
@@ -40,8 +40,7 @@ export async function confirmBackupDeletion(
   for (const { metadata, spec } of backups) {
     if (metadata.finalizers?.length)
       owned.push(`${metadata.namespace}/${metadata.name} of database ${spec.mongodbResourceRef.name}`);
-    else if (!context.quiet)
-      context.terminal.err(`backup ${metadata.name} was imported, so its files stay on the storage`);
+    else inform(context, `backup ${metadata.name} was imported, so its files stay on the storage`);
   }
   if (owned.length > 0 && !yes)
     await confirm(

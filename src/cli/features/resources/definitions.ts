@@ -2,7 +2,7 @@
 
 import { Option } from 'commander';
 import type { CliCommand } from '../../core/command.ts';
-import { fileOption, files, flag, parseCount, parseTimeout, text, timeOption } from '../../core/options.ts';
+import { fileOption, flag, parseCount, parseTimeout, text, timeOption } from '../../core/options.ts';
 
 export function readCommands(program: CliCommand): void {
   program
@@ -17,16 +17,10 @@ export function readCommands(program: CliCommand): void {
       "belay get mongodb orders -o jsonpath='{.status.primary}'",
       'belay get all -A',
     )
-    .run(async (c, o, words) =>
-      (await import('./get.ts')).get(c, words, {
-        watch: flag(o, 'watch'),
-        allNamespaces: flag(o, 'allNamespaces'),
-        selector: text(o, 'selector'),
-      }),
-    );
+    .run(async (c, o, ...words) => (await import('./get.ts')).get(c, words, o));
   program
     .subcommand('describe <kind> [name]', 'show the details of an object and suggested next steps')
-    .run(async (c, _, words) => (await import('./describe.ts')).describe(c, words));
+    .run(async (c, _, ...words) => (await import('./describe.ts')).describe(c, words));
   program
     .subcommand('events [kind] [name]', 'list events, oldest first')
     .option('--limit <number>', 'maximum number of events', parseCount, 100)
@@ -36,17 +30,7 @@ export function readCommands(program: CliCommand): void {
     .option('--reason <reason>', 'only events with this reason, such as PrimaryElected')
     .option('-w, --watch', 'watch for new events')
     .option('-A, --all-namespaces', 'list events in all namespaces')
-    .run(async (c, o, words) =>
-      (await import('./events.ts')).events(c, words, {
-        since: text(o, 'since'),
-        until: text(o, 'until'),
-        type: text(o, 'type'),
-        reason: text(o, 'reason'),
-        limit: o['limit'] as number,
-        watch: flag(o, 'watch'),
-        allNamespaces: flag(o, 'allNamespaces'),
-      }),
-    );
+    .run(async (c, o, ...words) => (await import('./events.ts')).events(c, words, o));
 }
 
 export function waitCommand(program: CliCommand): void {
@@ -62,9 +46,7 @@ export function waitCommand(program: CliCommand): void {
       'belay wait mongodb orders --for delete',
       'belay wait operation orders-restart-x7k2 --timeout 10m',
     )
-    .run(async (c, o, words) =>
-      (await import('./wait.ts')).waitFor(c, words, text(o, 'for'), o['timeout'] as number),
-    );
+    .run(async (c, o, ...words) => (await import('./wait.ts')).waitFor(c, words, o));
 }
 
 export function changeCommands(program: CliCommand): void {
@@ -79,23 +61,18 @@ export function changeCommands(program: CliCommand): void {
     )
     .option('--timeout <duration>', 'timeout for --wait, per object (default: 5m)', parseTimeout)
     .examples('belay apply -f orders.yaml --wait', 'belay apply -f clusters/ --dry-run')
-    .run(async (c, o) => {
-      const { apply, WAIT_DEFAULT } = await import('./apply.ts');
-      const timeout = o['timeout'] as number | undefined;
-      const waitMillis = flag(o, 'wait') ? (timeout ?? WAIT_DEFAULT) : null;
-      await apply(c, { files: files(o), dryRun: flag(o, 'dryRun'), yes: flag(o, 'yes'), waitMillis });
-    });
+    .run(async (c, o) => (await import('./apply.ts')).apply(c, o));
   program
     .subcommand('edit <kind> [name]', 'change an object in your editor')
     .option('-y, --yes', 'skip the confirmation prompt for a disruptive change')
     .examples('belay edit mongodb orders')
-    .run(async (c, o, words) => (await import('./edit.ts')).edit(c, words, { yes: flag(o, 'yes') }));
+    .run(async (c, o, ...words) => (await import('./edit.ts')).edit(c, words, flag(o, 'yes')));
   program
     .subcommand('patch <kind> [name]', 'change some fields of an object')
     .requiredOption('-p, --patch <json>', 'JSON merge patch; null removes a field')
     .option('-y, --yes', 'skip the confirmation prompt for a change that deletes backups')
     .examples(`belay patch mongodb orders -p '{"spec":{"members":5}}'`)
-    .run(async (c, o, words) =>
+    .run(async (c, o, ...words) =>
       (await import('./patch.ts')).patch(c, words, text(o, 'patch') ?? '', flag(o, 'yes')),
     );
 }
@@ -116,15 +93,5 @@ export function deleteCommand(program: CliCommand): void {
     .option('--no-wait', 'do not wait for the deletion to finish')
     .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '5m'))
     .examples('belay delete mongodb orders --keep-volumes', 'belay delete -f orders.yaml --yes')
-    .run(async (c, o, words) =>
-      (await import('./delete.ts')).remove(c, words, {
-        keepVolumes: flag(o, 'keepVolumes'),
-        keepBackups: flag(o, 'keepBackups'),
-        deleteBackups: flag(o, 'deleteBackups'),
-        yes: flag(o, 'yes'),
-        wait: o['wait'] !== false,
-        timeoutMillis: o['timeout'] as number,
-        files: o['filename'] as readonly string[],
-      }),
-    );
+    .run(async (c, o, ...words) => (await import('./delete.ts')).remove(c, words, o));
 }

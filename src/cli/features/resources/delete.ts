@@ -1,10 +1,10 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
-import type { Millis } from '../../../base/units.ts';
 import { refuseProtected, refuseUnsavedWrites } from '../../../model/kinds/deletion.ts';
 import { credentialsSecretOf } from '../../../model/kinds/storageTypes.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
+import { textAt } from '../../../model/schema/paths.ts';
 import { getObject, hasKind, locate } from '../../core/connection/client.ts';
 import { type ApiKind, type Context, kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
@@ -20,15 +20,13 @@ import {
   reportKeptBackups,
 } from './backupDeletion.ts';
 
-export interface DeleteOptions {
-  readonly keepVolumes: boolean;
-  readonly keepBackups: boolean;
+interface DeleteOptions extends WaitOptions {
+  readonly keepVolumes?: boolean;
+  readonly keepBackups?: boolean;
   readonly deleteBackups?: boolean;
-  readonly yes: boolean;
-  readonly wait: boolean;
-  readonly timeoutMillis: Millis;
+  readonly yes?: boolean;
   /** Delete what these files declare. */
-  readonly files: readonly string[];
+  readonly filename?: readonly string[];
 }
 
 interface Target {
@@ -43,9 +41,9 @@ export async function remove(
   words: readonly string[],
   options: DeleteOptions,
 ): Promise<void> {
-  const targets =
-    options.files.length > 0 ? await fromFiles(context, options.files) : await fromWords(context, words);
-  if (options.files.length > 0 && words.length > 0) throw usage('specify names or files, not both');
+  const { filename: files = [] } = options;
+  const targets = files.length > 0 ? await fromFiles(context, files) : await fromWords(context, words);
+  if (files.length > 0 && words.length > 0) throw usage('specify names or files, not both');
   // Nothing is deleted unless all the objects exist.
   const objects: ApiObject[] = [];
   for (const { kind, namespace, name } of targets)
@@ -124,14 +122,10 @@ async function fromFiles(context: Context, files: readonly string[]): Promise<re
   const documents = await readDocuments(context, files);
   const targets: Target[] = [];
   for (const { value, file } of documents) {
-    const { kind, metadata } = value as {
-      kind?: unknown;
-      metadata?: { name?: unknown; namespace?: unknown } | null;
-    };
-    if (typeof kind !== 'string' || typeof metadata?.name !== 'string')
-      throw usage(`a document in ${file} has no kind or name`);
-    const namespace = typeof metadata.namespace === 'string' ? metadata.namespace : context.namespace;
-    targets.unshift({ kind: await kindOf(kind), namespace, name: metadata.name });
+    const [kind, name] = [textAt(value, 'kind'), textAt(value, 'metadata', 'name')];
+    if (kind === undefined || name === undefined) throw usage(`a document in ${file} has no kind or name`);
+    const namespace = textAt(value, 'metadata', 'namespace') ?? context.namespace;
+    targets.unshift({ kind: await kindOf(kind), namespace, name });
   }
   return targets;
 }
@@ -143,7 +137,7 @@ async function confirmAll(
   backups: readonly ApiObject<'Backup'>[],
   options: DeleteOptions,
 ): Promise<DeleteOptions> {
-  const { keepVolumes, keepBackups, deleteBackups = false, yes } = options;
+  const { keepVolumes, keepBackups, deleteBackups = false, yes = false } = options;
   if (keepBackups && !objects.some(({ kind }) => hasBackups(kind)))
     throw usage('--keep-backups applies only to databases and backups');
   if (keepVolumes) return options;
@@ -203,23 +197,19 @@ function requestDeletion(
 
 async function awaitDeletion(
   context: Context,
-  target: Target,
+  { kind, name }: Target,
   remaining: ApiObject | undefined,
   options: DeleteOptions,
 ): Promise<void> {
-  const { kind, namespace, name } = target;
-  const keep = options.keepVolumes;
+  const keep = options.keepVolumes === true;
   const reference = `${kind.plural}/${name}`;
   if (remaining !== undefined && options.wait) {
     const isSuspended = (o: ApiObject | null): boolean =>
       o !== null &&
       statusOf(o).phase === 'Suspended' &&
       statusOf(o).observedGeneration === o.metadata.generation;
-    await follow(context, {
-      kind,
-      namespace,
-      name,
-      timeoutMillis: options.timeoutMillis,
+    await follow(context, remaining, {
+      timeoutMillis: options.timeout,
       // An object that was recreated under the same name has another uid.
       reached: (o) => (keep ? isSuspended(o) : o === null || o.metadata.uid !== remaining.metadata.uid),
       goal: `${keep ? 'suspension' : 'deletion'} of ${reference}`,

@@ -1,4 +1,5 @@
 import type { ApiObject } from '../../../api/objects.ts';
+import { hostPort } from '../../../base/address.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
 import { formatBytes, formatCount, formatLimit, formatList, SECOND } from '../../../base/units.ts';
@@ -38,10 +39,7 @@ export async function describe(context: Context, words: readonly string[]): Prom
     throw usage('events cannot be described', 'use belay events, or belay describe KIND NAME');
   const { object: path, params } = locate(kind.plural, namespaceFor(context, kind), name);
   const object = await context.client.call(`GET ${path}`, { params });
-  if (context.output === 'name') {
-    context.terminal.out(`${kind.plural}/${name}`);
-    return;
-  }
+  if (context.output === 'name') return context.terminal.out(`${kind.plural}/${name}`);
   // Secrets have no events.
   const events =
     kind.kind === 'Secret'
@@ -68,12 +66,7 @@ async function memberLocksOf(
   const cluster = kind === 'MongoDB' ? `${metadata.namespace ?? 'default'}/${metadata.name}` : undefined;
   const { items } = await context.client.call('GET maintenance/nodes', { query: { cluster } });
   const held = items.filter((n) => n.holders.length > 0 && (kind === 'MongoDB' || n.host === metadata.name));
-  return new Map(
-    held.map((n) => {
-      const [holder] = n.holders;
-      return [n.name, holder === undefined ? '' : inMaintenance(holder)];
-    }),
-  );
+  return new Map(held.map(({ name, holders }) => [name, inMaintenance(holders[0]!)]));
 }
 
 /** The maintenance lock on a whole host. */
@@ -97,13 +90,9 @@ export async function describeText(
   object: ApiObject,
   events: readonly ApiObject[],
   now: number,
-  {
-    memberLocks = new Map(),
-    hostLock = null,
-    incidents = [],
-    paint = (label) => label,
-  }: DescribeOptions = {},
+  options: DescribeOptions = {},
 ): Promise<string> {
+  const { memberLocks = new Map(), hostLock = null, incidents = [], paint = (label) => label } = options;
   const status = statusOf(object);
   const summary = kind === 'MongoDB' ? summarize(object) : null;
   const advice = adviceLines(kind, object, status, events, hostLock !== null);
@@ -125,7 +114,7 @@ export async function describeText(
     ...(hostLock === null ? [] : [pair('Maintenance', hostLock)]),
     ...incidents.map(([label, value]) => pair(label, value)),
     ...(urgent ? [] : advice),
-    ...eventLines(events, now),
+    ...section('Events', rowsOf('Event', events, false, false, now).rows),
   ];
   return [
     ...headLines(kind, object, status, now),
@@ -135,6 +124,12 @@ export async function describeText(
 }
 
 const pair = (name: string, value: string): string => `${name.padEnd(12)} ${inLine(value)}`;
+
+/** A heading with an indented table, or nothing without rows. */
+function section(heading: string, rows: readonly (readonly string[])[]): readonly string[] {
+  const indented = rows.map(([first, ...rest]) => [`  ${first}`, ...rest]);
+  return rows.length === 0 ? [] : [heading, table(null, indented)];
+}
 
 function headLines(kind: string, object: ApiObject, status: AnyStatus, now: number): readonly string[] {
   const { metadata } = object;
@@ -252,28 +247,21 @@ async function specLines(kind: string, object: ApiObject): Promise<readonly stri
 
 function problemLines({ problems = [] }: AnyStatus, summary: Summary, now: number): readonly string[] {
   const rows = problems.map((problem) => [
-    `  ${problem.code}`,
+    problem.code,
     `for ${age(problem.since, now)}`,
     isShown(summary, problem) ? 'see above' : problem.message,
   ]);
-  return rows.length === 0 ? [] : ['Problems', table(null, rows)];
+  return section('Problems', rows);
 }
 
 function conditionLines(status: AnyStatus, summary: Summary | null): readonly string[] {
-  const conditions = status.conditions ?? [];
-  if (conditions.length === 0) return [];
-  return [
-    'Conditions',
-    table(
-      null,
-      conditions.map((c) => [
-        `  ${c.type}`,
-        c.status,
-        c.reason,
-        summary !== null && isSummarized(status, summary, c) ? 'see above' : c.message,
-      ]),
-    ),
-  ];
+  const rows = (status.conditions ?? []).map((c) => [
+    c.type,
+    c.status,
+    c.reason,
+    summary !== null && isSummarized(status, summary, c) ? 'see above' : c.message,
+  ]);
+  return section('Conditions', rows);
 }
 
 /** The replica sets, routers and balancer of a sharded cluster. */
@@ -281,7 +269,7 @@ function setLines(status: AnyStatus): readonly string[] {
   const sets = status.replicaSets ?? [];
   if (sets.length < 2) return [];
   const rows = sets.map((s) => [
-    `  ${s.name}`,
+    s.name,
     s.role ?? '–',
     s.role !== 'shard' ? '' : s.registered === true ? 'registered' : 'not registered',
     s.primary === undefined ? 'no primary' : `primary ${s.primary}`,
@@ -291,8 +279,7 @@ function setLines(status: AnyStatus): readonly string[] {
   const routers = (status.members ?? []).filter((m) => m.role === 'router');
   const healthy = routers.filter((m) => m.health === 'healthy').length;
   return [
-    'Sets',
-    table(null, rows),
+    ...section('Sets', rows),
     pair('Routers', `${healthy} of ${routers.length} can reach the config servers`),
     pair('Balancer', balancerText(status)),
     ...rolloutLines(status),
@@ -327,17 +314,14 @@ function memberLines(
   locks: ReadonlyMap<string, string>,
 ): readonly string[] {
   const members = statusOf(object).members ?? [];
-  if (members.length === 0) return [];
   const rows = members.map((m) => [
-    `  ${m.name}`,
+    m.name,
     m.state ?? '–',
     m.health ?? 'unknown',
     m.version ?? '–',
     m.configVersion === undefined ? '–' : `config ${m.configVersion}`,
     m.hostName === undefined ? '–' : `host ${m.hostName}`,
-    m.host === undefined || m.port === undefined
-      ? '–'
-      : `${m.host.includes(':') ? `[${m.host}]` : m.host}:${m.port}`,
+    m.host === undefined || m.port === undefined ? '–' : hostPort(m.host, m.port),
     ...(m.votes === undefined ? ['', ''] : [`priority ${m.priority}`, votesText(m)]),
     m.lagMillis === undefined || m.state !== 'SECONDARY' ? '' : `lag ${lag(m.lagMillis)}`,
     locks.get(m.name) ??
@@ -345,7 +329,7 @@ function memberLines(
         ? (memberNote(object, summary, m) ?? '')
         : `agent last seen ${m.lastSeen.slice(11, 19)} (${age(m.lastSeen, now)} ago)`),
   ]);
-  return ['Members', table(null, rows)];
+  return section('Members', rows);
 }
 
 /** The member's votes and non-default settings. */
@@ -440,17 +424,5 @@ function fcvAdvice({ metadata: { namespace, name } }: ApiObject, status: AnyStat
   if (series === undefined || fcv === undefined || fcv === series) return [];
   return [
     `  finish the upgrade by raising the feature compatibility version from ${fcv} to ${series} (irreversible):   ${belay(namespace, 'raise-fcv', name)}`,
-  ];
-}
-
-function eventLines(events: readonly ApiObject[], now: number): readonly string[] {
-  if (events.length === 0) return [];
-  const { rows } = rowsOf('Event', events, false, false, now);
-  return [
-    'Events',
-    table(
-      null,
-      rows.map((r) => [`  ${r[0]}`, ...r.slice(1)]),
-    ),
   ];
 }

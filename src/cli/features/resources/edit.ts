@@ -12,8 +12,8 @@ import { parseDocuments } from '../../../model/input/yaml.ts';
 import { editable, sameDocument } from '../../../model/schema/editable.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { locate } from '../../core/connection/client.ts';
-import { type Context, namespaceFor, printResult, targetOf } from '../../core/context.ts';
-import { isDocumentRefusal, noteText, report, syntaxReports, titleOf } from '../../core/display/reports.ts';
+import { type Context, inform, namespaceFor, printResult, targetOf } from '../../core/context.ts';
+import { isDocumentRefusal, noteText, report, reportOn, syntaxReports } from '../../core/display/reports.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { asText } from '../../core/output.ts';
 import { planText } from '../preview/display.ts';
@@ -30,11 +30,7 @@ interface Edit {
   readonly yes: boolean;
 }
 
-export async function edit(
-  context: Context,
-  words: readonly string[],
-  { yes }: { readonly yes: boolean },
-): Promise<void> {
+export async function edit(context: Context, words: readonly string[], yes: boolean): Promise<void> {
   const { client, terminal, io } = context;
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Secret')
@@ -103,14 +99,12 @@ async function save(context: Context, edit: Edit): Promise<Result> {
       body: value,
       query: { dryRun: 'plan' },
     });
-    if (!context.quiet)
-      for (const note of plan.warnings) context.terminal.err(noteText(document, 'warning', note));
+    for (const note of plan.warnings) inform(context, noteText(document, 'warning', note));
     if (!(await accepts(context, plan, edit.yes))) return 'refused';
     return await replace(context, edit, value);
   } catch (error) {
-    if (!(error instanceof BelayError) || !isDocumentRefusal(error) || error.code === 'Conflict') throw error;
-    const title = titleOf(document, context.namespace);
-    await report(context, [{ document, title, what: 'was not applied', error }]);
+    if (!isDocumentRefusal(error) || error.code === 'Conflict') throw error;
+    await report(context, [reportOn(document, context.namespace, error)]);
     return 'refused';
   }
 }

@@ -11,10 +11,8 @@ import { rowsOf } from './rows.ts';
 
 type Filter = Readonly<Record<'since' | 'until' | 'type' | 'reason', string | undefined>>;
 
-export interface EventOptions extends Filter {
+interface EventOptions extends Filter, GetOptions {
   readonly limit: number;
-  readonly watch: boolean;
-  readonly allNamespaces: boolean;
 }
 
 /** `belay events [KIND NAME] [-w]`, oldest first. */
@@ -25,7 +23,8 @@ export async function events(
 ): Promise<void> {
   const { terminal, client, output } = context;
   const source = await sourceOf(context, words, options);
-  const wide = output === 'wide';
+  const rowsFor = (items: readonly ApiObject[]): ReturnType<typeof rowsOf> =>
+    rowsOf('Event', items, output === 'wide', options.allNamespaces === true, context.now());
   const { since, until, type, reason, limit } = options;
   const filter = { ...periodOf(since, until, context.now()), type, reason };
   if (!options.watch) {
@@ -37,7 +36,7 @@ export async function events(
     else {
       const timed = (since ?? until) !== undefined;
       const shown = timed ? occurrencesOf(items).slice(-limit) : items;
-      const { headings, rows } = rowsOf('Event', shown, wide, options.allNamespaces, context.now());
+      const { headings, rows } = rowsFor(shown);
       if (timed) {
         headings.unshift('TIME');
         for (const [i, { spec }] of shown.entries())
@@ -49,19 +48,18 @@ export async function events(
   }
   const widths: Widths = [];
   let buffered: ApiObject[] | null = [];
-  const rows = (items: readonly ApiObject[]) =>
-    rowsOf('Event', items, wide, options.allNamespaces, context.now());
+
   for await (const event of client.watch(urlOf(source.route, source), filter, context.io.interrupted())) {
     if (output === 'name') {
       if (event.type !== 'LISTED') terminal.out(nameOf(event.object));
     } else if (event.type === 'LISTED') {
-      const shown = rows(buffered ?? []);
+      const shown = rowsFor(buffered ?? []);
       if (structured(context) === null && buffered !== null)
         terminal.out(table(shown.headings, shown.rows, { widths }));
       buffered = null;
     } else if (structured(context) !== null) terminal.out(JSON.stringify(event.object));
     else if (buffered !== null) buffered.push(event.object);
-    else terminal.out(table(null, rows([event.object]).rows, { widths }));
+    else terminal.out(table(null, rowsFor([event.object]).rows, { widths }));
   }
 }
 

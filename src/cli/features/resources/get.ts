@@ -14,9 +14,9 @@ import { asText, painter, table, type Widths } from '../../core/output.ts';
 import { rowsOf } from './rows.ts';
 
 export interface GetOptions {
-  readonly watch: boolean;
-  readonly allNamespaces: boolean;
-  readonly selector: string | undefined;
+  readonly watch?: boolean;
+  readonly allNamespaces?: boolean;
+  readonly selector?: string | undefined;
   /** Replaces the message for an empty list. */
   readonly none?: string | undefined;
 }
@@ -96,21 +96,19 @@ export async function print(
   const paint = await painter(terminal);
   const tables = found
     .filter((f) => f.objects.length > 0)
-    .map(({ kind, objects }) => {
-      const shown = rowsOf(
-        kind.kind,
-        objects,
-        output === 'wide',
-        withNamespace(kind, options),
-        context.now(),
-      );
-      return table(shown.headings, shown.rows, { paint });
-    });
+    .map(({ kind, objects }) => rowsFor(context, kind, objects, options))
+    .map(({ headings, rows }) => table(headings, rows, { paint }));
   terminal.outRaw(tables.join('\n\n'));
 }
 
-const withNamespace = (kind: ApiKind, options: GetOptions): boolean =>
-  options.allNamespaces && kind.namespaced;
+function rowsFor(
+  { output, now }: Context,
+  { kind, namespaced }: ApiKind,
+  objects: readonly ApiObject[],
+  { allNamespaces = false }: GetOptions,
+): ReturnType<typeof rowsOf> {
+  return rowsOf(kind, objects, output === 'wide', allNamespaces && namespaced, now());
+}
 
 /** Prints a row for each visible change, until Ctrl-C. Columns only grow. */
 async function watch(
@@ -148,20 +146,10 @@ async function rowPrinter(context: Context, kind: ApiKind, options: GetOptions) 
   const widths: Widths = [];
   const shown = new Map<string, string>();
   let buffered: string[][] | null = [];
-  const head = rowsOf(kind.kind, [], context.output === 'wide', withNamespace(kind, options), 0).headings;
-  const print = (rows: readonly string[][]): void => {
-    if (rows.length > 0) terminal.outRaw(table(null, rows, { widths, paint }));
-  };
+  const head = rowsFor(context, kind, [], options).headings;
   return {
     add: (type: string, object: ApiObject): void => {
-      const { rows } = rowsOf(
-        kind.kind,
-        [object],
-        context.output === 'wide',
-        withNamespace(kind, options),
-        context.now(),
-      );
-      const [row = []] = rows;
+      const [row = []] = rowsFor(context, kind, [object], options).rows;
       const key = `${object.metadata.namespace}/${object.metadata.name}`;
       // A row that differs only in its age is not printed again.
       const content = row.filter((_, at) => head[at] !== 'AGE' && head[at] !== 'LAST SEEN').join('\0');
@@ -169,7 +157,7 @@ async function rowPrinter(context: Context, kind: ApiKind, options: GetOptions) 
       if (type === 'DELETED') shown.delete(key);
       else shown.set(key, content);
       const line = type === 'DELETED' ? [...row, 'deleted'] : row;
-      if (buffered === null) print([line]);
+      if (buffered === null) terminal.outRaw(table(null, [line], { widths, paint }));
       else buffered.push(line);
     },
     /** Prints the initial list as one table. */

@@ -2,7 +2,7 @@ import { usage } from '../../../base/error.ts';
 import { parseDocuments } from '../../../model/input/yaml.ts';
 import { isMap } from '../../../model/schema/paths.ts';
 import { locate } from '../../core/connection/client.ts';
-import { type Context, namespaceFor, printResult, targetOf } from '../../core/context.ts';
+import { type Context, inform, namespaceFor, printResult, targetOf } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { inLine } from '../../core/output.ts';
 
@@ -13,7 +13,7 @@ export async function patch(
   text: string,
   yes: boolean,
 ): Promise<void> {
-  const { client, terminal } = context;
+  const { client } = context;
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Secret') throw usage('a Secret cannot be patched', 'apply a Secret with the new values');
   const { documents, problems } = parseDocuments(Buffer.from(text), '--patch');
@@ -22,8 +22,7 @@ export async function patch(
     throw usage('the patch is not one JSON or YAML object', `for example: -p '{"spec":{"members":5}}'`);
   const { object, params } = locate(kind.plural, namespaceFor(context, kind), name);
   const plan = await client.call(`PATCH ${object}`, { params, body, query: { dryRun: 'plan' } });
-  if (!context.quiet)
-    for (const { path, message } of plan.warnings) terminal.err(inLine(`warning: ${path} ${message}`));
+  for (const { path, message } of plan.warnings) inform(context, inLine(`warning: ${path} ${message}`));
   if (plan.deletes !== undefined && !yes)
     await confirm(context, `change permanently deletes ${plan.deletes}`, 'add --yes');
   const what = `${kind.plural}/${name}`;

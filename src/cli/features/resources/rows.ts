@@ -15,9 +15,9 @@ const PHASE: Column = column('PHASE', (o) => statusOf(o).phase ?? 'Pending');
 
 /** The largest lag of a secondary, `–` when none is known. */
 function worstLag(object: ApiObject): string {
-  const lags = (statusOf(object).members ?? [])
-    .filter((m) => m.state === 'SECONDARY' && m.lagMillis !== undefined)
-    .map((m) => m.lagMillis as number);
+  const lags = (statusOf(object).members ?? []).flatMap((m) =>
+    m.state === 'SECONDARY' ? (m.lagMillis ?? []) : [],
+  );
   return lags.length === 0 ? '–' : lag(Math.max(...lags));
 }
 

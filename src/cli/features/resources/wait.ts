@@ -4,7 +4,7 @@ import type { Millis } from '../../../base/units.ts';
 import { isOperationOver, OPERATION_STATES } from '../../../model/kinds/operation.ts';
 import { CONDITIONS_BY_KIND, PHASES } from '../../../model/schema/meta.ts';
 import { type ApiKind, type Context, printResult, targetsOf } from '../../core/context.ts';
-import { follow } from '../../core/display/progress.ts';
+import { follow, named } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { isJob, resultOf, show, waitForJobs } from '../../core/jobs.ts';
@@ -16,12 +16,11 @@ import { isJob, resultOf, show, waitForJobs } from '../../core/jobs.ts';
 export async function waitFor(
   context: Context,
   words: readonly string[],
-  wanted: string | undefined,
-  timeoutMillis: Millis,
+  { for: wanted, timeout: timeoutMillis }: { readonly for?: string; readonly timeout: Millis },
 ): Promise<void> {
   const { kind, names } = await targetsOf(words);
   if (kind.kind === 'Operation' && !/^deleted?$/i.test(wanted ?? ''))
-    return waitForOperations(context, kind, names, wanted ?? 'Succeeded', timeoutMillis);
+    return waitForOperations(context, names, wanted ?? 'Succeeded', timeoutMillis);
   if (isJob(kind.kind) && !/^deleted?$/i.test(wanted ?? ''))
     return waitForJobs(context, kind, names, wanted ?? 'Succeeded', timeoutMillis);
   const goal = wanted ?? missingGoal();
@@ -30,10 +29,7 @@ export async function waitFor(
   if (names.length === 0) throw usage(`no ${kind.plural} specified`, 'specify at least one name');
   const until = context.now() + timeoutMillis;
   for (const name of names) {
-    const object = await follow(context, {
-      kind,
-      namespace: context.namespace,
-      name,
+    const object = await follow(context, named(context, kind.kind, name), {
       // As in kubectl, the timeout covers all the objects.
       timeoutMillis: Math.max(1, until - context.now()),
       reached,
@@ -127,7 +123,6 @@ function isCurrent(object: ApiObject): boolean {
 /** `belay wait operation NAME…`. Exits with 1 if an operation ends in another state than `goal`. */
 async function waitForOperations(
   context: Context,
-  kind: ApiKind,
   names: readonly string[],
   goal: string,
   timeoutMillis: Millis,
@@ -141,10 +136,7 @@ async function waitForOperations(
   const until = context.now() + timeoutMillis;
   let failed = false;
   for (const name of names) {
-    const object = await follow(context, {
-      kind,
-      namespace: context.namespace,
-      name,
+    const object = await follow(context, named(context, 'Operation', name), {
       timeoutMillis: Math.max(1, until - context.now()),
       reached: (o) => o !== null && (isOperationOver(statusOf(o).state) || statusOf(o).state === wanted),
       goal: `operations/${name} to be ${wanted}`,

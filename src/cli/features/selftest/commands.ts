@@ -6,10 +6,9 @@ import { refused, usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { noPasswordText } from '../../../model/kinds/snapshotRules.ts';
 import { listAll } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
+import { type Context, inform, printData, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { flag, type Options, text } from '../../core/options.ts';
-import { asText } from '../../core/output.ts';
 import { ownCommit, ownVersion } from '../../core/version.ts';
 import { failover, rollingRestart } from './availability.ts';
 import { Checklist, type CheckResult } from './checklist.ts';
@@ -23,13 +22,9 @@ async function platformOf(context: Context, options: Options): Promise<Platform>
   const [release, kubeconfig, storageClass] = ['kubernetes', 'kubeconfig', 'storageClass'].map((name) =>
     text(options, name),
   );
+  const { namespace } = context;
   if (release !== undefined)
-    return (await import('./pods.ts')).inPods({
-      namespace: context.namespace,
-      release,
-      kubeconfig,
-      storageClass,
-    });
+    return (await import('./pods.ts')).inPods({ namespace, release, kubeconfig, storageClass });
   if ((kubeconfig ?? storageClass) !== undefined)
     throw usage('--kubeconfig and --storage-class apply only to pods', 'add --kubernetes RELEASE');
   return onHosts(context);
@@ -111,7 +106,7 @@ export async function selftest(context: Context, options: Options): Promise<void
     const checks = new Checklist(limit, new AbortController().signal, show);
     const scope = { api: client, namespace };
     await checks.runAlways('delete', (attempt) => removeAll(scope, platform, undefined, attempt));
-    if (format !== null) terminal.out(await asText({ checks: checks.results }, format));
+    if (format !== null) await printData(context, { checks: checks.results });
     throw new Exit(checks.named('failed').length > 0 ? EXIT.failed : EXIT.done);
   }
 
@@ -127,8 +122,9 @@ export async function selftest(context: Context, options: Options): Promise<void
   if (archive && !encrypted) throw refused(noPasswordText(storage));
   const controlPlane = (await client.call('GET /openapi.json')).info.version;
   if (file !== undefined) writeReport(file, '');
-  for (const { metadata } of context.quiet ? [] : others)
-    terminal.err(
+  for (const { metadata } of others)
+    inform(
+      context,
       `warning: ${metadata.name} belongs to another self-test; if that has ended, run: ${cleanUp}`,
     );
 
@@ -169,7 +165,7 @@ export async function selftest(context: Context, options: Options): Promise<void
     },
     checks: checks.results,
   };
-  if (format !== null) terminal.out(await asText(report, format));
+  if (format !== null) await printData(context, report);
   else
     terminal.out(
       `Self-test ${result}${failed.length > 0 ? `: ${failed.join(', ')}` : ''} (${checks.named('passed').length} passed, ${failed.length} failed, ${checks.named('skipped').length} skipped)`,

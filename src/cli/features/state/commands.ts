@@ -1,4 +1,4 @@
-/** The `belay state` subcommands. They open the store directly. */
+/** The `belay state` and `belay key` subcommands. They open the store directly. */
 import { createReadStream } from 'node:fs';
 import { stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,8 @@ import { validate } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import type { StorageTarget } from '../../../protocol/storage.ts';
 import { loadMasterKey } from '../../../security/master-key.ts';
-import { masterKeyFile, storeUrlOf } from '../../../server/auth/masterKey.ts';
+import { masterKeyFile, rotateMasterKeyOf, storeUrlOf } from '../../../server/auth/masterKey.ts';
+import { systemClock } from '../../../server/core/clock.ts';
 import { declaredFolder } from '../../../server/features/state/folder.ts';
 import { adoptState, backUpState, restoreState, withTemporaryFile } from '../../../server/stateBackup.ts';
 import { readSources } from '../../core/input/documents.ts';
@@ -108,4 +109,21 @@ export async function adopt(
   io.out('adopted the store\n');
   printChanges(adopted, io);
   io.out(adopted.hasOnlyProjects ? `${OPERATOR_RESUMES}\n` : `next: ${APPLY}, which ends the pause\n`);
+}
+
+/** `belay key rotate`: re-encrypts all secrets in one transaction, and keeps the old key file. */
+/** `belay key rotate`: re-encrypts all secrets in one transaction, and keeps the old key file. */
+export async function rotateKey(options: Options, io: Io): Promise<void> {
+  const done = await rotateMasterKeyOf({
+    dataDir: resolve(options.data),
+    ...(options.store === undefined ? {} : { storeUrl: options.store }),
+    ...(options.masterKeyFile === undefined ? {} : { keyFile: resolve(options.masterKeyFile) }),
+    clock: systemClock,
+  });
+  io.out(
+    `re-encrypted ${done.rows} secrets; the new key is in ${done.keyFile}, the old one in ${done.oldKeyFile}\n`,
+  );
+  io.out(
+    'if several control planes share this store, copy the new key to all of them before starting them\n',
+  );
 }

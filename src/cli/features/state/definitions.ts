@@ -17,6 +17,9 @@ export function withStore<T extends { readonly store?: string }>(options: T, io:
   return store === undefined ? options : { ...options, store };
 }
 
+const withStoreFlags = (command: CliCommand): CliCommand =>
+  command.requiredOption('--data <dir>', 'data directory of the control plane').addOption(storeOption());
+
 export function stateCommands(program: CliCommand): void {
   const state = program.command('state').description('back up and restore the control plane');
   state
@@ -25,14 +28,11 @@ export function stateCommands(program: CliCommand): void {
     .option('--keep-days <number>', 'days whose last backup is kept (default: unchanged, or 14)', parseCount)
     .option('--off', 'stop the backups, and keep the stored ones')
     .addOption(timeOption('--timeout <duration>', 'time to wait for the backup', '15m'))
-    .run(async (c, o, [storage]) => (await import('./schedule.ts')).schedule(c, storage, o));
+    .run(async (c, o, storage) => (await import('./schedule.ts')).schedule(c, storage, o));
   const command = (name: 'backup' | 'restore', description: string): CliCommand =>
-    state
-      .command(name)
+    withStoreFlags(state.command(name))
       .description(description)
       .argument('<file>', `the backup file, or - for standard ${name === 'backup' ? 'output' : 'input'}`)
-      .requiredOption('--data <dir>', 'data directory of the control plane')
-      .addOption(storeOption())
       .action(async (file, o) =>
         (await import('./commands.ts'))[name](file, withStore(o, program.io), program.io),
       );
@@ -51,24 +51,16 @@ export function stateCommands(program: CliCommand): void {
       '--replace',
       'move the SQLite store in the data directory aside; the control plane must be stopped',
     );
-  state
-    .command('adopt')
+  withStoreFlags(state.command('adopt'))
     .description('accept a store that went back in time, and pause its databases')
-    .requiredOption('--data <dir>', 'data directory of the control plane')
-    .addOption(storeOption())
     .option('--force', 'adopt the store even if no rollback has been detected')
     .action(async (o) => (await import('./commands.ts')).adopt(withStore(o, program.io), program.io));
 }
 
 export function keyCommands(program: CliCommand): void {
   const key = program.command('key').description('manage the master key that encrypts secrets');
-  key
-    .command('rotate')
+  withStoreFlags(key.command('rotate'))
     .description('re-encrypt all secrets with a new master key (the control plane must be stopped)')
-    .requiredOption('--data <dir>', 'data directory of the control plane')
-    .addOption(storeOption())
     .option('--master-key-file <file>', 'key file to replace (default: DATA/master.key)')
-    .action(async (o: { data: string; store?: string; masterKeyFile?: string }) =>
-      (await import('./key.ts')).rotateKey(withStore(o, program.io), (line) => program.io.out(`${line}\n`)),
-    );
+    .action(async (o) => (await import('./commands.ts')).rotateKey(withStore(o, program.io), program.io));
 }

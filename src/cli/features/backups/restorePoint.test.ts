@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ApiObject } from '../../../api/objects.ts';
-import { unsavedOplogFix } from './unsavedOplog.ts';
+import { unsavedOplogFix } from './restorePoint.ts';
 
 const database = (pitr: string, conditions: readonly object[] = []) =>
   ({

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { maintenanceOf } from './maintenanceListen.ts';
+import { maintenanceOf } from './serverOptions.ts';
 
 test('C3.2 C6.1 Belay’s lock priority is independent of the gRPC endpoint', () => {
   expect(maintenanceOf({})).toEqual({});

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { makeCertificate } from '../../../../test/support/certificates.ts';
-import { loginProblem } from './clientCertificate.ts';
+import { loginProblem } from './connect.ts';
 
 test('connect explains why a file cannot log an X.509 user in', async () => {
   const { key, cert } = await makeCertificate('billing,O=Example');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { databaseFindings, updateFindings } from './databaseFindings.ts';
+import { databaseFindings, updateFindings } from './findings.ts';
 
 test('doctor warns about degraded and failed databases', () => {
   const databases = ['Ready', 'Degraded', 'Reconciling', 'Failed', undefined].map((phase) => ({

@@ -1,0 +1,91 @@
+/** Finds the backups and the point that a restore can use. */
+
+import type { ApiObject } from '../../../api/objects.ts';
+import { BelayError, ignoring } from '../../../base/error.ts';
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import type { Candidate } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { getObject, listAll } from '../../core/connection/client.ts';
+import type { Context } from '../../core/context.ts';
+import { timestampOf } from '../../core/time.ts';
+
+export const LATEST = 'latest';
+
+/** Converts the value of --time to RFC 3339 or `LATEST`. An age counts from a whole second, which is a restore's resolution. */
+export const parseTime = (text: string, now: Millis): string =>
+  text.trim().toLowerCase() === LATEST ? LATEST : timestampOf('time', text, now - (now % SECOND));
+
+/** A directory that Belay named ends with a part of its database's uid. */
+const OWN_DIRECTORY = /-[0-9a-f]{8}$/;
+
+export const candidateOf = ({ metadata, spec, status = {} }: ApiObject<'Backup'>): Candidate => ({
+  name: metadata.name,
+  type: spec.type,
+  status,
+});
+
+/** An import makes up a uid for each storage. Here all backups of one database get the same uid, the real one if it is known. */
+export async function listCandidates({ client, namespace }: Context): Promise<readonly Candidate[]> {
+  const all = (await listAll(client, 'backups', namespace)).map(candidateOf);
+  const uids = new Map<string | undefined, string>();
+  for (const { prefix = '', source } of all.map(({ status }) => status))
+    if (source && OWN_DIRECTORY.test(prefix) && !(uids.has(prefix) && source.uid.startsWith('imported/')))
+      uids.set(prefix, source.uid);
+  return all.map((backup) => {
+    const { prefix, source } = backup.status;
+    const uid = uids.get(prefix);
+    return source && uid ? { ...backup, status: { ...backup.status, source: { ...source, uid } } } : backup;
+  });
+}
+
+/** The server's limit for listing a database's directory. */
+const LISTING_LIMIT: Millis = 5 * MINUTE;
+
+/** Waits until a backup of a deleted database has the end of its archive, so that `--time latest` misses no write. */
+export async function withLastWrites(
+  { client, io, quiet, terminal }: Context,
+  namespace: string,
+  name: string,
+): Promise<ApiObject<'Backup'>> {
+  for (let waited = 0; ; waited += SECOND) {
+    const backup = await getObject(client, 'backups', namespace, name);
+    const { lastWritesPending, state, source, storage, latest } = backup.status ?? {};
+    if (!lastWritesPending || state === 'Missing') return backup;
+    const cause = `the last writes to ${source?.name} are known after its deletion has finished and BackupStorage ${storage} has been checked`;
+    const fix = `to restore without them, ${latest ? `pass --position ${latest.position} instead of` : 'omit'} --time`;
+    if (waited >= LISTING_LIMIT) throw new BelayError('Refused', cause, { retry: 'later', fix });
+    if (waited === 0 && !quiet) terminal.err(`waiting: ${cause}; ${fix}`);
+    await io.sleep(SECOND, new AbortController().signal);
+  }
+}
+
+/** Advice for a refused time after the newest backup. Choosing an earlier time instead would lose writes needlessly. */
+export function unsavedOplogFix(
+  database: ApiObject<'MongoDB'> | null,
+  time: Millis,
+  now: Millis,
+): string | undefined {
+  const { pitr, lastSuccessful, restorable } = database?.status?.backup ?? {};
+  const saving = pitr === 'Starting' || pitr === 'Running';
+  const base = lastSuccessful?.restoreTo ?? '';
+  const last = restorable?.at(-1);
+  if (last?.endReason !== undefined && last.to >= base) return undefined;
+  if (!(saving && Date.parse(base) < time && time <= now)) return undefined;
+  const condition = database?.status?.conditions?.find(({ type }) => type === 'BackupReady');
+  const { status, reason = '', message } = condition ?? {};
+  // Saving the oplog counts as running while its storage fails.
+  const isInterrupted = pitr === 'Starting' ? reason !== 'Starting' : reason.startsWith('Storage');
+  if (status === 'False' && isInterrupted)
+    return `repair the backups and run this command again, or choose an earlier time and lose the later writes; the oplog is not being saved: ${message}`;
+  const policy = database?.spec.backup;
+  const span = policy?.recoveryWindow
+    ? `${policy.archiveInterval ?? '10s'}, and less often without writes`
+    : policy?.pitr.oplogSpan;
+  return `the oplog is saved every ${span}; wait for the next save and run this command again`;
+}
+
+/** Backups can outlive their database. */
+export const findDatabase = async (
+  { client, namespace }: Context,
+  name: string,
+): Promise<ApiObject<'MongoDB'> | null> =>
+  (await getObject(client, 'mongodb', namespace, name).catch(ignoring('NotFound'))) ?? null;
