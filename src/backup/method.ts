@@ -2,8 +2,7 @@
 import type { Millis } from '../base/units.ts';
 import type { BackupInfo } from '../protocol/backupInfo.ts';
 import type { StoredBackups } from '../protocol/storageCommands.ts';
-import type { Cursor } from './oplog/cursor.ts';
-import type { SavedFile, SavedOplog } from './oplog/saved.ts';
+import type { Cursor, SavedFile, SavedOplog } from './oplog/cursor.ts';
 import type { StorageFiles, StoredFile } from './storage/files.ts';
 import type { ListingCache } from './storage/listingCache.ts';
 

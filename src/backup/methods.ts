@@ -4,7 +4,7 @@ import type { Bytes, Millis } from '../base/units.ts';
 import type { ExistingBackups } from '../protocol/backups.ts';
 import { storedArchive } from './archive/method.ts';
 import type { OplogMethod, StoredMethod } from './method.ts';
-import type { SavedOplog } from './oplog/saved.ts';
+import type { SavedOplog } from './oplog/cursor.ts';
 import { replaySpace, timestampAt } from './oplog/space.ts';
 import { readExistingPbm } from './pbm/existing.ts';
 import { storedPbm } from './pbm/method.ts';

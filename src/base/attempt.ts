@@ -9,3 +9,7 @@ export function attempt<T, Fallback>(read: () => T, fallback: Fallback): T | Fal
 
 /** Returns undefined if the text is not JSON. */
 export const parseJson = (text: string): unknown => attempt(() => JSON.parse(text), undefined);
+
+/** Whether the work ends without an error. */
+export const succeeds = (work: Promise<unknown>): Promise<boolean> =>
+  work.then(() => true).catch(() => false);

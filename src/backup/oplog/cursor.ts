@@ -1,5 +1,7 @@
 /** Reads consecutive oplog files of one replica set, each entry once. */
 import { BSON, type Timestamp } from 'mongodb';
+import type { Secret } from '../../base/secret.ts';
+import type { Bytes } from '../../base/units.ts';
 import { RawDocument } from '../rawDocument.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
@@ -41,4 +43,26 @@ export async function* entriesAfter(
     throw BSON.BSONError.isBSONError(error) ? new DamagedFile(file.key) : error;
   }
   if (empty && !connected) throw new DamagedFile(file.key);
+}
+
+/** A replica set's saved oplog, in a form that does not depend on the method that saved it. */
+export interface SavedOplog {
+  readonly replicaSet: string;
+  /** The oplog is in the archive. Only reading it needs the password. */
+  readonly continuous?: boolean | undefined;
+  readonly password?: Secret<string>;
+  /** The keys of segments that are left out. */
+  readonly damaged?: readonly string[];
+}
+
+export interface SavedFile {
+  readonly key: string;
+  /** It has all entries after this timestamp, up to `end`. */
+  readonly start: bigint;
+  readonly end: bigint;
+  readonly size: Bytes;
+  /** Names its compression. */
+  readonly suffix: string;
+  /** Yields the entries after the cursor, and advances it. */
+  readonly entries: (cursor: Cursor) => AsyncIterable<RawDocument>;
 }

@@ -200,20 +200,12 @@ export function checkedClusterRanges(
 ): CheckedRanges {
   if (removedShards === undefined) return checkedRanges(ranges, check);
   const gaps = { ...check, breaks: check.breaks.filter(({ gapIn }) => gapIn !== undefined) };
-  const own = Object.entries(removedShards).map(([shard, saved]) => [
-    shard,
-    splitRanges(
-      saved,
-      checkOfSets(gaps, (set) => set === shard),
-    ),
-  ]);
-  return {
-    ...checkedRanges(
-      ranges,
-      checkOfSets(check, (set) => !(set in removedShards)),
-    ),
-    removedShards: Object.fromEntries(own),
-  };
+  const own = Object.entries(removedShards).map(([shard, saved]) => {
+    const ownGaps = checkOfSets(gaps, (set) => set === shard);
+    return [shard, splitRanges(saved, ownGaps)];
+  });
+  const current = checkOfSets(check, (set) => !(set in removedShards));
+  return { ...checkedRanges(ranges, current), removedShards: Object.fromEntries(own) };
 }
 
 /** Removes the breaks from the ranges, and the time since a transaction was prepared whose outcome is not saved. Every range that can no longer grow gets a reason. */

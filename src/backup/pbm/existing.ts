@@ -2,12 +2,9 @@
 import type { Document, MongoClient } from 'mongodb';
 import { SECOND } from '../../base/units.ts';
 import type { ExistingPbm } from '../../protocol/pbm/commands.ts';
+import { READ } from '../settings/options.ts';
 
-const READ = {
-  readPreference: 'primaryPreferred',
-  readConcern: { level: 'local' },
-  timeoutMS: 10 * SECOND,
-} as const;
+const QUICK_READ = { ...READ, timeoutMS: 10 * SECOND };
 const MOST_AGENTS = 50;
 const STORAGE_TYPES = ['filesystem', 's3', 'minio', 'gcs', 'azure', 'oss', 'oci'];
 const LOCATION_FIELDS = ['path', 'bucket', 'container', 'prefix'];
@@ -19,13 +16,13 @@ export async function readExistingPbm(client: MongoClient): Promise<ExistingPbm 
   const projection = Object.fromEntries(['pitr.enabled', 'storage.type', ...fields].map((name) => [name, 1]));
   const config = await admin
     .collection('pbmConfig')
-    .findOne({ profile: { $ne: true } }, { ...READ, projection });
+    .findOne({ profile: { $ne: true } }, { ...QUICK_READ, projection });
   if (config === null) return null;
   const { type = 'an unknown storage', [type]: storage = {} } = config['storage'] ?? {};
   const location = LOCATION_FIELDS.flatMap((field) => storage[field] || []).join('/');
   const agents = await admin
     .collection('pbmAgents')
-    .find({}, { ...READ, projection: { n: 1 }, sort: { n: 1 }, limit: MOST_AGENTS })
+    .find({}, { ...QUICK_READ, projection: { n: 1 }, sort: { n: 1 }, limit: MOST_AGENTS })
     .toArray();
   return {
     storage: type === 'filesystem' ? location : `${type} ${location}`.trim(),
@@ -47,7 +44,7 @@ export async function foreignPbmAgents(primary: MongoClient, ownUser: RegExp): P
         { $match: { appName: 'pbm-agent', 'effectiveUsers.user': { $exists: true, $not: ownUser } } },
         { $project: { client: 1 } },
       ],
-      { timeoutMS: READ.timeoutMS },
+      { timeoutMS: QUICK_READ.timeoutMS },
     )
     .toArray();
   const addresses = connections.map(({ client }) => String(client).replace(/:\d+$/, ''));

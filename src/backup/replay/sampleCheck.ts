@@ -4,10 +4,11 @@ import { formatMoment, MINUTE } from '../../base/units.ts';
 import { isBuckets, publicName } from '../oplog/operation.ts';
 import { timeOf } from '../oplog/space.ts';
 import { RawDocument, type RawField } from '../rawDocument.ts';
+import { rawBatch } from '../settings/liveCatalog.ts';
+import { inBatches } from '../storage/files.ts';
 import { type OplogSample, type SampledDocument, sameValue } from './sample.ts';
 
 const BOUNDED = { timeoutMS: MINUTE };
-const PARALLEL_READS = 16;
 
 export interface CollectionName {
   readonly db: string;
@@ -39,15 +40,8 @@ async function differenceOf(
 ): Promise<keyof typeof DIFFERENCES | null> {
   const filter = filterOf(id);
   if (filter === null) return null;
-  const reply = await client
-    .db(db)
-    .command(
-      { find: name, filter, limit: 1, singleBatch: true },
-      { fieldsAsRaw: { firstBatch: true }, ...BOUNDED },
-    );
-  const [bytes] = reply['cursor'].firstBatch as Uint8Array[];
-  if (bytes === undefined) return fields === null || deletesItself ? null : 'missing';
-  const found = new RawDocument(Buffer.from(bytes));
+  const [found] = await rawBatch(client.db(db), { find: name, filter, limit: 1, singleBatch: true }, BOUNDED);
+  if (found === undefined) return fields === null || deletesItself ? null : 'missing';
   // A collation or another numeric type made the filter match a successor of the document.
   if (!sameValue(found.rawField('_id')!, id)) return null;
   if (fields === null) return 'notDeleted';
@@ -96,8 +90,7 @@ export async function checkSample(
       if (difference === 'missing' && sample.migrated.has(uuid) && (await hasDeletedRanges(client))) return;
       found.push({ ts: document.ts, namespace, difference: DIFFERENCES[difference] });
     };
-    for (let next = 0; next < documents.length; next += PARALLEL_READS)
-      await Promise.all(documents.slice(next, next + PARALLEL_READS).map(compare));
+    await inBatches(documents, compare);
   }
   const [first] = found.sort((a, b) => Number(a.ts - b.ts));
   if (first === undefined) return null;

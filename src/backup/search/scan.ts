@@ -8,7 +8,7 @@ import { mostNotable, type SearchQuery, type SearchResult } from '../../protocol
 import type { Progress } from '../../system/progress.ts';
 import { skewedWallOf } from '../archive/clockSkew.ts';
 import { savedFiles } from '../methods.ts';
-import type { SavedFile } from '../oplog/saved.ts';
+import type { SavedFile } from '../oplog/cursor.ts';
 import { timeOf, timestampAt } from '../oplog/space.ts';
 import type { RawDocument } from '../rawDocument.ts';
 import { DamagedFile } from '../storage/documents.ts';

@@ -1,15 +1,8 @@
 /** Finds the collections, views and indexes of a mongod that have a collation. */
 import type { Document, MongoClient } from 'mongodb';
-import { MINUTE } from '../../base/units.ts';
 import { type CollatedObject, type CollationUse, LISTED_COLLATED } from '../../model/mongodb/collation.ts';
 import { publicName } from '../oplog/operation.ts';
-import { ask } from './options.ts';
-
-const READ = {
-  readPreference: 'primaryPreferred',
-  readConcern: { level: 'local' },
-  timeoutMS: 10 * MINUTE,
-} as const;
+import { ask, READ } from './options.ts';
 
 /** The simple collation has no version. */
 const VERSIONS = ['collation.version', 'md.options.collation.version', 'md.indexes.spec.collation.version'];

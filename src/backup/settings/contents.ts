@@ -5,7 +5,6 @@
 
 import { createHash } from 'node:crypto';
 import { BSON, type Document, type MongoClient, type Timestamp } from 'mongodb';
-import { MINUTE } from '../../base/units.ts';
 import { oplogEdge } from '../../driver/oplog.ts';
 import { BACKUP_ROLE } from '../../model/kinds/roleRules.ts';
 import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
@@ -21,6 +20,7 @@ import type { RawDocument } from '../rawDocument.ts';
 import { normalised } from './cluster.ts';
 import { indexDefinition } from './indexes.ts';
 import { liveIndexes } from './liveCatalog.ts';
+import { READ } from './options.ts';
 
 /** By key: a scope, a tab and a name. The scope is the database of a collection, or the namespace of a document. */
 export type Digests = Readonly<Record<string, string>>;
@@ -45,11 +45,6 @@ const MANAGED = new RegExp(
 const DEFAULT_OPTIONS: Document = { validationLevel: 'strict', validationAction: 'error' };
 /** Options of older servers that have no effect, and that a logical restore omits. */
 const OBSOLETE_OPTIONS = ['autoIndexId', 'flags'];
-const READ = {
-  readPreference: 'primaryPreferred',
-  readConcern: { level: 'local' },
-  timeoutMS: 10 * MINUTE,
-} as const;
 
 const digest = (text: string): string => createHash('sha256').update(text).digest('base64url').slice(0, 12);
 const documentKey = (namespace: string, id: unknown): string =>

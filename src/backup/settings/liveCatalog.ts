@@ -1,5 +1,5 @@
 /** The application collections and indexes that a member has now. */
-import type { MongoClient } from 'mongodb';
+import type { Db, Document, MongoClient } from 'mongodb';
 import { MINUTE } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
 import { isApplicationDatabase, isDumped } from '../oplog/operation.ts';
@@ -8,6 +8,12 @@ import { indexesByName } from './indexes.ts';
 
 const BOUNDED = { timeoutMS: MINUTE };
 const NAMESPACE_NOT_FOUND = 26;
+
+/** The documents of a command's first batch, undecoded. */
+export async function rawBatch(db: Db, command: Document, options = {}): Promise<readonly RawDocument[]> {
+  const { cursor } = await db.command(command, { fieldsAsRaw: { firstBatch: true }, ...options });
+  return (cursor.firstBatch as Uint8Array[]).map((bytes) => new RawDocument(Buffer.from(bytes)));
+}
 
 export async function* liveCollections(
   client: MongoClient,
@@ -32,15 +38,7 @@ export async function liveIndexes(
   name: string,
 ): Promise<Map<string, Fields>> {
   try {
-    const reply = await client
-      .db(db)
-      .command(
-        { listIndexes: name, includeBuildUUIDs: true },
-        { fieldsAsRaw: { firstBatch: true }, ...BOUNDED },
-      );
-    const specs = (reply['cursor'].firstBatch as Uint8Array[]).map(
-      (bytes) => new RawDocument(Buffer.from(bytes)),
-    );
+    const specs = await rawBatch(client.db(db), { listIndexes: name, includeBuildUUIDs: true }, BOUNDED);
     return indexesByName(specs.filter((spec) => !spec.has('buildUUID')));
   } catch (error) {
     if (codeOf(error) === NAMESPACE_NOT_FOUND) return new Map();

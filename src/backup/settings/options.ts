@@ -8,6 +8,13 @@ import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
 import { optionOfParameter, RUNTIME_PARAMETERS } from '../../model/mongodb/runtimeSettings.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../model/mongodb/serverOptions.ts';
 
+/** For a long read on a primary or a secondary. */
+export const READ = {
+  readPreference: 'primaryPreferred',
+  readConcern: { level: 'local' },
+  timeoutMS: 10 * MINUTE,
+} as const;
+
 export const ask = (client: MongoClient, command: Document, db = 'admin'): Promise<Document> =>
   client.db(db).command(command, { readPreference: 'primaryPreferred', timeoutMS: MINUTE });
 

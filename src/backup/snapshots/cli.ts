@@ -7,12 +7,12 @@ import { dirname, join, posix } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { attempt } from '../../base/attempt.ts';
 import type { Secret } from '../../base/secret.ts';
 import { type Bytes, MIB, type Millis, SECOND } from '../../base/units.ts';
 import { rcloneExecutable } from '../../install/rclone.ts';
 import type { ResticBuild } from '../../install/restic.ts';
-import type { StorageTarget } from '../../protocol/storage.ts';
-import { usesRclone } from '../../protocol/storage.ts';
+import { type StorageTarget, usesRclone } from '../../protocol/storage.ts';
 import { abortable } from '../../system/clock.ts';
 import { endingWithParent, processEnvironment } from '../../system/environment.ts';
 import { goLimits, isSmall, memoryBudget, watchMemory, workersWithin } from '../../system/memoryBudget.ts';
@@ -136,13 +136,8 @@ async function repositoryAccess({
   };
 }
 
-function parse(line: string): ResticMessage | null {
-  try {
-    return /^[[{]/.test(line) ? JSON.parse(line) : null;
-  } catch {
-    return null;
-  }
-}
+const parse = (line: string): ResticMessage | null =>
+  /^[[{]/.test(line) ? attempt(() => JSON.parse(line), null) : null;
 
 /** Errors are JSON, except for warnings and those of `prune`. */
 function errorText(line: string): string {
@@ -174,13 +169,8 @@ export async function runRestic(
   const { options, env } = await repositoryAccess(restic);
   signal.throwIfAborted();
   const limits = limitsOf(restic.storage, memory);
-  const [program, rest] = endingWithParent(restic.build.executable, [
-    '--json',
-    limits.option,
-    ...options,
-    ...args,
-  ]);
-  const child = spawn(program, rest, {
+  const allArguments = ['--json', limits.option, ...options, ...args];
+  const child = spawn(...endingWithParent(restic.build.executable, allArguments), {
     cwd,
     stdio: 'pipe',
     env: processEnvironment({

@@ -24,8 +24,6 @@ export function sampleArchived(
   listed: readonly StoredFile[],
 ): Promise<string | undefined> {
   const cold = listed.filter((file) => file.cold);
-  return firstArchived(
-    files,
-    cold.filter((_, index) => index % Math.ceil(cold.length / SAMPLES) === 0),
-  );
+  const sample = cold.filter((_, index) => index % Math.ceil(cold.length / SAMPLES) === 0);
+  return firstArchived(files, sample);
 }

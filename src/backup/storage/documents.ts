@@ -1,7 +1,7 @@
-/** Streams the BSON documents of a stored file, which may be compressed with S2, Snappy, LZ4, gzip or zstd. */
+/** Stored files of BSON documents. They can be read with S2, Snappy, LZ4, gzip or zstd, and written with the last two. */
 import { pipeline } from 'node:stream';
-import { createGunzip, createZstdDecompress } from 'node:zlib';
-import { MIB, MINUTE, type Millis } from '../../base/units.ts';
+import { createGunzip, createGzip, createZstdCompress, createZstdDecompress } from 'node:zlib';
+import { type Bytes, MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { decodeLz4, decodeS2, MAX_BLOCK, snappyChecksum } from './blocks.ts';
 import type { StorageFiles } from './files.ts';
@@ -135,4 +135,28 @@ export async function* documentsOf(
   } finally {
     stream.destroy();
   }
+}
+
+const BATCH_SIZE: Bytes = MIB;
+
+export type Documents = AsyncIterable<{ readonly bytes: Buffer }>;
+
+async function* batches(documents: Documents): AsyncGenerator<Buffer> {
+  let batch: Buffer[] = [];
+  let size = 0;
+  for await (const { bytes } of documents) {
+    batch.push(bytes);
+    size += bytes.length;
+    if (size < BATCH_SIZE) continue;
+    yield Buffer.concat(batch);
+    [batch, size] = [[], 0];
+  }
+  yield Buffer.concat(batch);
+}
+
+/** `suffix` is `.zst`, `.gz` or empty. Errors surface when the result is read. */
+export async function* compressed(documents: Documents, suffix = '.zst'): AsyncGenerator<Buffer> {
+  if (suffix === '') return yield* batches(documents);
+  const compressor = (suffix === '.gz' ? createGzip : createZstdCompress)({ chunkSize: BATCH_SIZE });
+  yield* pipeline(batches(documents), compressor, () => {});
 }

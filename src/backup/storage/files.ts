@@ -48,24 +48,30 @@ export function insideStorage(key: string): string {
   return key;
 }
 
-/** Null if the file does not exist. */
-async function fileStream(calls: FileCalls, path: string, signal: AbortSignal): Promise<Readable | null> {
-  const file = randomUUID();
-  if ((await calls.open(file, path, 'r').catch(nullIfMissing)) === null) return null;
+/** A stream of the results of `next`, until one is null. Unlike Readable.from, it calls `close` even while a read hangs. */
+export function pulling(next: () => Promise<Buffer | null>, close: () => void, options = {}): Readable {
   const stream: Readable = new Readable({
-    signal,
-    highWaterMark: MIB,
+    ...options,
     read: () =>
-      void calls.read(file, MIB).then(
-        (data) => stream.push(data.length > 0 ? data : null),
+      void next().then(
+        (data) => stream.push(data),
         (error) => stream.destroy(error),
       ),
     destroy: (error, done) => {
-      calls.close(file).catch(() => {});
+      close();
       done(error);
     },
   });
   return stream;
+}
+
+/** Null if the file does not exist. */
+async function fileStream(calls: FileCalls, path: string, signal: AbortSignal): Promise<Readable | null> {
+  const file = randomUUID();
+  if ((await calls.open(file, path, 'r').catch(nullIfMissing)) === null) return null;
+  const next = (): Promise<Buffer | null> =>
+    calls.read(file, MIB).then((data) => (data.length > 0 ? data : null));
+  return pulling(next, () => calls.close(file).catch(() => {}), { signal, highWaterMark: MIB });
 }
 
 async function writeDurably(

@@ -1,4 +1,6 @@
 /** Lists a directory of a storage, and reads its small files. */
+
+import { attempt } from '../../base/attempt.ts';
 import { MINUTE } from '../../base/units.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import type { StorageFiles, StoredFile } from './files.ts';
@@ -20,9 +22,5 @@ export async function readParsed<T>(
   parse: (data: Buffer) => T,
 ): Promise<T | null> {
   const data = await bounded(systemClock, files.read(key), MINUTE);
-  try {
-    return data && parse(data);
-  } catch {
-    return null;
-  }
+  return data && attempt(() => parse(data), null);
 }

@@ -5,6 +5,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { dirname, extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { succeeds } from '../../base/attempt.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { StorageTarget } from '../../protocol/storage.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
@@ -163,10 +164,7 @@ class Mount {
     const run = async (worker: FileWorker): Promise<void> => {
       try {
         // A worker that has ended for another reason says nothing about the mount.
-        const answered = worker.call('probe', [this.#root]).then(
-          () => true,
-          () => false,
-        );
+        const answered = succeeds(worker.call('probe', [this.#root]));
         if (await bounded(systemClock, answered, PROBE_LIMIT)) this.#hanging = null;
       } catch {
         this.#hanging = { killed: [...this.#survivors, worker], table: mountTable() };

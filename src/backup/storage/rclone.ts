@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { succeeds } from '../../base/attempt.ts';
 import { SECOND } from '../../base/units.ts';
 import type { RcloneStorage } from '../../protocol/storage.ts';
 import { nullIfMissing } from './fileCalls.ts';
@@ -97,11 +98,8 @@ function sftpFiles(server: RcloneServer): StorageFiles {
         if (entry.key.endsWith('/')) pending.push(entry.key);
         else yield entry;
   }
-  const succeeds = (command: string, directory: string): Promise<boolean> =>
-    server.call(command, { remote: remoteOf(directory) }).then(
-      () => true,
-      () => false,
-    );
+  const runOn = (command: string, directory: string): Promise<boolean> =>
+    succeeds(server.call(command, { remote: remoteOf(directory) }));
   return {
     ...files,
     async *list(directory, options) {
@@ -126,9 +124,9 @@ function sftpFiles(server: RcloneServer): StorageFiles {
       await files.remove(key);
       // rmdir fails unless the directory is empty.
       let parent = dirname(key);
-      while (parent !== '.' && (await succeeds('operations/rmdir', parent))) parent = dirname(parent);
+      while (parent !== '.' && (await runOn('operations/rmdir', parent))) parent = dirname(parent);
     },
-    removeEmpty: async (directory) => void (await succeeds('operations/rmdirs', directory)),
+    removeEmpty: async (directory) => void (await runOn('operations/rmdirs', directory)),
   };
 }
 

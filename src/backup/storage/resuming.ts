@@ -1,4 +1,5 @@
-import { Readable } from 'node:stream';
+import type { Readable } from 'node:stream';
+import { pulling } from './files.ts';
 
 /** Continues a download after a broken connection, as long as each connection brings some data. */
 export function resuming(
@@ -24,17 +25,7 @@ export function resuming(
     }
   }
   const source = chunks();
-  // Readable.from would not close a connection that hangs.
-  const stream: Readable = new Readable({
-    read: () =>
-      void source.next().then(
-        ({ value }) => stream.push(value ?? null),
-        (error) => stream.destroy(error),
-      ),
-    destroy: (error, done) => {
-      body.destroy();
-      done(error);
-    },
-  });
+  const next = async (): Promise<Buffer | null> => (await source.next()).value ?? null;
+  const stream: Readable = pulling(next, () => body.destroy());
   return stream;
 }

@@ -76,22 +76,21 @@ export class Cluster {
     return client;
   }
 
+  hello(): Promise<Document> {
+    return this.primary().db('admin').command({ hello: 1 }, BOUNDED);
+  }
+
   /** Runs `work` with a new client of the member at `host:port`. */
   async withMember<T>(peer: string, work: (client: MongoClient) => Promise<T>): Promise<T> {
     const config = this.#member.config();
     if (config === null) throw new Error('the member has no configuration');
-    const client = openClient(
-      { ...clusterEndpoint(config), peer },
-      internalLogin(config, this.#failedConnections),
-    );
+    const login = internalLogin(config, this.#failedConnections);
+    const client = openClient({ ...clusterEndpoint(config), peer }, login);
     const close = (): void => dropClient(client);
     this.#signal.addEventListener('abort', close);
     // An index build has no time limit, so a second connection notices a frozen server.
-    const ping = (): unknown =>
-      client
-        .db('admin')
-        .command({ ping: 1 }, { timeoutMS: 2 * MINUTE })
-        .catch(close);
+    const admin = client.db('admin');
+    const ping = (): unknown => admin.command({ ping: 1 }, { timeoutMS: 2 * MINUTE }).catch(close);
     const watchdog = setInterval(ping, MINUTE).unref();
     return work(client).finally(() => {
       clearInterval(watchdog);
@@ -134,22 +133,15 @@ export class Cluster {
   }
 
   async #hostsOf(replicaSet: string): Promise<readonly string[]> {
-    const { setName, hosts } = await this.primary().db('admin').command({ hello: 1 }, BOUNDED);
+    const { setName, hosts } = await this.hello();
     if (setName === replicaSet) return hosts;
     const shards = await this.#findInConfig<{ host: string }>('shards');
     const shard = shards.find(({ host }) => host.startsWith(`${replicaSet}/`));
     return shard?.host.slice(replicaSet.length + 1).split(',') ?? [];
   }
 
-  #findInConfig<T extends Document>(
-    name: string,
-    filter: Document = {},
-    options: FindOptions = {},
-  ): Promise<T[]> {
-    return this.primary()
-      .db('config')
-      .collection(name)
-      .find<T>(filter, { ...BOUNDED, ...options })
-      .toArray();
+  #findInConfig<T extends Document>(name: string, filter = {}, options: FindOptions = {}): Promise<T[]> {
+    const collection = this.primary().db('config').collection(name);
+    return collection.find<T>(filter, { ...BOUNDED, ...options }).toArray();
   }
 }

@@ -7,9 +7,9 @@ import { MemberSnapshots } from './snapshots/memberSnapshots.ts';
 // The state that a method keeps in the database itself. Only PBM has any.
 export {
   dropPbmCollections as dropBackupState,
+  returnPbm as runExternalBackupCommand,
   runPbmCommand as runBackupDatabaseCommand,
 } from './pbm/commands.ts';
-export { returnPbm as runExternalBackupCommand } from './pbm/existing.ts';
 
 /** The name of `BackupMember.directory`. It dates from the releases in which PBM was the only method. */
 export const BACKUP_DIRECTORY = 'pbm';

@@ -196,10 +196,7 @@ export async function checkRestore(
     entry = { requestId: command.requestId, result };
     running.set(key, entry);
   }
-  const ended = entry.result.then(
-    () => true,
-    () => true,
-  );
+  const ended = Promise.allSettled([entry.result]);
   if (!(await Promise.race([ended, sleep(REPLY_WITHIN, false, { ref: false })])))
     return done({ ...PASSED, pending: true });
   running.delete(key);

@@ -22,19 +22,17 @@ function connect(config: MemberGoalConfig, peer?: string): MongoClient {
 }
 
 /** The agent's own member comes first. */
-export function openMembers(
+export function withLiveMembers<T>(
   config: MemberGoalConfig,
   members: readonly { readonly name: string; readonly address: string }[],
-): readonly LiveMember[] {
+  work: (members: readonly LiveMember[]) => Promise<T>,
+): Promise<T> {
   const peers = members.filter(({ name }) => name !== config.member);
-  return [
+  const live = [
     { name: config.member, client: connect(config) },
     ...peers.map(({ name, address }) => ({ name, client: connect(config, address) })),
   ];
-}
-
-export function closeMembers(members: readonly LiveMember[]): void {
-  for (const { client } of members) dropClient(client);
+  return work(live).finally(() => live.forEach(({ client }) => void dropClient(client)));
 }
 
 /** Restores the profiler of a member that a rehearsal samples or has sampled, and removes the samples from its data files. */

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { Document, MongoClient } from 'mongodb';
 import { type Bytes, KIB } from '../../../base/units.ts';
 import type { Ask } from '../../../driver/command.ts';
+import { STORAGE_STATS } from '../../../driver/oplog.ts';
 import { closingFilter, loggedAnyway, PADDING_COMMENT } from './lease.ts';
 import {
   askOf,
@@ -75,8 +76,7 @@ async function record(ask: Ask, database: string, filters: readonly Document[]):
 async function purge(client: MongoClient, database: string, dataPath: string): Promise<void> {
   const ask = askOf(client);
   const checkpoint = (): Promise<unknown> => client.db('admin').command({ fsync: 1 });
-  const pipeline = [{ $collStats: { storageStats: {} } }];
-  const { cursor } = await ask(database, { aggregate: PROFILE, pipeline, cursor: {} });
+  const { cursor } = await ask(database, { aggregate: PROFILE, pipeline: [STORAGE_STATS], cursor: {} });
   const table: string = cursor.firstBatch[0].storageStats.wiredTiger.uri;
   const file = join(dataPath, `${table.replace(/^statistics:table:/, '')}.wt`);
   await checkpoint();

@@ -1,6 +1,7 @@
 /** Creates, hides, unhides or drops an index on the copy, and measures it. */
 import { BSON, type Db, type Document, type MongoClient, MongoServerError } from 'mongodb';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
+import { STORAGE_STATS } from '../../../driver/oplog.ts';
 import type { IndexChange, MeasuredIndex } from '../../../model/kinds/rehearsal.ts';
 import type { Effect } from '../../../model/kinds/rehearsalReport.ts';
 import { RecoveryFailure } from '../../jobs/context.ts';
@@ -21,10 +22,7 @@ const refusal = (message: string): RecoveryFailure => new RecoveryFailure('sourc
 async function sizeOf(client: MongoClient, db: Db, collection: string, index: string): Promise<number> {
   // The size is that of the file.
   await client.db('admin').command({ fsync: 1 });
-  const stats = await db
-    .collection(collection)
-    .aggregate([{ $collStats: { storageStats: {} } }])
-    .next();
+  const stats = await db.collection(collection).aggregate([STORAGE_STATS]).next();
   return Number(stats?.['storageStats'].indexSizes[index] ?? 0);
 }
 

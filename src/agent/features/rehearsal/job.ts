@@ -9,7 +9,7 @@ import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { RehearsalJob } from '../../../protocol/recovery.ts';
 import { abortable, bounded, systemClock } from '../../../system/clock.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
-import { closeMembers, type LiveMember, openMembers } from '../profiler/members.ts';
+import { type LiveMember, withLiveMembers } from '../profiler/members.ts';
 import { restoreCopy, withCopy } from './copy.ts';
 import { type ChangedIndexes, changeIndexes, checkIndexChange } from './indexChange.ts';
 import { BEFORE } from './replay/outcomes.ts';
@@ -35,8 +35,7 @@ async function withMembers<T>(
 ): Promise<T> {
   const config = host.config();
   if (config === null) throw new RecoveryFailure('member', 'the member has no configuration');
-  const members = openMembers(config, job.members);
-  return work(members).finally(() => closeMembers(members));
+  return withLiveMembers(config, job.members, work);
 }
 
 async function sample(

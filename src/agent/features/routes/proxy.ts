@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { BlockList, connect, createServer, type Server, type Socket } from 'node:net';
 import { MINUTE } from '../../../base/units.ts';
-import { familyOf, rangesFor } from './settings.ts';
+import { familyOf, rangeList } from './settings.ts';
 
 /** Leaves the agent file descriptors for its own work. */
 const MAX_CONNECTIONS = 10_000;
@@ -34,10 +34,8 @@ export class PortProxy {
 
   /** Also disconnects the clients that are no longer allowed. */
   allow(cidrs: readonly string[], target: Target): void {
-    this.#allowed = new BlockList();
+    this.#allowed = rangeList(this.#ip, cidrs);
     this.#target = target;
-    for (const [address, prefix] of rangesFor(this.#ip, cidrs))
-      this.#allowed.addSubnet(address, prefix, familyOf(address));
     for (const client of this.#clients) if (!this.#admits(client)) client.destroy();
   }
 

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { hostPort, isWildcard } from '../../../base/address.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError, permanent } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import type { HostOperation } from '../../../channel/agents.ts';
 import type { MemberItem } from '../../../channel/index.ts';
@@ -66,18 +66,15 @@ export class Routes {
   get warnings(): readonly HostWarning[] {
     const code = 'PublicRoutes';
     const missing = networkWarnings({ publicIp: this.#options.settings?.ips ?? [] });
-    return [
-      ...(this.#filterProblem === null
-        ? []
-        : [
-            {
-              code,
-              message: `--private-cidr is not enforced, so external clients can reach the members' ports: ${this.#filterProblem}`,
-              fix: 'install nftables and give the agent CAP_NET_ADMIN, as belay setup agent does',
-            },
-          ]),
-      ...missing.map((message) => ({ code, message, fix: 'assign the address, or correct --public-ip' })),
-    ];
+    const unassigned = missing.map((message) => ({
+      code,
+      message,
+      fix: 'assign the address, or correct --public-ip',
+    }));
+    if (this.#filterProblem === null) return unassigned;
+    const message = `--private-cidr is not enforced, so external clients can reach the members' ports: ${this.#filterProblem}`;
+    const fix = 'install nftables and give the agent CAP_NET_ADMIN, as belay setup agent does';
+    return [{ code, message, fix }, ...unassigned];
   }
 
   /** A member's port must be filtered before it opens. A failure is reported, and does not keep the member down. */
@@ -97,9 +94,7 @@ export class Routes {
     const { serviceId, clusterUid } = operation;
     const service = this.#options.inventory.service(serviceId);
     if (service !== null && service.owner.clusterUid !== clusterUid)
-      throw new BelayError('OwnershipConflict', `service ${serviceId} belongs to another cluster`, {
-        retry: 'never',
-      });
+      throw permanent('OwnershipConflict', `service ${serviceId} belongs to another cluster`);
     if (operation.kind === 'closeRoute') {
       if (service !== null) this.#reservations.release(service);
       await this.#update();

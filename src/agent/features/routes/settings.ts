@@ -2,7 +2,7 @@
 import { BlockList, isIP, SocketAddress } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { isWildcard } from '../../../base/address.ts';
-import { BelayError } from '../../../base/error.ts';
+import { usage } from '../../../base/error.ts';
 import { isCidr, isDnsName } from '../../../model/schema/network.ts';
 
 export interface PublicSettings {
@@ -40,14 +40,12 @@ export function rangesFor(
     .map(([address = '', prefix]) => [canonical(address), Number(prefix)]);
 }
 
-function contains(cidrs: readonly string[], ip: string): boolean {
+/** The same ranges, to check addresses against. */
+export function rangeList(ip: string, cidrs: readonly string[]): BlockList {
   const list = new BlockList();
   for (const [address, prefix] of rangesFor(ip, cidrs)) list.addSubnet(address, prefix, familyOf(ip));
-  return list.check(ip, familyOf(ip));
+  return list;
 }
-
-const usage = (message: string, fix: string): BelayError =>
-  new BelayError('Usage', message, { retry: 'never', fix });
 
 function parseIps(flag: string, values: readonly string[] = []): readonly string[] {
   const ips = values.flatMap((value) => value.split(','));
@@ -98,7 +96,7 @@ export function networkOptions(
   const outside = ips.find(
     (ip) =>
       (bindIp.includes(ip) || (bindIp.length === 0 && familyOf(ip) === 'ipv4')) &&
-      !contains(privateCidrs, ip),
+      !rangeList(ip, privateCidrs).check(ip, familyOf(ip)),
   );
   if (filtered && outside !== undefined)
     throw usage(

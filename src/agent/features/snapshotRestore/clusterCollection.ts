@@ -92,10 +92,8 @@ export async function restoreClusterCollection(
     return restoreCollection(await contextFor(context, source), { ...job, source }, target);
   }
   if (copied) return `restored ${job.from} as ${job.to}, with the same shard key`;
-  const [[fromDb, fromName], [toDb, name]] = [
-    splitNamespace(job.from),
-    splitNamespace(target.record().temporary),
-  ];
+  const [fromDb, fromName] = splitNamespace(job.from);
+  const [toDb, name] = splitNamespace(target.record().temporary);
   let copy: Copy | undefined;
   let count = 0;
   for (const owner of owners) {
@@ -115,11 +113,8 @@ export async function restoreClusterCollection(
         const db = live.db(toDb);
         if (copy === undefined) {
           await dropTemporary(live, target.record());
-          copy = await createCopy(
-            db,
-            name,
-            Object.fromEntries(withoutExpiry(listed.options, job.from, context)),
-          );
+          const options = Object.fromEntries(withoutExpiry(listed.options, job.from, context));
+          copy = await createCopy(db, name, options);
           await createIndexes(context, copy, indexes.filter(isKeyIndex));
           await write(live.db('admin'), {
             shardCollection: `${toDb}.${name}`,
@@ -130,18 +125,11 @@ export async function restoreClusterCollection(
         }
         const to = { ...copy, db };
         // A shard also has the documents that a migration has left behind, or is still copying.
-        count += await copyDocuments(
-          context,
-          from,
-          to,
-          ranges.map((range) => rangeQuery(keyIndex, range)),
-        );
+        const owned = ranges.map((range) => rangeQuery(keyIndex, range));
+        count += await copyDocuments(context, from, to, owned);
         if (owner !== owners.at(-1)) return;
-        await createIndexes(
-          context,
-          to,
-          indexes.filter((index) => !isKeyIndex(index)),
-        );
+        const otherIndexes = indexes.filter((index) => !isKeyIndex(index));
+        await createIndexes(context, to, otherIndexes);
         const counting = db.collection(name).countDocuments({}, { readConcern: { level: 'majority' } });
         const found = await whileListed(context, to, counting);
         if (found !== count)

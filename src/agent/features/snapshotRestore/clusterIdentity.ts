@@ -5,8 +5,9 @@
 
 import type { Document, MongoClient } from 'mongodb';
 import { DDL_COORDINATORS, SHARD_LIST_CHANGES } from '../../../backup/oplog/operation.ts';
-import { type Fields, RawDocument } from '../../../backup/rawDocument.ts';
+import type { Fields } from '../../../backup/rawDocument.ts';
 import type { ClusterSeed } from '../../../protocol/recovery.ts';
+import { fieldsOf } from '../../core/database/chunks.ts';
 import { RecoveryFailure } from '../../jobs/context.ts';
 
 /** The source's routers, and commits that the replay has decided. */
@@ -36,7 +37,7 @@ export function withShardNames(value: unknown, names: Names, field = ''): unknow
 
 async function* documentsIn(client: MongoClient, name: string): AsyncGenerator<Fields> {
   for await (const bytes of client.db('config').collection(name).find<Uint8Array>({}, { raw: true }))
-    yield new RawDocument(Buffer.from(bytes)).fields();
+    yield fieldsOf(bytes);
 }
 
 async function write(client: MongoClient, command: Document): Promise<void> {

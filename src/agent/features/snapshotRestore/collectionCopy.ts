@@ -2,8 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Db, type Document, type MongoClient, MongoServerError, UUID } from 'mongodb';
 import { publicName, splitNamespace } from '../../../backup/oplog/operation.ts';
-import { type Fields, RawDocument } from '../../../backup/rawDocument.ts';
-import { liveIndexes } from '../../../backup/settings/liveCatalog.ts';
+import type { Fields } from '../../../backup/rawDocument.ts';
+import { liveIndexes, rawBatch } from '../../../backup/settings/liveCatalog.ts';
+import { succeeds } from '../../../base/attempt.ts';
 import { formatCount } from '../../../base/units.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { RecoveryJob, RouterAccess } from '../../../protocol/recovery.ts';
@@ -52,13 +53,8 @@ export interface Listed {
 }
 
 async function find(db: Db, name: string): Promise<Listed | null> {
-  const reply = await db.command(
-    { listCollections: 1, filter: { name } },
-    { fieldsAsRaw: { firstBatch: true }, timeoutMS: WRITE_TIMEOUT },
-  );
-  const [bytes] = reply['cursor'].firstBatch as Uint8Array[];
-  if (bytes === undefined) return null;
-  const entry = new RawDocument(Buffer.from(bytes));
+  const [entry] = await rawBatch(db, { listCollections: 1, filter: { name } }, { timeoutMS: WRITE_TIMEOUT });
+  if (entry === undefined) return null;
   const uuid = entry.document('info').uuid('uuid');
   return { type: entry.text('type'), uuid, options: entry.document('options').fields() };
 }
@@ -114,10 +110,7 @@ export function removeUnfinishedCopy(
 ): Promise<boolean> {
   if (router === undefined && config !== null && config.role !== 'replicaSet') return Promise.resolve(false);
   const signal = AbortSignal.timeout(CLEANUP_TIMEOUT);
-  return onLive(config, router, signal, (client) => dropTemporary(client, record)).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(onLive(config, router, signal, (client) => dropTemporary(client, record)));
 }
 
 /** True if an earlier attempt has renamed its copy. Refuses any other use of the name. */
@@ -218,11 +211,9 @@ export async function copyDocuments(
       yield* from.db.collection(from.name).find<Uint8Array>({}, { ...query, ...options });
   }
   context.progress('copy', 0, size);
-  return insertRaw(
-    to.db,
-    { ...insert, ...(exact && { bypassEmptyTsReplacement: true }) },
-    documents(),
-    (done) => context.progress('copy', done, Math.max(done, size)),
+  const command = { ...insert, ...(exact && { bypassEmptyTsReplacement: true }) };
+  return insertRaw(to.db, command, documents(), (done) =>
+    context.progress('copy', done, Math.max(done, size)),
   );
 }
 

@@ -278,10 +278,8 @@ export async function checkSource(context: RecoveryContext, target: Target): Pro
   if (target.time === undefined) return 0;
   let size = 0;
   context.measures.add(() => size);
-  for await (const { bytes } of entries(context, target, {
-    ts: timestampAt(target.source.restoreTo),
-    term: 0n,
-  })) {
+  const start = { ts: timestampAt(target.source.restoreTo), term: 0n };
+  for await (const { bytes } of entries(context, target, start)) {
     context.signal.throwIfAborted();
     size += bytes.length;
   }

@@ -2,9 +2,8 @@
 
 import { WrongKey } from '../../../backup/archive/keys.ts';
 import { savedFiles } from '../../../backup/methods.ts';
-import { type Cursor, Discontinuity } from '../../../backup/oplog/cursor.ts';
+import { type Cursor, Discontinuity, type SavedFile, type SavedOplog } from '../../../backup/oplog/cursor.ts';
 import { isAnotherHistory, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
-import type { SavedFile, SavedOplog } from '../../../backup/oplog/saved.ts';
 import { timeOf, timestampAt } from '../../../backup/oplog/space.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
@@ -84,12 +83,10 @@ export async function* savedEntries(
     if (file) throw after(new DamagedFile(file.key).message, oplogDamaged(timeOf(last.ts), timeOf(file.end)));
   };
   const list = async (): Promise<readonly SavedFile[]> => {
-    const listed = await savedFiles(
-      files,
-      { ...oplog, damaged: damaged.map(({ key }) => key) },
-      last,
-      until,
-    ).catch((error: unknown) => retries.failed(error).then(list));
+    const intact = { ...oplog, damaged: damaged.map(({ key }) => key) };
+    const listed = await savedFiles(files, intact, last, until).catch((error: unknown) =>
+      retries.failed(error).then(list),
+    );
     retries.succeeded();
     return listed;
   };

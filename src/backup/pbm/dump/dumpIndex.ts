@@ -28,12 +28,8 @@ export async function readDumpIndex(
   const index = await readParsed<DumpIndex>(files, key, (data) => BSON.EJSON.parse(String(data), EXACT));
   if (index?.namespaces === undefined) throw new DamagedFile(key);
   const before = JSON.stringify(index);
-  const specifications = new Map(
-    (await readSpecifications(files, backup, set))?.map((spec) => [
-      `${spec.text('db')}.${spec.text('name')}`,
-      spec,
-    ]),
-  );
+  const listed = (await readSpecifications(files, backup, set)) ?? [];
+  const specifications = new Map(listed.map((spec) => [`${spec.text('db')}.${spec.text('name')}`, spec]));
   for (const entry of index.namespaces) {
     // PBM 2.9 and 2.10 take these from the first time series collection of that name in any database.
     const buckets = specifications.get(`${entry.db}.system.buckets.${entry.collection}`);

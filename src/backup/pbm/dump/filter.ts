@@ -1,7 +1,6 @@
 /** Removes documents from a dump, and keeps PBM's compression format. */
 import { snappyChecksum } from '../../storage/blocks.ts';
-import { compressed, type Documents } from '../../storage/compress.ts';
-import { type Block, documentsOf } from '../../storage/documents.ts';
+import { type Block, compressed, type Documents, documentsOf } from '../../storage/documents.ts';
 import type { StorageFiles } from '../../storage/files.ts';
 
 function words(...values: readonly number[]): Buffer {

@@ -4,8 +4,7 @@
  */
 
 import { RawDocument } from '../../rawDocument.ts';
-import { compressed } from '../../storage/compress.ts';
-import { documentsOf } from '../../storage/documents.ts';
+import { compressed, documentsOf } from '../../storage/documents.ts';
 import type { StorageFiles } from '../../storage/files.ts';
 import type { OplogFile } from '../layout.ts';
 

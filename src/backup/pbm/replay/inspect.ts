@@ -1,12 +1,13 @@
 /** Reads the oplog that a restore will replay, to find what it must produce, or why it cannot be exact. */
 
+import { attempt } from '../../../base/attempt.ts';
 import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
 import { BACKUP_UNUSABLE, oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
 import { Discontinuity, entriesAfter } from '../../oplog/cursor.ts';
 import { publicName, splitNamespace, startsRestore } from '../../oplog/operation.ts';
-import { timeOf } from '../../oplog/space.ts';
+import { timeOf, timestampAt } from '../../oplog/space.ts';
 import { RawDocument } from '../../rawDocument.ts';
 import type { OplogSample } from '../../replay/sample.ts';
 import { DamagedFile, MissingFile } from '../../storage/documents.ts';
@@ -59,7 +60,7 @@ export const isSelected = ({ namespaces = [] }: RestoreTarget, db: string, colle
 
 /** The timestamp up to which entries are replayed. */
 export const endOf = ({ meta, time }: RestoreTarget): bigint =>
-  time === undefined ? meta.last_write_ts.toBigInt() : BigInt(Math.floor(time / SECOND)) << 32n;
+  time === undefined ? meta.last_write_ts.toBigInt() : timestampAt(time);
 
 const endsAt = (ts: bigint, reason: string): NotRestorable =>
   new NotRestorable(`its restorable range ends at ${formatMoment(timeOf(ts))}: ${reason}`);
@@ -141,13 +142,8 @@ interface Observers {
 }
 
 /** Belay sends a deferred write through the driver, which changes a few values, such as dates in the far future. */
-function survivesDriver({ write }: DeferredWrite): boolean {
-  try {
-    return RawDocument.from(write.fields()).bytes.equals(write.bytes);
-  } catch {
-    return false;
-  }
-}
+const survivesDriver = ({ write }: DeferredWrite): boolean =>
+  attempt(() => RawDocument.from(write.fields()).bytes.equals(write.bytes), false);
 
 /**
  * Returns null for a backup without a catalog: a physical one, or one that an old PBM took. Throws NotRestorable or

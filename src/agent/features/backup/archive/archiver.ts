@@ -20,11 +20,10 @@ import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { ArchiveFacts, ArchiveGoal } from '../../../../protocol/archive.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { abortable, bounded, systemClock } from '../../../../system/clock.ts';
-import { Backlog } from './backlog.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { appendNote, ProgressNotes } from './notes.ts';
 import { firstUnrestorable, nextAction, type RoundState } from './round.ts';
-import { commitPoint, hasWritesFrom } from './source.ts';
+import { Backlog, commitPoint, hasWritesFrom } from './source.ts';
 import type { StoppedWrites } from './stopWrites.ts';
 import { continueTimeline, uploadOplog } from './upload.ts';
 import {
@@ -214,29 +213,27 @@ export class Archiver {
     const member = this.#member.client();
     const isSteadyPrimary = role.isPrimary && this.#uploader.role === 'primary' && this.#failures === 0;
     if (!isSteadyPrimary) await this.#notes.read(member, await commitPoint(member));
-    const progress: { checkedStorage: boolean; note: RoundState['note'] } = {
-      checkedStorage: false,
-      note: 'none',
-    };
+    let checkedStorage = false;
+    let note: RoundState['note'] = 'none';
     for (;;) {
       const committed = await commitPoint(member);
-      const state = { ...(await this.#observe(role, committed)), ...progress, now };
+      const state: RoundState = { ...(await this.#observe(role, committed)), checkedStorage, note, now };
       const action = nextAction(state);
       switch (action.kind) {
         case 'findTip':
           await this.#findTip(await this.#open());
-          progress.checkedStorage = true;
+          checkedStorage = true;
           break;
         case 'lookForOtherUploader':
           await this.#lookForOtherUploader();
-          progress.checkedStorage = true;
+          checkedStorage = true;
           break;
         case 'takeOver':
           this.#uploader = afterTakeOver(this.#uploader, state.role);
           this.#startHousekeeping();
           break;
         case 'appendNote':
-          progress.note = (await appendNote(this.#primary(role))) ? 'committed' : 'failed';
+          note = (await appendNote(this.#primary(role))) ? 'committed' : 'failed';
           break;
         case 'upload':
           return this.#upload(role, committed, now);

@@ -12,18 +12,14 @@ const NOTE_LIMIT: Millis = 2 * SECOND;
 /** The first search may have to read far back in a busy oplog. Without a result, the member lists the archive. */
 const SEARCH_LIMIT: Millis = 5 * SECOND;
 
-function append(primary: MongoClient, fields: Document, w: 'majority' | 1): Promise<boolean> {
+async function append(primary: MongoClient, fields: Document, w: 'majority' | 1): Promise<boolean> {
   const data = { msg: 'oplog archive', ...fields };
-  return primary
+  const command = { appendOplogNote: 1, data, writeConcern: { w, wtimeout: NOTE_LIMIT } };
+  const reply = await primary
     .db('admin')
-    .command(
-      { appendOplogNote: 1, data, writeConcern: { w, wtimeout: NOTE_LIMIT } },
-      { timeoutMS: NOTE_LIMIT },
-    )
-    .then(
-      (reply) => reply['writeConcernError'] === undefined,
-      () => false,
-    );
+    .command(command, { timeoutMS: NOTE_LIMIT })
+    .catch(() => null);
+  return reply !== null && reply['writeConcernError'] === undefined;
 }
 
 /** A time can be restored only if the archive has a later entry. Returns whether the note was committed. */

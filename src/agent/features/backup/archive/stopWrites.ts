@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Document, MongoClient } from 'mongodb';
 import type { Position } from '../../../../backup/archive/layout.ts';
 import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
+import { succeeds } from '../../../../base/attempt.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { codeOf } from '../../../../driver/command.ts';
 import { appendNote } from './notes.ts';
@@ -38,12 +39,6 @@ export interface Delays {
 
 const run = (client: MongoClient, command: Document, extraSeconds = 0): Promise<Document> =>
   client.db('admin').command(command, { timeoutMS: COMMAND_LIMIT + extraSeconds * SECOND });
-
-const succeeds = (command: Promise<unknown>): Promise<boolean> =>
-  command.then(
-    () => true,
-    () => false,
-  );
 
 const hasMemberIn = (status: Document, state: number): boolean =>
   status['members'].some((member: Document) => !member['self'] && member['state'] === state);

@@ -21,7 +21,7 @@ import { MINUTE } from '../../../../base/units.ts';
 import { codeOf } from '../../../../driver/command.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
 import type { TransferJob } from './cli.ts';
-import { type JobContext, type JobResult, poll } from './context.ts';
+import { type JobContext, retryBriefly } from './context.ts';
 import { setsOf, writeStoredRecord } from './dumpedSettings.ts';
 import { runTransfer } from './transfer.ts';
 
@@ -57,9 +57,7 @@ export async function runCheckedBackup(
   context.progress('checking the backup');
   // A backup is usable if either step fails. A restore then checks it in full, and removes the duplicates.
   const attempt = <T>(work: (files: StorageFiles) => Promise<T>): Promise<T | null> =>
-    poll(context, async () => ({ value: await context.access.withStorage(work, job.profile) }), MINUTE).catch(
-      () => null,
-    );
+    retryBriefly(context, () => context.access.withStorage(work, job.profile)).catch(() => null);
   let manifest = await attempt((files) => record(context, files, backup.name, job.origin));
   if (job.type === 'logical' && manifest && !manifest.problem && !manifest.deduplicated)
     manifest = (await attempt((files) => checkDumps(context, files, backup.name))) ?? manifest;
@@ -84,12 +82,11 @@ async function record(
     for (const set of sets) await repairDumpIndex(files, name, set);
     for (const set of sets) {
       const contents = await inspectRestore(files, { meta }, set);
-      if (contents)
-        manifest.skipped.push(
-          ...(await context.access.withPrimary(set, (client) =>
-            skippedCollections(client, contents, meta.last_write_ts),
-          )),
-        );
+      if (contents === null) continue;
+      const skipped = await context.access.withPrimary(set, (client) =>
+        skippedCollections(client, contents, meta.last_write_ts),
+      );
+      manifest.skipped.push(...skipped);
     }
     refuseSkipped({ meta }, manifest.skipped);
   } catch (error) {

@@ -30,10 +30,9 @@ import { REPLAY_FAILED, UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import type { TransferJob } from './cli.ts';
 import { aliasOf } from './collections.ts';
-import { type JobContext, type JobResult, poll } from './context.ts';
-import { applyDeferredWrites } from './deferredWrites.ts';
+import { type JobContext, poll } from './context.ts';
 import { withholdWriteConcern } from './dumpedSettings.ts';
-import { repairCatalog } from './repair.ts';
+import { applyDeferredWrites, repairCatalog } from './repair.ts';
 import { withPasswordsDisabled } from './replacedPasswords.ts';
 import { completeRestore } from './restoredSettings.ts';
 import { runTransfer } from './transfer.ts';
@@ -113,13 +112,9 @@ const usesCopy = ({ entry }: JobContext): boolean => Boolean(entry().corrected |
 
 /** Retries errors of the storage and the database for a minute. */
 async function retrying<T>(context: JobContext, work: () => Promise<T>): Promise<T> {
-  const result = await poll<T | Error>(context, () =>
-    work().then(
-      (value) => ({ value }),
-      (error: unknown) =>
-        isRefusal(error) ? { value: error } : { waiting: asBelayError(error).message, limit: MINUTE },
-    ),
-  );
+  const failed = (error: unknown): Polled<Error> =>
+    isRefusal(error) ? { value: error } : { waiting: asBelayError(error).message, limit: MINUTE };
+  const result = await poll<T | Error>(context, () => work().then((value) => ({ value }), failed));
   if (result instanceof Error) throw result;
   return result;
 }

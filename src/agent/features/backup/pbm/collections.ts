@@ -3,7 +3,7 @@
  * hides, and logs in as a member, which works while a restore replaces the users.
  */
 
-import { type Document, type FindOptions, type MongoClient, type ObjectId, Timestamp } from 'mongodb';
+import { type Collection, type Document, type FindOptions, type ObjectId, Timestamp } from 'mongodb';
 import {
   backupMetadata,
   backupOf,
@@ -88,18 +88,19 @@ export class PbmCollections {
     this.#redactor = redactor;
   }
 
+  #collection(name: string): Collection {
+    return this.#cluster.primary().db('admin').collection(name);
+  }
+
   #find<T extends Document>(name: string, filter: Document = {}, options: FindOptions = {}): Promise<T[]> {
-    return this.#cluster
-      .primary()
-      .db('admin')
-      .collection(name)
+    return this.#collection(name)
       .find<T>(filter, { ...BOUNDED, ...options })
       .toArray();
   }
 
   /** The cluster time in seconds. */
   async #now(): Promise<number> {
-    const hello = await this.#cluster.primary().db('admin').command({ hello: 1 }, BOUNDED);
+    const hello = await this.#cluster.hello();
     if (!hello['isWritablePrimary']) throw new Error('the replica set has no primary');
     return hello['lastWrite'].opTime.ts.t;
   }
@@ -137,35 +138,25 @@ export class PbmCollections {
 
   /** Registers the backup under its alias, with the oplog in `directory`, which PBM then replays up to `end`. */
   async addAlias(name: string, directory: string, end: bigint): Promise<void> {
-    const [record] = await this.#find(
-      'pbmBackups',
-      { name },
-      { projection: { _id: 0 }, promoteValues: false },
-    );
+    const exact = { projection: { _id: 0 }, promoteValues: false };
+    const [record] = await this.#find('pbmBackups', { name }, exact);
     if (record === undefined) throw new Error(`PBM does not list backup ${name}`);
     const replsets = (record['replsets'] as Document[]).map((set) => ({
       ...set,
       oplog_name: directory + set['name'],
     }));
+    const alias = { ...record, name: aliasOf(name), last_write_ts: new Timestamp(end), replsets };
     await this.removeAliases();
-    await this.#cluster
-      .primary()
-      .db('admin')
-      .collection('pbmBackups')
-      .insertOne({ ...record, name: aliasOf(name), last_write_ts: new Timestamp(end), replsets }, MAJORITY);
+    await this.#collection('pbmBackups').insertOne(alias, MAJORITY);
   }
 
   /** Like `pbm config --set`, with dotted names. */
   async setOptions(options: Document): Promise<void> {
-    await this.#cluster
-      .primary()
-      .db('admin')
-      .collection('pbmConfig')
-      .updateOne({ profile: null }, { $set: options }, MAJORITY);
+    await this.#collection('pbmConfig').updateOne({ profile: null }, { $set: options }, MAJORITY);
   }
 
   async removeAliases(): Promise<void> {
-    await this.#cluster.primary().db('admin').collection('pbmBackups').deleteMany({ name: ALIAS }, MAJORITY);
+    await this.#collection('pbmBackups').deleteMany({ name: ALIAS }, MAJORITY);
   }
 
   /** The keys of the oplog chunks that end after the given timestamp of their replica set. */
@@ -174,35 +165,26 @@ export class PbmCollections {
       rs,
       end_ts: { $lte: new Timestamp(BigInt(end)) },
     }));
-    const chunks = await this.#find<{ fname: string }>('pbmPITRChunks', $nor.length === 0 ? {} : { $nor }, {
-      projection: { fname: 1 },
-    });
+    const filter = $nor.length === 0 ? {} : { $nor };
+    const chunks = await this.#find<{ fname: string }>('pbmPITRChunks', filter, { projection: { fname: 1 } });
     return chunks.map(({ fname }) => fname);
   }
 
   /** The chunk that PBM continues from or, with `before`, the last one that begins before that second. */
   async lastChunk(rs: string, before?: number): Promise<Chunk | undefined> {
     const start = before === undefined ? {} : { start_ts: { $lt: new Timestamp({ t: before, i: 0 }) } };
-    return (
-      await this.#find<Chunk>('pbmPITRChunks', { rs, ...start }, { sort: { start_ts: -1 }, limit: 1 })
-    )[0];
+    const newest = { sort: { start_ts: -1 }, limit: 1 } as const;
+    return (await this.#find<Chunk>('pbmPITRChunks', { rs, ...start }, newest))[0];
   }
 
   async addChunk({ rs, start_ts, end_ts, ...file }: Chunk & Document): Promise<void> {
-    await this.#cluster
-      .primary()
-      .db('admin')
-      .collection('pbmPITRChunks')
-      .updateOne({ rs, start_ts, end_ts }, { $set: file }, { ...MAJORITY, upsert: true });
+    const options = { ...MAJORITY, upsert: true };
+    await this.#collection('pbmPITRChunks').updateOne({ rs, start_ts, end_ts }, { $set: file }, options);
   }
 
   async lastWriteOf(backup: string): Promise<Timestamp | undefined> {
     const [found] = await this.#find('pbmBackups', { name: backup }, { projection: { last_write_ts: 1 } });
     return found?.['last_write_ts'];
-  }
-
-  withPrimary<T>(work: (client: MongoClient) => Promise<T>): Promise<T> {
-    return work(this.#cluster.primary());
   }
 
   async hasProfile(name: string): Promise<boolean> {
@@ -211,9 +193,8 @@ export class PbmCollections {
 
   /** Removes a profile and the records of its backups, like `pbm profile remove`. */
   async deleteProfile(name: string): Promise<void> {
-    const admin = this.#cluster.primary().db('admin');
-    await admin.collection('pbmBackups').deleteMany({ 'store.profile': true, 'store.name': name }, MAJORITY);
-    await admin.collection('pbmConfig').deleteOne({ profile: true, name }, MAJORITY);
+    await this.#collection('pbmBackups').deleteMany({ 'store.profile': true, 'store.name': name }, MAJORITY);
+    await this.#collection('pbmConfig').deleteOne({ profile: true, name }, MAJORITY);
   }
 
   /** Null unless slicing is enabled and PBM is doing nothing. */
@@ -232,11 +213,8 @@ export class PbmCollections {
 
   /** As PBM does when a nomination times out. Otherwise a new pbm-agent would join the abandoned one. */
   async closeNomination(): Promise<void> {
-    await this.#cluster
-      .primary()
-      .db('admin')
-      .collection('pbmPITR')
-      .updateOne({ status: 'ready' }, { $set: { status: '', replsets: [] } }, MAJORITY);
+    const closed = { $set: { status: '', replsets: [] } };
+    await this.#collection('pbmPITR').updateOne({ status: 'ready' }, closed, MAJORITY);
   }
 
   async nodes(): Promise<readonly Node[]> {
@@ -277,14 +255,9 @@ export class PbmCollections {
   }
 
   async lastLog(filter: Document): Promise<string | null> {
-    const [entry] = await this.#cluster
-      .primary()
-      .db('admin')
-      .collection('pbmLog')
-      .aggregate([{ $limit: LOG_WINDOW }, { $match: filter }, { $limit: 1 }], {
-        ...BOUNDED,
-        hint: NEWEST.sort,
-      })
+    const pipeline = [{ $limit: LOG_WINDOW }, { $match: filter }, { $limit: 1 }];
+    const [entry] = await this.#collection('pbmLog')
+      .aggregate(pipeline, { ...BOUNDED, hint: NEWEST.sort })
       .toArray();
     if (entry === undefined) return null;
     // Go appends an argument in this form if PBM's format string has no place for it.
@@ -316,36 +289,22 @@ export class PbmCollections {
       'replsets.conditions': 0,
       'replsets.files': 0,
     };
-    const found = await this.#find(
-      'pbmBackups',
-      { name: { $not: ALIAS }, ...filter },
-      {
-        projection,
-        sort: { start_ts: -1 },
-        limit,
-      },
-    );
+    const newestFirst = { projection, sort: { start_ts: -1 }, limit } as const;
+    const found = await this.#find('pbmBackups', { name: { $not: ALIAS }, ...filter }, newestFirst);
     return found.map((meta) => backupOf(backupMetadata.parse(meta), now, this.#redactor));
   }
 
   /** PBM refuses to delete a backup whose agent died, because its record still says that it is running. */
   async markFailed(name: string): Promise<void> {
-    await this.#cluster
-      .primary()
-      .db('admin')
-      .collection('pbmBackups')
-      .updateOne({ name, status: { $ne: 'done' } }, { $set: { status: 'error' } }, MAJORITY);
+    const unfinished = { name, status: { $ne: 'done' } };
+    await this.#collection('pbmBackups').updateOne(unfinished, { $set: { status: 'error' } }, MAJORITY);
   }
 
   /** The older backups are read only after a change. Every resync gives the configuration a new epoch. */
   async #allBackups(epoch: Timestamp | undefined): Promise<readonly BackupInfo[]> {
     const recent = await this.backups({}, RECENT_BACKUPS);
     if (recent.length < RECENT_BACKUPS) return recent;
-    const count = await this.#cluster
-      .primary()
-      .db('admin')
-      .collection('pbmBackups')
-      .estimatedDocumentCount(BOUNDED);
+    const count = await this.#collection('pbmBackups').estimatedDocumentCount(BOUNDED);
     const key = JSON.stringify([count, epoch, recent]);
     if (this.#backups?.key !== key) this.#backups = { key, all: await this.backups() };
     return this.#backups.all;
@@ -353,19 +312,13 @@ export class PbmCollections {
 
   /** There may be many thousands of chunks, so they are read only after a change. */
   async #mergedChunks(): Promise<readonly Chunk[]> {
-    const count = await this.#cluster
-      .primary()
-      .db('admin')
-      .collection('pbmPITRChunks')
-      .estimatedDocumentCount(BOUNDED);
+    const count = await this.#collection('pbmPITRChunks').estimatedDocumentCount(BOUNDED);
     const [last] = await this.#find('pbmPITRChunks', {}, { ...NEWEST, limit: 1 });
     const key = `${count} ${last?.['_id']}`;
     if (this.#chunks?.key !== key) {
       const projection = { _id: 0, rs: 1, start_ts: 1, end_ts: 1 };
-      this.#chunks = {
-        key,
-        merged: mergeChunks(await this.#find<Chunk>('pbmPITRChunks', {}, { projection })),
-      };
+      const chunks = await this.#find<Chunk>('pbmPITRChunks', {}, { projection });
+      this.#chunks = { key, merged: mergeChunks(chunks) };
     }
     return this.#chunks.merged;
   }
@@ -380,7 +333,7 @@ export class PbmCollections {
     const base = backups.find(({ state, profile }) => state === 'succeeded' && profile === undefined);
     const [chunks, shards] = [await this.#mergedChunks(), await this.#cluster.shardsAddedAt()];
     if (shards.size === 0) return { ranges: rangesOf(chunks, base) };
-    const { setName } = await this.#cluster.primary().db('admin').command({ hello: 1 }, BOUNDED);
+    const { setName } = await this.#cluster.hello();
     const removed = chunks.map(({ rs }) => rs).filter((rs) => rs !== setName && !shards.has(rs));
     const current = chunks.filter(({ rs }) => !removed.includes(rs));
     // PBM does not know the snapshots, which may have other shards than its last backup.

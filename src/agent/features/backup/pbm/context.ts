@@ -48,8 +48,6 @@ export interface JobContext extends QueuedJob {
   readonly member: { readonly config: () => MemberGoalConfig | null };
 }
 
-export type { JobResult } from '../queue/queue.ts';
-
 /** A wait without a limit is bounded by PBM's heartbeat. */
 export type Polled<T> = { readonly value: T } | { readonly waiting: string; readonly limit?: Millis };
 
@@ -75,16 +73,17 @@ export async function poll<T>(
   }
 }
 
+/** Repeats `work` after an error, for up to a minute. */
+export const retryBriefly = <T>(context: JobContext, work: () => Promise<T>): Promise<T> =>
+  poll(context, async () => ({ value: await work() }), MINUTE);
+
 /** PBM accepts a command that no agent can run, and then never reports on it. */
 export function waitUntilReady(context: JobContext, kind: PbmJob['kind']): Promise<null> {
-  return poll(
-    context,
-    async () => {
-      const waiting = context.entry().cancel ? null : await obstacle(context, kind);
-      return waiting === null ? { value: null } : { waiting, limit: READY_TIMEOUT };
-    },
-    READY_TIMEOUT,
-  );
+  const check = async (): Promise<Polled<null>> => {
+    const waiting = context.entry().cancel ? null : await obstacle(context, kind);
+    return waiting === null ? { value: null } : { waiting, limit: READY_TIMEOUT };
+  };
+  return poll(context, check, READY_TIMEOUT);
 }
 
 async function obstacle(

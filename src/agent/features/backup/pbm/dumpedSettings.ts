@@ -36,13 +36,10 @@ async function dumped(
   collection: string,
 ): Promise<readonly Document[]> {
   const suffix = SUFFIXES[meta.compression] ?? '';
+  const key = `${meta.name}/${setsOf(meta)[0]}/config.${collection}${suffix}`;
   const documents: Document[] = [];
   try {
-    for await (const bytes of documentsOf(
-      files,
-      `${meta.name}/${setsOf(meta)[0]}/config.${collection}${suffix}`,
-      suffix,
-    ))
+    for await (const bytes of documentsOf(files, key, suffix))
       documents.push(BSON.deserialize(bytes, { promoteValues: false }));
   } catch (error) {
     // PBM writes no file for an empty collection.

@@ -1,13 +1,20 @@
-/** PBM jobs that are safe to repeat after an interruption. */
+/** Runs the jobs of the backup queue with PBM. All but backups and restores are safe to repeat after an interruption. */
+
+import { causeOfRefusal } from '../../../../backup/pbm/replay/inspect.ts';
 import { requireMarker } from '../../../../backup/storage/marker.ts';
 import { mountOf } from '../../../../backup/storage/mount.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
+import { succeeds } from '../../../../base/attempt.ts';
+import { asBelayError } from '../../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { profileName, RESERVED_PROFILE } from '../../../../model/mongodb/pbm/support.ts';
 import type { BackupJob } from '../../../../protocol/backups.ts';
-import type { ClusterSnapshotJob, SnapshotJob } from '../../../../protocol/snapshot.ts';
+import type { PbmJob } from '../../../../protocol/pbm/contract.ts';
 import { type StorageTarget, storageLocation } from '../../../../protocol/storage.ts';
 import { whileProgressing } from '../../../../system/progress.ts';
+import { endSamplingEverywhere } from '../../profiler/members.ts';
+import { runCheckedBackup } from './checkedBackup.ts';
+import { runCheckedRestore } from './checkedRestore.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
 import {
   type JobContext,
@@ -16,6 +23,7 @@ import {
   STALE_TIMEOUT,
   sendCommand,
   UNREADABLE_TIMEOUT,
+  waitUntilReady,
 } from './context.ts';
 import { saveRestOfOplog } from './oplogEnd.ts';
 import { continuesSavedOplog, replicaSetsOf, startOplogRange } from './oplogStart.ts';
@@ -29,12 +37,11 @@ import {
 } from './records.ts';
 import { storageConfig } from './storageConfig.ts';
 
+type JobOf<Kind> = Extract<BackupJob, { kind: Kind }>;
+
 const RESYNC = ['config', '--force-resync'];
 
-export async function runRepeatable(
-  context: JobContext,
-  job: Exclude<BackupJob, TransferJob | SnapshotJob | ClusterSnapshotJob>,
-): Promise<unknown> {
+async function runRepeatable(context: JobContext, job: Exclude<PbmJob, TransferJob>): Promise<unknown> {
   switch (job.kind) {
     case 'configure':
       return configure(context, job);
@@ -59,10 +66,7 @@ export async function runRepeatable(
 }
 
 /** PBM may delete every chunk that begins before the given time, including the one that a snapshot continues in. */
-async function deletePitr(
-  context: JobContext,
-  job: Extract<BackupJob, { kind: 'deletePitr' }>,
-): Promise<unknown> {
+async function deletePitr(context: JobContext, job: JobOf<'deletePitr'>): Promise<unknown> {
   const before = (time: Millis): Promise<boolean> =>
     send(context, ['delete-pitr', '--yes', `--older-than=${pbmTime(time)}`]);
   if (job.olderThan === undefined) return send(context, ['delete-pitr', '--yes', '--all']);
@@ -75,7 +79,7 @@ async function deletePitr(
   return starts.length > 0 && before(Math.min(...starts));
 }
 
-async function configure(context: JobContext, job: Extract<BackupJob, { kind: 'configure' }>): Promise<void> {
+async function configure(context: JobContext, job: JobOf<'configure'>): Promise<void> {
   const unchanged = await context.collections.usesStorage(job.storage);
   const { enabled, oplogSpanMin, compression } = job.pitr;
   const { oplogOnly } = job;
@@ -98,15 +102,12 @@ async function configure(context: JobContext, job: Extract<BackupJob, { kind: 'c
 
 /** Whether PBM accepts the records that Belay wrote. */
 const readsRecords = ({ process }: JobContext, backup: string | undefined): Promise<boolean> =>
-  process.cli(backup === undefined ? ['list'] : ['describe-backup', backup]).then(
-    () => true,
-    () => false,
-  );
+  succeeds(process.cli(backup === undefined ? ['list'] : ['describe-backup', backup]));
 
 /** Does the work of a resync for a restore, and on a storage with a long history. Returns whether it did. */
 async function writeRecords(
   context: JobContext,
-  { storage, only }: Extract<BackupJob, { kind: 'configure' }>,
+  { storage, only }: JobOf<'configure'>,
   store: object,
 ): Promise<boolean> {
   const { collections } = context;
@@ -120,11 +121,9 @@ async function writeRecords(
       };
       if (only === undefined && !(await hasLongHistory(files))) return false;
       const moved = (await collections.location()) !== storageLocation(storage);
-      await collections.withPrimary(async (client) => {
-        const records = { admin: client.db('admin'), files, store, progress };
-        await presetStorage(records, moved);
-        await (only ? recordForRestore(records, only.backup, only.time) : recordAll(records));
-      });
+      const records = { admin: context.cluster.primary().db('admin'), files, store, progress };
+      await presetStorage(records, moved);
+      await (only ? recordForRestore(records, only.backup, only.time) : recordAll(records));
       return true;
     }),
   ).catch((error: unknown) => (error instanceof UnknownFormat ? false : Promise.reject(error)));
@@ -183,4 +182,28 @@ async function send(context: JobContext, args: readonly string[], file?: object)
     if (error !== null) throw new Error(error);
   }
   return commands.length > 0;
+}
+
+export async function runPbmJob(context: JobContext, job: PbmJob): Promise<JobResult> {
+  const sent = (): boolean => context.entry().sentAfter !== undefined;
+  const transfer = job.kind === 'backup' || job.kind === 'restore';
+  try {
+    if (!transfer || !sent()) {
+      await waitUntilReady(context, job.kind);
+      if (context.entry().cancel) return { state: 'cancelled', message: '' };
+    }
+    const config = context.member.config();
+    if (job.kind === 'backup' && job.type === 'physical' && config?.role === 'replicaSet' && !sent())
+      await endSamplingEverywhere(config).catch(() => {});
+    if (job.kind === 'backup') return await runCheckedBackup(context, job);
+    if (job.kind === 'restore') return await runCheckedRestore(context, job);
+    await runRepeatable(context, job);
+    return { state: 'succeeded', message: '' };
+  } catch (error) {
+    return {
+      state: job.kind === 'restore' && sent() ? 'unknown' : 'failed',
+      message: asBelayError(error).message,
+      ...(job.kind === 'restore' && { cause: causeOfRefusal(error) }),
+    };
+  }
 }

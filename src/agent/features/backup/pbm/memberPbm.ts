@@ -5,8 +5,8 @@ import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { isPbmJob, type PbmFacts } from '../../../../protocol/pbm/contract.ts';
 import type { BackupMember, BackupMethod, Convergence, Session } from '../method.ts';
 import type { JobResult, QueuedJob } from '../queue/queue.ts';
+import { runPbmJob } from './jobs.ts';
 import { KeptConfig } from './keptConfig.ts';
-import { runPbmJob } from './run.ts';
 import { Sidecar } from './sidecar.ts';
 
 export class MemberPbm implements BackupMethod {

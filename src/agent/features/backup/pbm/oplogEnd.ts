@@ -6,7 +6,7 @@ import { type MongoClient, Timestamp } from 'mongodb';
 import { entriesUntil, readEntries } from '../../../../backup/oplog/live.ts';
 import { reopensData, startsRestore } from '../../../../backup/oplog/operation.ts';
 import type { RawDocument } from '../../../../backup/rawDocument.ts';
-import { compressed } from '../../../../backup/storage/compress.ts';
+import { compressed } from '../../../../backup/storage/documents.ts';
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import type { JobContext } from './context.ts';
@@ -36,16 +36,9 @@ async function* entriesBetween(
   if (!connected) throw new NoContinuation();
 }
 
-interface Saving extends JobContext {
-  /** PBM may still add a chunk that continues the same one. */
-  readonly overlaps: boolean;
-}
-
-async function saveFrom(
-  { access, collections, overlaps }: Saving,
-  rs: string,
-  start: Timestamp,
-): Promise<void> {
+/** `overlaps`: PBM may still add a chunk that continues the same one. */
+async function saveFrom(context: JobContext, rs: string, start: Timestamp, overlaps: boolean): Promise<void> {
+  const { access, collections } = context;
   await access.withPrimary(rs, async (client) => {
     const hello = await client.db('admin').command({ hello: 1 });
     const end: Timestamp = hello['lastWrite'].majorityOpTime.ts;
@@ -61,11 +54,16 @@ async function saveFrom(
   });
 }
 
-async function saveReplicaSet(context: Saving, rs: string, base: Timestamp | undefined): Promise<void> {
+async function saveReplicaSet(
+  context: JobContext,
+  rs: string,
+  base: Timestamp | undefined,
+  overlaps: boolean,
+): Promise<void> {
   const saved = (await context.collections.lastChunk(rs))?.end_ts;
   for (const start of [saved, saved && base?.lessThanOrEqual(saved) ? undefined : base]) {
     try {
-      if (start !== undefined) return await saveFrom(context, rs, start);
+      if (start !== undefined) return await saveFrom(context, rs, start, overlaps);
     } catch (error) {
       if (!(error instanceof NoContinuation)) throw error;
     }
@@ -88,7 +86,7 @@ export async function saveRestOfOplog(context: JobContext, stopped: () => Promis
   const baseEnd = base && (await collections.lastWriteOf(base.name));
   const sets = await replicaSetsOf(context);
   const saving = Promise.allSettled(
-    [...new Set(sets)].map((rs) => saveReplicaSet({ ...context, overlaps }, rs, baseEnd)),
+    [...new Set(sets)].map((rs) => saveReplicaSet(context, rs, baseEnd, overlaps)),
   );
   for (const result of await bounded(systemClock, saving, SAVE_TIMEOUT))
     if (result.status === 'rejected') throw result.reason;

@@ -4,9 +4,9 @@
  */
 import { type MongoClient, Timestamp } from 'mongodb';
 import { entriesUntil } from '../../../../backup/oplog/live.ts';
-import { MINUTE, SECOND } from '../../../../base/units.ts';
+import { SECOND } from '../../../../base/units.ts';
 import type { BackupJob } from '../../../../protocol/backups.ts';
-import { type JobContext, poll } from './context.ts';
+import { type JobContext, retryBriefly } from './context.ts';
 
 type OplogOnly = NonNullable<Extract<BackupJob, { kind: 'configure' }>['oplogOnly']>;
 
@@ -26,8 +26,8 @@ const onPrimary = <T>(
   work: (client: MongoClient) => Promise<T>,
 ): Promise<T> =>
   rs === context.replicaSet
-    ? context.collections.withPrimary(work)
-    : poll(context, async () => ({ value: await context.access.withPrimary(rs, work) }), MINUTE);
+    ? work(context.cluster.primary())
+    : retryBriefly(context, () => context.access.withPrimary(rs, work));
 
 /** The end of a sharded cluster's backup need not be an entry on every replica set. */
 async function reaches(context: JobContext, rs: string, ts: Timestamp | undefined): Promise<boolean> {
@@ -67,19 +67,10 @@ async function writeFirstChunk(context: JobContext, rs: string, until: Timestamp
     const { lastWrite } = await client.db('admin').command({ hello: 1 }, BOUNDED);
     return entriesUntil(client, until ?? lastWrite.majorityOpTime.ts, TWO_ENTRIES);
   });
-  const [start, end] = [entries[0], entries.at(-1)].map(
-    (entry) => entry && new Timestamp(entry.uint64('ts')),
-  );
-  if (start === undefined || end === undefined) throw new Error('the oplog is empty');
-  const fname = chunkKey(rs, start, end);
+  const [start_ts, end_ts = start_ts] = entries.map((entry) => new Timestamp(entry.uint64('ts')));
+  if (start_ts === undefined || end_ts === undefined) throw new Error('the oplog is empty');
+  const fname = chunkKey(rs, start_ts, end_ts);
   const data = Buffer.concat(entries.map(({ bytes }) => bytes));
   await access.withStorage((files) => files.write(fname, data));
-  await collections.addChunk({
-    rs,
-    fname,
-    compression: 'none',
-    start_ts: start,
-    end_ts: end,
-    size: data.length,
-  });
+  await collections.addChunk({ rs, fname, compression: 'none', start_ts, end_ts, size: data.length });
 }

@@ -6,12 +6,12 @@ import { stateOf } from '../../../../backup/pbm/metadata.ts';
 import { endOf, storedEntries } from '../../../../backup/pbm/replay/inspect.ts';
 import { SettingsChanges } from '../../../../backup/pbm/replay/settingsChanges.ts';
 import { forEachCommitted } from '../../../../backup/pbm/replay/transactions.ts';
-import { openStorage } from '../../../../backup/stored/run.ts';
+import { withStorage } from '../../../../backup/storage/open.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { BackupJob } from '../../../../protocol/backups.ts';
 import type { StorageTarget } from '../../../../protocol/storage.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
-import type { JobContext, JobResult, Polled } from './context.ts';
+import type { JobContext, Polled } from './context.ts';
 import { readStoredRecord, setsOf, settingsAfter } from './dumpedSettings.ts';
 import { storageConfig } from './storageConfig.ts';
 
@@ -77,10 +77,8 @@ export function physicalRestoreCheck(
 ): () => Promise<Polled<JobResult>> {
   let lastBeat: string | null = null;
   return async () => {
-    const {
-      opid = '',
-      request: { name = '' },
-    } = context.entry();
+    const { opid = '', request } = context.entry();
+    const { name = '' } = request;
     await sleep(INTERVAL);
     const early = await context.collections.progress('restore', opid).catch(() => undefined);
     if (early?.status === 'error') return { value: { state: 'failed', message: early.error ?? '' } };
@@ -97,19 +95,12 @@ export function physicalRestoreCheck(
     if (!context.process.alive)
       return { waiting: explained(`pbm-agent ended at stage ${status}`), limit: EXIT_GRACE };
     const previous = lastBeat;
-    lastBeat = await readHeartbeat(storage, name, context.signal);
+    lastBeat = await withStorage(storage, context.signal, async (files) =>
+      String(await bounded(systemClock, files.read(`.pbm.restore/${name}/cluster.hb`), MINUTE)),
+    );
     // A wait without a limit restarts the timer.
     return lastBeat === previous
       ? { waiting: explained(`at stage ${status} since PBM's last heartbeat`), limit: HEARTBEAT_LIMIT }
       : { waiting: explained(status) };
   };
-}
-
-async function readHeartbeat(storage: StorageTarget, name: string, signal: AbortSignal): Promise<string> {
-  const files = await bounded(systemClock, openStorage(storage, signal), MINUTE);
-  try {
-    return String(await bounded(systemClock, files.read(`.pbm.restore/${name}/cluster.hb`), MINUTE));
-  } finally {
-    files.close?.();
-  }
 }

@@ -269,13 +269,8 @@ export class PbmProcess {
       program,
     ];
     this.#signal.throwIfAborted();
-    const [user, password, db, ca, client] = [
-      login.user,
-      login.password.reveal(),
-      login.db,
-      this.#path('ca.pem'),
-      this.#path('client.pem'),
-    ].map(encodeURIComponent);
+    const [user, password, db] = [login.user, login.password.reveal(), login.db].map(encodeURIComponent);
+    const [ca, client] = [this.#path('ca.pem'), this.#path('client.pem')].map(encodeURIComponent);
     const mutual = endpoint.clientPem === undefined ? '' : `&tlsCertificateKeyFile=${client}`;
     const tls = endpoint.caPem === null ? '' : `&tls=true&tlsCAFile=${ca}${mutual}`;
     const uri = `mongodb://${user}:${password}@${host}:${endpoint.port}/?authSource=${db}${tls}`;

@@ -1,12 +1,19 @@
-/** After PBM has restored a replica set: gives each collection the source's options and indexes, and compares the result. */
+/** After PBM has restored a replica set: applies the writes that it left out, gives each collection the source's options and indexes, and compares the result. */
 import type { Document, MongoClient } from 'mongodb';
 import { publicName } from '../../../../backup/oplog/operation.ts';
 import { COLLMOD_OPTIONS, type Collection } from '../../../../backup/pbm/replay/catalog.ts';
 import type { Corrections } from '../../../../backup/pbm/replay/corrections.ts';
-import { isSelected, NotRestorable, type RestoreTarget } from '../../../../backup/pbm/replay/inspect.ts';
+import {
+  inspectRestore,
+  isSelected,
+  NotRestorable,
+  type RestoreTarget,
+} from '../../../../backup/pbm/replay/inspect.ts';
+import type { DeferredWrite } from '../../../../backup/pbm/replay/oversized.ts';
 import type { Fields } from '../../../../backup/rawDocument.ts';
 import { indexDefinition } from '../../../../backup/settings/indexes.ts';
 import { liveCollections, liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
+import type { JobContext } from './context.ts';
 
 const MAJORITY = { writeConcern: { w: 'majority' } };
 /** These are set without a rebuild. An index with prepareUnique may hold duplicates, so it cannot be built that way. */
@@ -93,4 +100,38 @@ async function repairIndexes(
   const [remaining] = differing(await liveIndexes(client, db, name));
   if (remaining !== undefined)
     throw new NotRestorable(`index ${remaining} of ${db}.${name} differs from the source's`);
+}
+
+/**
+ * Applies the writes that are too large for PBM, before the indexes of their collections are built. `all` has the corrections of
+ * every replica set, by the source's names. Can be repeated.
+ */
+export async function applyDeferredWrites(
+  { access, progress }: JobContext,
+  client: MongoClient,
+  target: RestoreTarget,
+  set: string,
+  all: ReadonlyMap<string, { readonly corrections: Corrections }>,
+): Promise<void> {
+  const { catalog, deferred } = all.get(set)!.corrections;
+  if (deferred.documents.size === 0) return;
+  let count = 0;
+  const apply = async ({ uuid, write }: DeferredWrite): Promise<void> => {
+    const collection = catalog.collections.get(uuid);
+    if (collection === undefined || !isSelected(target, collection.db, collection.name)) return;
+    progress(`replaying write ${++count} of those that are too large for PBM`);
+    const fields = [...write.fields()].filter(([name]) => ['op', 'o', 'o2'].includes(name));
+    await client.db('admin').command({
+      applyOps: [new Map([...fields, ['ns', `${collection.db}.${collection.name}`]])],
+      bypassDocumentValidation: true,
+      writeConcern: { w: 'majority' },
+    });
+  };
+  await access.withStorage((files) => inspectRestore(files, target, set, { deferred: apply }));
+  // PBM also commits a prepared transaction that another shard has committed.
+  const commits = [...all.values()].flatMap(
+    ({ corrections }) => corrections.deferred.transactions.lastCommits,
+  );
+  for (const [id, writes] of deferred.transactions.open)
+    if (commits.includes(id)) for (const write of writes) await apply(write);
 }

@@ -3,6 +3,7 @@
 import type { Document, MongoClient } from 'mongodb';
 import { splitNamespace } from '../../../../backup/oplog/operation.ts';
 import type { Fields } from '../../../../backup/rawDocument.ts';
+import { rawBatch } from '../../../../backup/settings/liveCatalog.ts';
 import {
   type ChunkRange,
   chunkRanges,
@@ -33,8 +34,7 @@ async function deleteRange(
     singleBatch: true,
   };
   for (;;) {
-    const reply = await shard.db(db).command(find, { fieldsAsRaw: { firstBatch: true } });
-    const ids = (reply['cursor'].firstBatch as readonly unknown[]).map((raw) => fieldsOf(raw).get('_id'));
+    const ids = (await rawBatch(shard.db(db), find)).map((document) => document.fields().get('_id'));
     if (ids.length === 0) return;
     const filter: Document = { _id: { $in: ids } };
     const { deletedCount } = await shard.db(db).collection(name).deleteMany(filter, MAJORITY);
@@ -49,12 +49,8 @@ async function deleteOrphans(
   name: string,
   includes: (namespace: string) => boolean,
 ): Promise<void> {
-  const collections = await config
-    .db('config')
-    .collection('collections')
-    .find({}, { ...LOCAL, raw: true })
-    .toArray();
-  for (const collection of collections.map(fieldsOf)) {
+  const collections = config.db('config').collection('collections');
+  for (const collection of (await collections.find({}, { ...LOCAL, raw: true }).toArray()).map(fieldsOf)) {
     const namespace = String(collection.get('_id'));
     if (namespace === SESSIONS || !includes(namespace)) continue;
     const index = await shardKeyIndex(shard, namespace, collection.get('key') as Fields);
@@ -87,10 +83,8 @@ async function resetSessions(
   // The entry goes last, so that a repetition finds it, and the config servers do not create the collection meanwhile.
   for (const shard of shards)
     await withPrimary(shard, (client) => client.db('config').dropCollection('system.sessions', MAJORITY));
-  await config
-    .db('config')
-    .collection('chunks')
-    .deleteMany({ uuid: entry.uuid ?? null }, MAJORITY);
+  const chunks = config.db('config').collection('chunks');
+  await chunks.deleteMany({ uuid: entry.uuid ?? null }, MAJORITY);
   await collections.deleteOne({ _id: SESSIONS }, MAJORITY);
   const flush = (client: MongoClient): Promise<unknown> =>
     client.db('admin').command({ flushRouterConfig: SESSIONS });

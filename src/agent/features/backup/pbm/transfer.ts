@@ -7,10 +7,10 @@ import { type TransferJob, transferArguments } from './cli.ts';
 import type { SentCommand } from './collections.ts';
 import {
   type JobContext,
-  type JobResult,
   PICKUP_TIMEOUT,
   type Polled,
   poll,
+  retryBriefly,
   STALE_TIMEOUT,
   sendCommand,
 } from './context.ts';
@@ -26,12 +26,9 @@ const BACKUP_START_LIMIT: Millis = 2 * MINUTE;
 export async function runTransfer(context: JobContext, job: TransferJob): Promise<JobResult> {
   const refusal = context.entry().opid === undefined ? await start(context, job) : null;
   if (refusal !== null) return { state: 'failed', message: refusal };
-  return poll(
-    context,
-    job.kind === 'restore' && job.physical
-      ? physicalRestoreCheck(context, job.physical, job.time)
-      : () => check(context, job.kind),
-  );
+  if (job.kind === 'restore' && job.physical)
+    return poll(context, physicalRestoreCheck(context, job.physical, job.time));
+  return poll(context, () => check(context, job.kind));
 }
 
 /** Returns pbm's error if it queued nothing. The name is read from the queue, because pbm prints none when it times out. */
@@ -45,11 +42,7 @@ async function start(context: JobContext, job: TransferJob): Promise<string | nu
     if (unsupported !== null) return unsupported;
     const args = transferArguments(job, (await process.build()).version);
     if (job.kind === 'restore' && job.physical) await recordTargetSettings(context, job);
-    await poll(
-      context,
-      async () => ({ value: await collections.setOptions(optionsFor(context, job)) }),
-      MINUTE,
-    );
+    await retryBriefly(context, () => collections.setOptions(optionsFor(context, job)));
     context.progress('starting');
     refusal = (await sendCommand(context, args)).error?.message ?? null;
   }

@@ -12,7 +12,7 @@ import type { RawDocument } from '../../../../backup/rawDocument.ts';
 import { type Restic, runRestic } from '../../../../backup/snapshots/cli.ts';
 import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../../backup/snapshots/metadata.ts';
 import { forget } from '../../../../backup/snapshots/repository.ts';
-import { compressed } from '../../../../backup/storage/compress.ts';
+import { compressed } from '../../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
@@ -61,11 +61,8 @@ export const completeSnapshot = (context: ClusterContext, job: ClusterSnapshotJo
       (progress) => complete({ ...context, ...progress, job, restic }),
     );
     // Deleting the Backup removes whatever remains.
-    await forget(
-      restic,
-      [job.name, FIRST_PASS],
-      AbortSignal.any([signal, AbortSignal.timeout(MINUTE)]),
-    ).catch(() => {});
+    const limited = AbortSignal.any([signal, AbortSignal.timeout(MINUTE)]);
+    await forget(restic, [job.name, FIRST_PASS], limited).catch(() => {});
     return metadata;
   });
 
@@ -110,15 +107,13 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
     readRecord({ replicaSets, withMember, systemUserPrefix }).catch(unlessRefused),
   );
   const { id, path, lastWrite, fcv, replicaSet, member } = parts[0]!;
+  const versions = parts.map((part) => part.mongodbVersion).sort(compareSeries);
   const metadata: SnapshotMetadata = {
     name,
     id,
     path,
     lastWrite,
-    mongodbVersion: parts
-      .map((part) => part.mongodbVersion)
-      .sort(compareSeries)
-      .at(-1)!,
+    mongodbVersion: versions.at(-1)!,
     fcv,
     replicaSet,
     member,

@@ -10,7 +10,7 @@ import { codeOf } from '../../../../driver/command.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { atomicWrite } from '../../../../system/files.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../../../core/database/mongo.ts';
-import { NO_TIMEOUT, whileWriting } from './checkpoint.ts';
+import { NO_TIMEOUT, whileWriting } from './server.ts';
 
 const NOT_LOCKED = 20;
 /** Without progress. Above the time that mongod itself waits for running writes. */
@@ -152,7 +152,10 @@ export class FsyncLock {
     const { path, unlocked, log } = this.#options;
     for (let failures = 0; ; failures++) {
       try {
-        await this.#unlockOnce();
+        const held = this.#held;
+        this.#held = false;
+        await this.#client.unlock(held ? 'one' : 'all');
+        this.#client.close();
         rmSync(path, { force: true });
         return unlocked();
       } catch (error) {
@@ -161,12 +164,5 @@ export class FsyncLock {
       if (this.#closed) return;
       await sleep(RETRY, undefined, { ref: false });
     }
-  }
-
-  async #unlockOnce(): Promise<void> {
-    const held = this.#held;
-    this.#held = false;
-    await this.#client.unlock(held ? 'one' : 'all');
-    this.#client.close();
   }
 }

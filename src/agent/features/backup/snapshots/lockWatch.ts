@@ -33,36 +33,28 @@ export const nearsOplogEnd = (behind: Bytes, lastWrite: Timestamp, oplog: OplogL
   behind > OPLOG_SHARE * oplog.size &&
   (oplog.minRetention === 0 || oplog.now - lastWrite.t * SECOND > OPLOG_SHARE * oplog.minRetention);
 
-export class LockWatch {
-  readonly #server: SnapshotServer;
-  readonly #interrupts: boolean;
-  readonly #lastWrite: Timestamp;
-  #counted: Timestamp;
-  #behind: Bytes = 0;
-
-  constructor(server: SnapshotServer, interrupts: boolean, lastWrite: Timestamp) {
-    this.#server = server;
-    this.#interrupts = interrupts;
-    this.#lastWrite = lastWrite;
-    this.#counted = lastWrite;
-  }
-
-  /** Why the snapshot must give up; null if it can continue. Throws if a server does not answer. */
-  async check(): Promise<string | null> {
-    const server = this.#server;
+/** Returns the check that says why the snapshot must give up, or null if it can continue. It throws if a server does not answer. */
+export function lockCheck(
+  server: SnapshotServer,
+  interrupts: boolean,
+  lastWrite: Timestamp,
+): () => Promise<string | null> {
+  let counted = lastWrite;
+  let behind: Bytes = 0;
+  return async () => {
     if (!(await server.isLocked())) return 'the member restarted, or was unlocked';
     const status = await server.status();
-    const need = needOf(status, await server.voters(), this.#interrupts);
+    const need = needOf(status, await server.voters(), interrupts);
     const primary = primaryIn(status);
     if (need !== null || primary === undefined || primary.self) return need;
     await redirectFollowers(server, status);
-    const added = await server.oplogAfter(primary.name, this.#counted);
-    this.#counted = added?.end ?? this.#counted;
-    this.#behind += added?.bytes ?? 0;
-    return nearsOplogEnd(this.#behind, this.#lastWrite, await server.oplogLimits(primary.name))
+    const added = await server.oplogAfter(primary.name, counted);
+    counted = added?.end ?? counted;
+    behind += added?.bytes ?? 0;
+    return nearsOplogEnd(behind, lastWrite, await server.oplogLimits(primary.name))
       ? 'the member was half an oplog behind; enlarge the oplog, or take the snapshot while there are fewer writes'
       : null;
-  }
+  };
 }
 
 /** A secondary that replicates from the locked member would receive no writes. */

@@ -4,8 +4,10 @@ import type { Document, MongoClient, Timestamp } from 'mongodb';
 import { type Bytes, HOUR, type Millis, SECOND } from '../../../../base/units.ts';
 import { OPLOG, STORAGE_STATS } from '../../../../driver/oplog.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
+import { systemClock } from '../../../../system/clock.ts';
+import { type ProcessUsage, usageOf } from '../../../../system/procfs.ts';
+import { processActivity, whileProgressing } from '../../../../system/progress.ts';
 import { dropClient, internalLogin, memberEndpoint, openClient } from '../../../core/database/mongo.ts';
-import { NO_TIMEOUT } from './checkpoint.ts';
 
 const TIMEOUT: Millis = 10 * SECOND;
 
@@ -155,3 +157,24 @@ export class SnapshotServer {
     return openClient(memberEndpoint(config, peer), internalLogin(config));
   }
 }
+
+/** The driver's value of `timeoutMS` for no limit. */
+export const NO_TIMEOUT: Millis = 0;
+
+/** Queries keep a member busy even if its checkpoint hangs, so only writes count. */
+function writesOf(pid: number): ProcessUsage | null {
+  const usage = usageOf(pid);
+  return usage && { cpuMillis: 0, ioBytes: usage.writtenBytes };
+}
+
+/** `fsync` writes all changed pages of the cache, which takes longer the larger the cache is. So it has no deadline. */
+export const whileWriting = <T>(
+  pid: number | null,
+  what: string,
+  limit: Millis,
+  work: () => Promise<T>,
+): Promise<T> =>
+  whileProgressing(
+    { what, limit, ...(pid !== null && { measure: processActivity(pid, systemClock, writesOf) }) },
+    work,
+  );

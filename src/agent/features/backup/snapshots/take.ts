@@ -42,13 +42,12 @@ import { NoProgress, whileProgressing } from '../../../../system/progress.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
 import { removeRecordFile, writeRecordFile } from '../../databaseSettings/snapshot.ts';
 import type { JobResult } from '../queue/queue.ts';
-import { whileWriting } from './checkpoint.ts';
 import { CloneFailure } from './clone.ts';
 import { type SnapshotContext, type SnapshotMember, unlessCancelled } from './context.ts';
 import { exclusionOptions, markChanged } from './files.ts';
 import { startUnlockGuard } from './guardProcess.ts';
 import { needOf, primaryIn } from './lockWatch.ts';
-import { type Position, SnapshotServer } from './server.ts';
+import { type Position, SnapshotServer, whileWriting } from './server.ts';
 import { type Locked, type LockOptions, underLock, unlock } from './underLock.ts';
 
 const POLL: Millis = 100;

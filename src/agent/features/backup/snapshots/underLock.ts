@@ -7,7 +7,7 @@ import { bounded, systemClock } from '../../../../system/clock.ts';
 import { CloneFailure } from './clone.ts';
 import type { SnapshotMember } from './context.ts';
 import type { UnlockGuard } from './guardProcess.ts';
-import { LockWatch, needOf, primaryIn } from './lockWatch.ts';
+import { lockCheck, needOf, primaryIn } from './lockWatch.ts';
 import type { Position, SnapshotServer } from './server.ts';
 
 const WATCH_INTERVAL: Millis = 500;
@@ -63,7 +63,7 @@ export async function underLock<T>(
     signal.addEventListener('abort', () => void member.lock.release());
     const [lastWrite, versions] = await Promise.all([server.lastWrite(), server.versions()]);
     const capturedAt = Date.now();
-    void watch(new LockWatch(server, interrupts, lastWrite.ts), signal).then((reason) =>
+    void watch(lockCheck(server, interrupts, lastWrite.ts), signal).then((reason) =>
       ended.abort(new Error(`given up: ${reason}`)),
     );
     const result = await work(signal);
@@ -73,10 +73,8 @@ export async function underLock<T>(
       throw new Error('given up: the member restarted, or was unlocked');
     }
     await unlock(member);
-    return [
-      result,
-      { ...versions, ...stalls, lastWrite, capturedAt, lockedMillis: Math.round(performance.now() - began) },
-    ];
+    const lockedMillis = Math.round(performance.now() - began);
+    return [result, { ...versions, ...stalls, lastWrite, capturedAt, lockedMillis }];
   } finally {
     clearTimeout(timer);
     ended.abort();
@@ -90,11 +88,11 @@ export const unlock = ({ lock }: SnapshotMember): Promise<void> =>
   bounded(systemClock, lock.release(), SILENCE_LIMIT).catch(() => {});
 
 /** Returns why the lock must end. */
-async function watch(lockWatch: LockWatch, signal: AbortSignal): Promise<string> {
+async function watch(check: () => Promise<string | null>, signal: AbortSignal): Promise<string> {
   let answeredAt = performance.now();
   for (await sleep(WATCH_INTERVAL); !signal.aborted; await sleep(WATCH_INTERVAL)) {
     try {
-      const reason = await lockWatch.check();
+      const reason = await check();
       if (reason !== null) return reason;
       answeredAt = performance.now();
     } catch (error) {

@@ -17,7 +17,8 @@ export interface ReplayOptions {
   /** `before`, which comes first, or the name of a stage after the change. */
   readonly run: string;
   readonly signal: AbortSignal;
-  readonly progress?: (done: number, total: number) => void;
+  /** Called after each sample. */
+  readonly progress?: () => void;
   /** The time limit of one sample. */
   readonly limitMillis?: Millis;
 }
@@ -28,14 +29,14 @@ export async function replaySamples(client: MongoClient, options: ReplayOptions)
   await assertCopy(client);
   const samples = new SampleReader(directory);
   const session = client.startSession({ causalConsistency: false });
-  let done = 0;
+
   const pass = async <T>(work: (pass: Pass, sample: Sample, index: number) => Promise<T>): Promise<T[]> => {
     const current = new Pass(client, session, limitMillis);
     const results: T[] = [];
     for (const sample of samples) {
       signal.throwIfAborted();
       results.push(await work(current, sample, results.length));
-      progress?.(++done, samples.count * (run === BEFORE ? 2 : 1));
+      progress?.();
     }
     return results;
   };

@@ -54,15 +54,9 @@ const groups = <T>(items: readonly T[], key: (item: T) => unknown): [T, ...T[]][
   [...Map.groupBy(items, key).values()] as [T, ...T[]][];
 const bySample = (rows: readonly Compared[]): [Compared, ...Compared[]][] =>
   groups(rows, ({ baseline }) => baseline);
-const shapeOf = ({
-  namespace,
-  operation,
-  shape,
-}: Baseline | Finding): Pick<Finding, 'namespace' | 'operation' | 'shape'> => ({
-  namespace,
-  operation,
-  shape,
-});
+function shapeOf(item: Baseline | Finding): Pick<Finding, 'namespace' | 'operation' | 'shape'> {
+  return { namespace: item.namespace, operation: item.operation, shape: item.shape };
+}
 const shapeKey = (item: Baseline | Finding): string => JSON.stringify(shapeOf(item));
 const countShapes = (items: readonly (Baseline | Finding)[]): number => new Set(items.map(shapeKey)).size;
 const isEmpty = (outcome: Outcome): boolean => outcome.kind === 'completed' && outcome.documents === 0;

@@ -4,7 +4,6 @@ import type { IndexChange } from '../../../../model/kinds/rehearsal.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { readIndexes } from '../../monitor/indexUsage.ts';
 import { askOf, serverState } from '../../profiler/profiler.ts';
-import type { SampledMember } from './sample.ts';
 
 const READ_LIMIT: Millis = 5 * SECOND;
 
@@ -17,13 +16,13 @@ export interface Use {
 
 /** The counters of the indexes that are to be hidden or dropped, on the members that answer. */
 export async function readUse(
-  members: readonly SampledMember[],
+  members: readonly LiveMember[],
   changes: readonly IndexChange[],
 ): Promise<readonly Use[]> {
   const removed = changes.filter(({ action }) => action === 'Hide' || action === 'Drop');
   const [first] = removed;
   if (first === undefined) return [];
-  const read = async ({ name: member, client }: SampledMember): Promise<readonly Use[]> => {
+  const read = async ({ name: member, client }: LiveMember): Promise<readonly Use[]> => {
     const { isPrimary } = await serverState(askOf(client));
     const { indexes } = await readIndexes(client, systemClock, [first.collection], null);
     return indexes

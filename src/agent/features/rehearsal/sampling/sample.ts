@@ -1,7 +1,7 @@
 /** Samples the commands that applications send to a replica set. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BSON, type Document, type MongoClient, MongoServerError } from 'mongodb';
+import { BSON, type Document, MongoServerError } from 'mongodb';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Ask } from '../../../../driver/command.ts';
 import type { SamplingSummary } from '../../../../model/kinds/rehearsalReport.ts';
@@ -21,7 +21,7 @@ import {
 import { InsertSampler } from './inserts.ts';
 import { EXACT_TYPES, type Sample, SampleWriter, sampleOf } from './samples.ts';
 
-export const DEFAULT_SAMPLES_PER_SECOND = 20;
+const DEFAULT_SAMPLES_PER_SECOND = 20;
 const DEFAULT_MAX_SAMPLES = 5_000;
 const MAX_DATABASES = 200;
 const MAX_WARNINGS = 20;
@@ -34,13 +34,8 @@ const NEWEST_ENTRIES = 3_000;
 const ENTRY_FIELDS = 'op ns command ts appName nreturned nMatched ndeleted cursorid'.split(' ');
 const COMMANDS = ['find', 'aggregate', 'count', 'distinct', 'findAndModify'];
 
-export interface SampledMember {
-  readonly name: string;
-  readonly client: MongoClient;
-}
-
 export interface SamplingOptions {
-  readonly members: readonly SampledMember[];
+  readonly members: readonly LiveMember[];
   readonly directory: string;
   readonly durationMillis: Millis;
   /** The cost limit: about this many fast commands are profiled each second, on each member. */
@@ -51,7 +46,6 @@ export interface SamplingOptions {
   /** By default, all databases of applications. */
   readonly databases?: readonly string[];
   readonly signal: AbortSignal;
-  readonly progress?: (samples: number) => void;
 }
 
 /** Restores the profiler's settings before it returns or throws. */
@@ -97,7 +91,7 @@ interface Followed {
 
 class MemberSampler {
   hasStarted = false;
-  readonly #member: SampledMember;
+  readonly #member: LiveMember;
   readonly #options: SamplingOptions;
   readonly #writer: SampleWriter;
   readonly #warnings: Set<string>;
@@ -112,7 +106,7 @@ class MemberSampler {
   /** A snapshot may be running, so no further database is sampled. */
   #wasEnded = false;
 
-  constructor(member: SampledMember, options: SamplingOptions, writer: SampleWriter, warnings: Set<string>) {
+  constructor(member: LiveMember, options: SamplingOptions, writer: SampleWriter, warnings: Set<string>) {
     this.#member = member;
     this.#options = options;
     this.#writer = writer;
@@ -124,7 +118,7 @@ class MemberSampler {
 
   /** Throws only if the samples cannot be stored. */
   async run(): Promise<void> {
-    const { durationMillis, signal, progress } = this.#options;
+    const { durationMillis, signal } = this.#options;
     const pause = (millis: Millis): Promise<void> =>
       sleep(Math.max(0, millis), undefined, { signal }).catch(() => {});
     const end = performance.now() + FIRST_MEASUREMENT + durationMillis;
@@ -135,7 +129,7 @@ class MemberSampler {
         await this.#attempt(() => this.#renew());
         await pause(Math.min(POLL, end - performance.now()));
         await this.#collect();
-        progress?.(this.#writer.count);
+
         if (performance.now() >= end - 1) break;
       }
     } finally {
@@ -222,12 +216,8 @@ class MemberSampler {
     // Recorded first, because the command can take effect without a reply.
     followed.lease = leaseFor(status, server, this.#owner);
     this.#databases.set(name, followed);
-    const filter = samplingFilter(
-      followed.lease,
-      loggedAnyway(status, server.hasWorkingMillis),
-      rate,
-      server.isPrimary,
-    );
+    const logged = loggedAnyway(status, server.hasWorkingMillis);
+    const filter = samplingFilter(followed.lease, logged, rate, server.isPrimary);
     await this.#ask(name, { profile: followed.lease.level, filter });
   }
 

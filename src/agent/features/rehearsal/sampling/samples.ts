@@ -169,10 +169,6 @@ export class SampleReader {
     this.#offsets = entries.sort((a, b) => a.turn - b.turn).map(({ offset }) => offset);
   }
 
-  get count(): number {
-    return this.#offsets.length;
-  }
-
   *[Symbol.iterator](): Iterator<Sample> {
     for (const offset of this.#offsets) yield this.#read(offset);
   }
