@@ -3,7 +3,7 @@
  * The storage is in memory, so that only Belay's own work counts.
  */
 import { BSON, Long, Timestamp } from 'mongodb';
-import { SegmentDraft } from '../src/backup/archive/draft.ts';
+import { SegmentDraft } from '../src/backup/archive/frames.ts';
 import { ArchiveKeys } from '../src/backup/archive/keys.ts';
 import { type Position, segmentKey } from '../src/backup/archive/layout.ts';
 import { MERGE_PERIOD, Merger } from '../src/backup/archive/merge.ts';

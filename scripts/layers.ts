@@ -302,7 +302,6 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['core/context.ts', 'what every action receives'],
     ['core/options.ts', 'parsers and readers of options'],
     ['core/time.ts', 'the parser of times and ages'],
-    ['core/help.ts', '`belay help`'],
     ['core/input/', 'files, secrets and confirmations'],
     ['core/display/', 'progress, errors of documents and JSONPath'],
     ['core/jobs.ts', 'creating and following backups, restores and rehearsals'],

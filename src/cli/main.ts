@@ -1,14 +1,12 @@
 /** The CLI's entry point. It turns errors into messages and exit codes. */
 import type { BelayError } from '../base/error.ts';
+import { helpWords } from './core/command.ts';
 import { asFailure } from './core/display/failures.ts';
 import { EXIT, Exit, exitCodeFor } from './core/exit.ts';
-import { helpWords } from './core/help.ts';
 import { type Io, realIo } from './core/io.ts';
 import { inBlock, inLine } from './core/output.ts';
 import { ownVersion } from './core/version.ts';
 import { buildProgram } from './program.ts';
-
-export { buildProgram };
 
 /** Returns the exit code. Never throws. */
 export async function run(argv: readonly string[], io: Io): Promise<number> {

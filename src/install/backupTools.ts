@@ -1,9 +1,9 @@
 /** The list of the programs that backups need. */
 import type { Installer } from './installer.ts';
-import type { InstallFlags } from './mongodb.ts';
 import { pbmInstaller } from './pbm/installer.ts';
 import { rcloneInstaller } from './rclone.ts';
 import { resticInstaller } from './restic.ts';
+import type { InstallFlags } from './settings.ts';
 
 export interface BackupInstallers {
   readonly pbm: Installer;

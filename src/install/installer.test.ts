@@ -5,8 +5,8 @@ import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
 import { checksumLine, releaseArchive, type Site, startSite } from '../../test/support/agent/site.ts';
 import { DEFAULT_VERSION } from '../model/index.ts';
 import { Installer } from './installer.ts';
-import { type InstallFlags, MONGODB, mongodbInstaller, orderForData } from './mongodb.ts';
-import { preferConda } from './settings.ts';
+import { MONGODB, mongodbInstaller, orderForData } from './mongodb.ts';
+import { type InstallFlags, preferConda } from './settings.ts';
 import { communitySource, perconaSource } from './vendor.ts';
 
 const NAME = 'mongodb-linux-x86_64-debian12-8.0.5.tgz';

@@ -230,6 +230,7 @@ export const memberCommand = union('kind', {
   ...recoveryCommands,
 });
 export type MemberCommand = z.output<typeof memberCommand>;
+export type CommandOf<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
 
 export const commandOutcome = union('kind', {
   done: { result: opaque() },

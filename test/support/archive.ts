@@ -6,7 +6,7 @@ import { ArchiveKeys } from '../../src/backup/archive/keys.ts';
 import { directoryOf, type Segment, segmentsAmong } from '../../src/backup/archive/layout.ts';
 import { readEntries } from '../../src/backup/oplog/live.ts';
 import { MissingFile } from '../../src/backup/storage/documents.ts';
-import { listFiles } from '../../src/backup/storage/listing.ts';
+import { listFiles } from '../../src/backup/storage/files.ts';
 import { withStorage } from '../../src/backup/stored/run.ts';
 import { secret } from '../../src/base/secret.ts';
 import type { StorageTarget } from '../../src/protocol/storage.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { Agent, createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Timestamp } from 'mongodb';
-import { chunkKey } from '../../src/agent/features/backup/pbm/oplogStart.ts';
+import { chunkKey } from '../../src/agent/features/backup/pbm/ownChunks.ts';
 import { RawDocument } from '../../src/backup/rawDocument.ts';
 import { inBatches } from '../../src/backup/storage/files.ts';
 import { s3Files } from '../../src/backup/storage/s3.ts';

@@ -6,11 +6,9 @@ import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.
 import { type CommandContext, tryLogin } from '../core/database/commandContext.ts';
 import { mayHaveHappened, refusal } from '../core/database/mongo.ts';
 import { runBackupDatabaseCommand } from '../features/backup/methods.ts';
-import { rotateCertificates } from '../features/commands/certificates.ts';
 import { checkData } from '../features/commands/checkData.ts';
 import { initiate } from '../features/commands/initiate.ts';
-import { reconfig, setFcv, stepDown } from '../features/commands/members.ts';
-import { resizeOplog } from '../features/commands/oplog.ts';
+import { reconfig, resizeOplog, rotateCertificates, setFcv, stepDown } from '../features/commands/members.ts';
 import { reopenReplicaSet } from '../features/commands/reopen.ts';
 import {
   checkSelection,

@@ -4,7 +4,7 @@ import { periodAround } from '../../base/uncertainTimes.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { timeOf } from '../oplog/space.ts';
 import { archiveRanges } from './chains.ts';
-import { SegmentDraft } from './draft.ts';
+import { SegmentDraft } from './frames.ts';
 import { keyFileOf, type Segment, segmentKey, segmentsAmong } from './layout.ts';
 import { joinRun, MERGE_PERIOD, mergeGroups } from './merge.ts';
 

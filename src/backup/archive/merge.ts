@@ -6,8 +6,7 @@
 import { crc32 } from 'node:zlib';
 import { type Bytes, DAY, MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
-import { inBatches, type StorageFiles, type StoredFile } from '../storage/files.ts';
-import { listFiles } from '../storage/listing.ts';
+import { inBatches, listFiles, type StorageFiles, type StoredFile } from '../storage/files.ts';
 import { type Chain, chainsOf, contains } from './chains.ts';
 import { joinRuleOf, mergedMark, mergeTimeOf } from './clockSkew.ts';
 import { framesOf } from './frames.ts';

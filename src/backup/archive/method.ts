@@ -2,8 +2,7 @@
 import type { OplogRange } from '../../protocol/oplogRanges.ts';
 import type { OplogMethod } from '../method.ts';
 import { sampleArchived } from '../storage/coldStorage.ts';
-import type { StorageFiles, StoredFile } from '../storage/files.ts';
-import { listFiles } from '../storage/listing.ts';
+import { listFiles, type StorageFiles, type StoredFile } from '../storage/files.ts';
 import { archiveRanges, segmentsAfter } from './chains.ts';
 import { segmentEntries } from './frames.ts';
 import { ArchiveKeys } from './keys.ts';

@@ -6,10 +6,9 @@ import { type Bytes, MINUTE, type Millis } from '../../base/units.ts';
 import type { OplogRange } from '../../protocol/oplogRanges.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { whileProgressing } from '../../system/progress.ts';
-import { type StorageFiles, type StoredFile, withReadProgress } from '../storage/files.ts';
-import { listFiles } from '../storage/listing.ts';
+import { listFiles, type StorageFiles, type StoredFile, withReadProgress } from '../storage/files.ts';
 import { archiveRanges, type Chain, chainsOf } from './chains.ts';
-import type { SegmentDraft } from './draft.ts';
+import type { SegmentDraft } from './frames.ts';
 import type { ArchiveKeys } from './keys.ts';
 import {
   directoryOf,

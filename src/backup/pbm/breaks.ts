@@ -18,8 +18,7 @@ import { trackPrepared } from '../oplog/prepared.ts';
 import { splitAtBreaks } from '../oplog/ranges.ts';
 import { timeOf } from '../oplog/space.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
-import type { StorageFiles } from '../storage/files.ts';
-import { readParsed } from '../storage/listing.ts';
+import { readParsed, type StorageFiles } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles } from './layout.ts';
 import { physicalReason, unsupportedReason } from './replay/limits.ts';
 

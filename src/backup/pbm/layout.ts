@@ -4,8 +4,7 @@ import { Timestamp } from 'mongodb';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import { RawDocument } from '../rawDocument.ts';
 import { DamagedFile } from '../storage/documents.ts';
-import type { StorageFiles } from '../storage/files.ts';
-import { listFiles, readParsed, sizesByKey } from '../storage/listing.ts';
+import { listFiles, readParsed, type StorageFiles, sizesByKey } from '../storage/files.ts';
 import { type BackupMetadata, backupMetadata, type Chunk, mergeChunks } from './metadata.ts';
 
 const OPLOG_FILE = /([^/]+)\/(?:\d{8}|oplog)\/(\d{14}-\d+)\.(\d{14}-\d+)(?:\.oplog)?(\.(?!tmp)\w+)?$/;

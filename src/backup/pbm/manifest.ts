@@ -4,8 +4,7 @@ import { z } from 'zod';
 import { databaseSettingsSchema } from '../../model/kinds/databaseSettings.ts';
 import { backupOrigin } from '../../protocol/backupOrigin.ts';
 import { type Fields, RawDocument } from '../rawDocument.ts';
-import type { StorageFiles } from '../storage/files.ts';
-import { readParsed } from '../storage/listing.ts';
+import { readParsed, type StorageFiles } from '../storage/files.ts';
 
 const schema = z.object({
   origin: backupOrigin.optional(),

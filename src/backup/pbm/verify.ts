@@ -7,10 +7,9 @@ import type { StorageCommand, StorageResult } from '../../protocol/storageComman
 import { isBuckets, publicName } from '../oplog/operation.ts';
 import { archivedText, firstArchived } from '../storage/coldStorage.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
-import type { StorageFiles } from '../storage/files.ts';
-import { listFiles, readParsed, sizesByKey } from '../storage/listing.ts';
-import { readDumpIndex } from './dump/dumpIndex.ts';
+import { listFiles, readParsed, type StorageFiles, sizesByKey } from '../storage/files.ts';
 import { replacementsOf } from './dump/dumpRewrite.ts';
+import { readDumpIndex } from './dump/dumps.ts';
 import { oplogFiles, parseOplogFiles, readMetadata, SUFFIXES } from './layout.ts';
 import { changedFiles, readManifest } from './manifest.ts';
 import { rangesOf, storedBackup } from './metadata.ts';

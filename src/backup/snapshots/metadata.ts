@@ -2,10 +2,8 @@
 
 import { SECOND } from '../../base/units.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
-import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
-import { snapshotMetadata } from '../../protocol/snapshot.ts';
-import type { StorageFiles } from '../storage/files.ts';
-import { readParsed } from '../storage/listing.ts';
+import { type SnapshotMetadata, snapshotMetadata } from '../../protocol/snapshot.ts';
+import { readParsed, type StorageFiles } from '../storage/files.ts';
 
 /** Captures the directory and the name. */
 export const SNAPSHOT_FILE = /^(?:(.*)\/)?(snapshot-[\w-]+)\.snapshot\.json$/;

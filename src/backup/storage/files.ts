@@ -2,7 +2,9 @@
 import { randomUUID } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
-import { MIB } from '../../base/units.ts';
+import { attempt } from '../../base/attempt.ts';
+import { MIB, MINUTE } from '../../base/units.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
 import { FILE_CALLS, type FileCalls, nullIfMissing } from './fileCalls.ts';
 
 /** The number of files whose sizes one call reads. */
@@ -175,4 +177,24 @@ export async function inBatches<K, T>(keys: readonly K[], action: (key: K) => Pr
   for (let at = 0; at < keys.length; at += PARALLEL)
     results.push(...(await Promise.all(keys.slice(at, at + PARALLEL).map(action))));
   return results;
+}
+
+/** The non-empty files. */
+export async function listFiles(files: StorageFiles, directory: string): Promise<readonly StoredFile[]> {
+  const listed: StoredFile[] = [];
+  for await (const file of files.list(directory)) if (file.size > 0) listed.push(file);
+  return listed;
+}
+
+export const sizesByKey = (listed: readonly StoredFile[]): ReadonlyMap<string, number> =>
+  new Map(listed.map(({ key, size }) => [key, size]));
+
+/** Null if the file is missing or cannot be parsed. */
+export async function readParsed<T>(
+  files: StorageFiles,
+  key: string,
+  parse: (data: Buffer) => T,
+): Promise<T | null> {
+  const data = await bounded(systemClock, files.read(key), MINUTE);
+  return data && attempt(() => parse(data), null);
 }

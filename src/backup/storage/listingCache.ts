@@ -4,8 +4,7 @@ import { createHash } from 'node:crypto';
 import { DAY, type Millis } from '../../base/units.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import { archivedText, firstArchived, isArchiveError } from './coldStorage.ts';
-import type { StorageFiles, StoredFile } from './files.ts';
-import { listFiles, sizesByKey } from './listing.ts';
+import { listFiles, type StorageFiles, type StoredFile, sizesByKey } from './files.ts';
 
 /** The requests that a listing spends on the known backups of one database. */
 const RECHECK_REQUESTS = 40;

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { listFiles } from './listing.ts';
+import { listFiles } from './files.ts';
 import { MarkerMissing } from './marker.ts';
 import { withStorage } from './open.ts';
 

@@ -3,8 +3,7 @@ import type { StoredBackups } from '../../protocol/storageCommands.ts';
 import type { Directory, SavedRanges } from '../method.ts';
 import { METHODS } from '../methods.ts';
 import { REPOSITORY } from '../snapshots/cli.ts';
-import { inBatches, type StorageFiles, type StoredFile } from '../storage/files.ts';
-import { sizesByKey } from '../storage/listing.ts';
+import { inBatches, type StorageFiles, type StoredFile, sizesByKey } from '../storage/files.ts';
 import { ListingCache } from '../storage/listingCache.ts';
 
 /** Below the directories of databases, one request for each subdirectory would cost more than it saves. */

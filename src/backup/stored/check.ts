@@ -10,10 +10,9 @@ import type { ResticTrial } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { Redactor } from '../redact.ts';
 import { type Restic, runRestic } from '../snapshots/cli.ts';
-import { type ResticTools, withRestic } from '../snapshots/stored.ts';
+import { type ResticTools, withRestic } from '../snapshots/method.ts';
 import { type Operation, OperationFailed } from '../storage/failure.ts';
-import type { StorageFiles } from '../storage/files.ts';
-import { listFiles } from '../storage/listing.ts';
+import { listFiles, type StorageFiles } from '../storage/files.ts';
 import { withStorage } from '../storage/open.ts';
 
 type S3Storage = Extract<StorageTarget, { type: 's3' }>;

@@ -12,7 +12,7 @@ import type { Directory } from '../method.ts';
 import { deleteBackup, pruneOplog, savedSpace, verifyBackup } from '../methods.ts';
 import { searchOplog } from '../search/searches.ts';
 import type { ResticRun } from '../snapshots/cli.ts';
-import { checkSnapshots, deleteSnapshot, type ResticTools } from '../snapshots/stored.ts';
+import { checkSnapshots, deleteSnapshot, type ResticTools } from '../snapshots/method.ts';
 import { storageFailure } from '../storage/failure.ts';
 import { inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { listingCacheOf } from '../storage/listingCache.ts';

@@ -3,7 +3,7 @@ import { Command, Option } from 'commander';
 import { usage } from '../../base/error.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
 import type { Io } from './io.ts';
-import type { Action, Options } from './options.ts';
+import { type Action, type Options, timeOption } from './options.ts';
 
 /** Every start loads all definitions, so a definition imports its action only when it runs. */
 export class CliCommand extends Command {
@@ -34,6 +34,13 @@ export class CliCommand extends Command {
       .option('--no-color', 'disable coloured output (or set NO_COLOR)')
       .option('-q, --quiet', 'suppress progress and warnings')
       .optionsGroup('Options:');
+  }
+
+  /** Adds the options of `WaitOptions`. `what` completes "do not wait for". */
+  waits(what: string, timeout: string): this {
+    return this.option('--no-wait', `do not wait for ${what}`).addOption(
+      timeOption('--timeout <duration>', 'maximum time to wait', timeout),
+    );
   }
 
   /** Adds examples to the help. */
@@ -107,4 +114,26 @@ function checkNameOutput(command: Command): void {
   const name = `${parent}${command.name()}`;
   if (!WITHOUT_NAME_OUTPUT.has(name)) return;
   throw usage(`belay ${name} does not support -o name`, 'use -o json or -o yaml, or omit -o');
+}
+
+const HELP_WORDS: ReadonlySet<string> = new Set(['help', '--help', '-h']);
+
+/** Rewrites a request for help, so that `belay help GROUP COMMAND` works, and an unknown subcommand is a usage error. */
+export function helpWords(program: Command, argv: readonly string[]): readonly string[] {
+  if (!argv.some((word) => HELP_WORDS.has(word))) return argv;
+  const path: string[] = [];
+  let command = program;
+  for (let at = 0; at < argv.length; at++) {
+    const word = argv[at] ?? '';
+    const option = command.options.find((o) => o.long === word || o.short === word);
+    if (option?.required === true) at++;
+    if (HELP_WORDS.has(word) || word.startsWith('-') || option !== undefined) continue;
+    const child = command.commands.find((c) => c.name() === word || c.aliases().includes(word));
+    // Commander would print the parent's help.
+    if (child === undefined) return [...path, ...argv.slice(at).filter((w) => !HELP_WORDS.has(w))];
+    path.push(word);
+    command = child;
+    if (command.commands.length === 0) break;
+  }
+  return argv[0] === 'help' && path.length > 1 ? [...path, '--help'] : argv;
 }

@@ -10,10 +10,10 @@ import { API_VERSION } from '../../model/schema/meta.ts';
 import type { Loose } from '../../model/schema/paths.ts';
 import { hasKind } from './connection/client.ts';
 import { type ApiKind, type Context, kindOf, printResult } from './context.ts';
-import { follow, named } from './display/progress.ts';
+import { follow, named, type ObjectRef } from './display/progress.ts';
 import { statusOf } from './display/status.ts';
 import { EXIT, Exit } from './exit.ts';
-import { type Options, text } from './options.ts';
+import { type Options, text, type WaitOptions } from './options.ts';
 import { inLine } from './output.ts';
 
 const STATES: Readonly<Record<string, readonly string[]>> = {

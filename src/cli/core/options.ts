@@ -1,6 +1,7 @@
 /** Helpers for declaring subcommands. */
 import { InvalidArgumentError, Option } from 'commander';
 import { usage } from '../../base/error.ts';
+import type { Millis } from '../../base/units.ts';
 import { parseDuration } from '../../model/schema/quantity.ts';
 import type { Context } from './context.ts';
 
@@ -36,6 +37,9 @@ export function parseCount(text: string): number {
   if (/^[1-9]\d{0,3}$/.test(text) && Number(text) <= 1000) return Number(text);
   throw new InvalidArgumentError('Expected an integer from 1 to 1000.');
 }
+
+/** The server checks the range. */
+export const numberOrText = (value: string): number | string => (/^\d+$/.test(value) ? Number(value) : value);
 
 /** A maintenance priority. A lower number goes first. */
 export function parsePriority(value: string): number {

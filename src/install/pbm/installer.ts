@@ -13,7 +13,7 @@ import { goSource } from '../go.ts';
 import { Installer } from '../installer.ts';
 import { chooseSources, directoriesFor, type InstallFlags } from '../settings.ts';
 import type { InstallJob, Software, Source } from '../source.ts';
-import { findBuild, installBest } from '../tool.ts';
+import { findBuild, installBest, type Program } from '../tool.ts';
 
 /** PBM's 2.x tags are not valid Go module versions, so commits are pinned. */
 const goPackages = (commit: string): readonly string[] =>

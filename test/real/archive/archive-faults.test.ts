@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { timeOf } from '../../../src/backup/oplog/space.ts';
-import { listFiles } from '../../../src/backup/storage/listing.ts';
+import { listFiles } from '../../../src/backup/storage/files.ts';
 import { withStorage } from '../../../src/backup/stored/run.ts';
 import { MIB, SECOND } from '../../../src/base/units.ts';
 import type { StorageTarget } from '../../../src/protocol/storage.ts';

@@ -7,7 +7,7 @@ import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { endpointOf, internalLogin, openClient } from '../../../src/agent/core/database/mongo.ts';
 import type { PbmEntry } from '../../../src/agent/features/backup/pbm/context.ts';
-import { backupJournal } from '../../../src/agent/features/backup/queue/journal.ts';
+import { backupJournal } from '../../../src/agent/features/backup/queue/queue.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { managedRoles, systemUser } from '../../../src/mongodb/effects/core/systemUsers.ts';
 import type { BackupGoal, BackupJob, BackupJobReport } from '../../../src/protocol/backups.ts';

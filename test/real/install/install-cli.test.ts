@@ -1,11 +1,13 @@
 /** `belay install`, `demo` and `up` for a user without a writable home directory. */
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { listens } from '../../../src/agent/core/database/mongo.ts';
 import { scratch } from '../../support/agent/scratch.ts';
 import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
-import { BELAY, freePorts, has } from '../../support/stack.ts';
+import { BELAY, freePorts, has, lineOf } from '../../support/stack.ts';
 
 const folder = scratch();
 afterAll(() => folder.remove());
@@ -15,15 +17,17 @@ interface Result {
   readonly output: string;
 }
 
+const HOMELESS = {
+  ...process.env,
+  HOME: '/dev/null/home',
+  XDG_CACHE_HOME: undefined,
+  XDG_CONFIG_HOME: undefined,
+  BELAY_INSTALL_SOURCES: 'none',
+  BELAY_INSTALL_DIR: MONGODB_DIR,
+};
+
 function belay(args: readonly string[], extra: NodeJS.ProcessEnv = {}, input = ''): Promise<Result> {
-  const homeless = { HOME: '/dev/null/home', XDG_CACHE_HOME: undefined, XDG_CONFIG_HOME: undefined };
-  const env = {
-    ...process.env,
-    ...homeless,
-    BELAY_INSTALL_SOURCES: 'none',
-    BELAY_INSTALL_DIR: MONGODB_DIR,
-    ...extra,
-  };
+  const env = { ...HOMELESS, ...extra };
   return new Promise((resolve) => {
     execFile(BELAY, args, { env, timeout: 300_000 }, (error, out, err) =>
       resolve({ code: error === null ? 0 : error.code, output: out + err }),
@@ -31,11 +35,14 @@ function belay(args: readonly string[], extra: NodeJS.ProcessEnv = {}, input = '
   });
 }
 
+function databaseOn(port: number | undefined, fields: object): string {
+  const spec = { type: 'ReplicaSet', members: 1, port, ...fields };
+  return JSON.stringify({ apiVersion: 'belay.dev/v1', kind: 'MongoDB', metadata: { name: 'one' }, spec });
+}
+
 async function demo(fields: object, env: NodeJS.ProcessEnv = {}): Promise<Result> {
   const [port] = await freePorts(1);
-  const spec = { type: 'ReplicaSet', members: 1, port, ...fields };
-  const document = { apiVersion: 'belay.dev/v1', kind: 'MongoDB', metadata: { name: 'one' }, spec };
-  return belay(['demo', '--once', '-f', '-'], env, JSON.stringify(document));
+  return belay(['demo', '--once', '-f', '-'], env, databaseOn(port, fields));
 }
 
 test.skipIf(!has('micromamba', '--version'))(
@@ -67,6 +74,19 @@ test('demo --once ends on a blocked database with its reason', async () => {
   });
   expect(output).toMatch(/all processes stopped.*one is blocked.*noSuchParameter/s);
   expect(code).toBe(1);
+});
+
+test('the demo stops its members, however often Ctrl-C is pressed', async () => {
+  const [port = 0] = await freePorts(1);
+  const child = spawn(BELAY, ['demo', '-f', '-'], { env: HOMELESS });
+  const exited = once(child, 'exit');
+  child.stdin.end(databaseOn(port, { version: MONGODB_7 }));
+  await lineOf(child, 'Ctrl-C stops and cleans up');
+  expect(await listens(port)).toBe(true);
+
+  const pressing = setInterval(() => child.kill('SIGINT'), 50);
+  await exited.finally(() => clearInterval(pressing));
+  expect(await listens(port)).toBe(false);
 });
 
 test('up does not start MongoDB on simulator data', async () => {

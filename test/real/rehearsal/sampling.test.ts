@@ -6,8 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Document, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { leaseOf } from '../../../src/agent/features/profiler/lease.ts';
-import { endSampling } from '../../../src/agent/features/profiler/profiler.ts';
-import { purgeResidue } from '../../../src/agent/features/profiler/residue.ts';
+import { endSampling, purgeResidue } from '../../../src/agent/features/profiler/profiler.ts';
 import { withoutSamples } from '../../../src/agent/features/profiler/sampledEntries.ts';
 import {
   type SamplingOptions,

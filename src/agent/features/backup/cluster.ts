@@ -58,10 +58,7 @@ export class Cluster {
     if (config === null || (database?.kind !== 'reachable' && this.#primaryHost === null))
       throw new Error('mongod is not reachable');
     const local = clusterEndpoint(config);
-    const endpoint =
-      this.#primaryHost === null
-        ? local
-        : { peer: this.#primaryHost, caPem: local.caPem, ...clientCertificate(config) };
+    const endpoint = this.#primaryHost === null ? local : { ...local, peer: this.#primaryHost };
     const key = JSON.stringify([endpoint, config.keyFile.reveal(), internalLogin(config).password.reveal()]);
     if (this.#connection?.key === key) return this.#connection.client;
     dropClient(this.#connection?.client ?? null);

@@ -2,9 +2,10 @@
 
 import type { Clock } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
-import type { CommandOutcome, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { bounded } from '../../../system/clock.ts';
 import type { ClientPool } from '../../core/database/mongo.ts';
+import type { Refusal } from '../../core/database/refusals.ts';
 import { leads } from './members.ts';
 
 const NEVER_ABORTED = new AbortController().signal;
@@ -24,10 +25,6 @@ export async function refuseIfPrimary(
     throw new BelayError('MemberIsPrimary', `cannot determine whether ${config.member} is primary`);
 }
 
-export function refusedHere(
-  codeName: string,
-  message: string,
-  kind: 'transient' | 'permanent',
-): Extract<CommandOutcome, { kind: 'refused' }> {
+export function refusedHere(codeName: string, message: string, kind: 'transient' | 'permanent'): Refusal {
   return { kind: 'refused', code: null, codeName, message, class: kind };
 }

@@ -1,10 +1,10 @@
-/** Reconfiguration and step-down: effects on a set that answers may get lost of. */
+/** Commands that change a member or its replica set. */
 import { isDeepStrictEqual } from 'node:util';
 
 import { BSON, type Db, type Document } from 'mongodb';
 import { codeOf } from '../../../driver/command.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
-import type { CommandOutcome, MemberCommand } from '../../../protocol/goalConfig.ts';
+import type { CommandOf, CommandOutcome } from '../../../protocol/goalConfig.ts';
 import {
   admin,
   type CommandContext,
@@ -12,10 +12,18 @@ import {
   done,
   hello,
 } from '../../core/database/commandContext.ts';
-import { mayHaveHappened, refusal } from '../../core/database/mongo.ts';
+import { endpointOf, mayHaveHappened, refusal } from '../../core/database/mongo.ts';
 import { whenStale } from '../../core/database/refusals.ts';
 
-type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
+/** The outcome of a write that failed. If its reply was lost, `observe` may still find that it took effect. */
+export async function afterFailure(
+  failure: unknown,
+  observe: () => Promise<CommandOutcome | null> = async () => null,
+): Promise<CommandOutcome> {
+  if (!mayHaveHappened(failure)) return refusal(failure);
+  // If the server does not answer now, what happened will show later.
+  return (await observe().catch(() => null)) ?? { kind: 'unknown', message: refusal(failure).message };
+}
 
 /** Driver documents as plain JSON data; ids and dates stay distinguishable (`{$oid}`), so that a config can go back. */
 export const plain = <T>(document: Document): T => BSON.EJSON.serialize(document, { relaxed: true }) as T;
@@ -25,7 +33,7 @@ export const plain = <T>(document: Document): T => BSON.EJSON.serialize(document
  * decides (a reconfig that "failed to propagate" is installed). Brings back the term the server gave it: a new primary writes
  * the configuration it had under its own.
  */
-export async function reconfig(context: Connection, command: Of<'reconfig'>): Promise<CommandOutcome> {
+export async function reconfig(context: Connection, command: CommandOf<'reconfig'>): Promise<CommandOutcome> {
   const stored = (): Promise<ReplSetConfig | null> =>
     installed(admin(context, command.as), command.config, command.force === true);
   const before = await stored();
@@ -82,14 +90,14 @@ const essence = (config: ReplSetConfig): unknown =>
   }));
 
 /** Null: it does not say. */
-export async function leads(context: Omit<CommandContext, 'ownsPort'>): Promise<boolean | null> {
+export async function leads(context: Connection): Promise<boolean | null> {
   const { isWritablePrimary } = await hello(context);
   return typeof isWritablePrimary === 'boolean' ? isWritablePrimary : null;
 }
 
 /** Hands the primary over. A member that is no primary (any more) is done. Never forced: smart never becomes force. */
-export async function stepDown(context: Connection, command: Of<'stepDown'>): Promise<CommandOutcome> {
-  if ((await hello(context))['isWritablePrimary'] !== true) return done({ already: true });
+export async function stepDown(context: Connection, command: CommandOf<'stepDown'>): Promise<CommandOutcome> {
+  if (!(await leads(context))) return done({ already: true });
   try {
     await admin(context, command.as).command({
       replSetStepDown: command.forSeconds,
@@ -98,13 +106,7 @@ export async function stepDown(context: Connection, command: Of<'stepDown'>): Pr
     return done({});
   } catch (failure) {
     if (codeOf(failure) === 10107) return done({ already: true });
-    if (!mayHaveHappened(failure)) return refusal(failure);
-    try {
-      if ((await hello(context))['isWritablePrimary'] !== true) return done({});
-    } catch {
-      // Not answering now; what happened will show later.
-    }
-    return { kind: 'unknown', message: refusal(failure).message };
+    return afterFailure(failure, async () => ((await leads(context)) ? null : done()));
   }
 }
 
@@ -112,7 +114,7 @@ export async function stepDown(context: Connection, command: Of<'stepDown'>): Pr
  * Raises the feature compatibility version. One that is there already is done; after a lost answer the stored one decides.
  * From 7.0 on the server wants to hear that it is meant.
  */
-export async function setFcv(context: CommandContext, command: Of<'setFcv'>): Promise<CommandOutcome> {
+export async function setFcv(context: CommandContext, command: CommandOf<'setFcv'>): Promise<CommandOutcome> {
   const { version, as } = command;
   const db = admin(context, as);
   // mongos reports the version of its own binary, whatever the cluster has. The command is safe to repeat.
@@ -129,21 +131,39 @@ export async function setFcv(context: CommandContext, command: Of<'setFcv'>): Pr
     });
     return done({ version });
   } catch (failure) {
-    if (!mayHaveHappened(failure)) return refusal(failure);
-    try {
-      if (readable && (await hasFcv(admin(context, as), version))) return done({ version });
-    } catch {
-      // Not answering now; what happened will show later.
-    }
-    return { kind: 'unknown', message: refusal(failure).message };
+    return afterFailure(failure, async () =>
+      readable && (await hasFcv(admin(context, as), version)) ? done({ version }) : null,
+    );
   }
 }
 
 /** An interrupted upgrade leaves a `targetVersion`, and the command must run again. */
 async function hasFcv(db: Db, version: string): Promise<boolean> {
   const reply = await db.command({ getParameter: 1, featureCompatibilityVersion: 1 });
-  const stored = reply['featureCompatibilityVersion'] as
-    | { readonly version?: unknown; readonly targetVersion?: unknown }
-    | undefined;
+  const stored = reply['featureCompatibilityVersion'];
   return stored?.version === version && stored.targetVersion === undefined;
+}
+
+/** Resizes this member's oplog. The size is not replicated, survives restarts, and is safe to set twice. */
+export async function resizeOplog(
+  context: CommandContext,
+  { as, sizeMB }: CommandOf<'resizeOplog'>,
+): Promise<CommandOutcome> {
+  await admin(context, as).command({ replSetResizeOplog: 1, size: sizeMB });
+  return done();
+}
+
+/**
+ * Has the server read its certificate files again (5.0 and later, every kind of process in any state). A bad file is an
+ * error and leaves what was served; connections that are open keep theirs.
+ */
+export async function rotateCertificates(
+  context: CommandContext,
+  { as }: CommandOf<'rotateCertificates'>,
+): Promise<CommandOutcome> {
+  context.signal.throwIfAborted();
+  // The current certificate may have expired. The port belongs to the member's process, and SCRAM proves both sides.
+  const client = context.clients.get({ ...endpointOf(context.config), unverified: true }, as);
+  await client.db('admin').command({ rotateCertificates: 1 });
+  return done();
 }

@@ -7,7 +7,7 @@ import { codeOf } from '../../../driver/command.ts';
 import { OPLOG } from '../../../driver/oplog.ts';
 import { modesOf, satisfiesMode } from '../../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
-import type { CommandOutcome, MemberCommand } from '../../../protocol/goalConfig.ts';
+import type { CommandOf, CommandOutcome } from '../../../protocol/goalConfig.ts';
 import { admin, type CommandContext, done, notPrimary } from '../../core/database/commandContext.ts';
 import { internalLogin } from '../../core/database/mongo.ts';
 
@@ -20,7 +20,7 @@ const ELECTION_POLLS = 50;
  */
 export async function reopenReplicaSet(
   context: CommandContext,
-  { remove, epoch }: Extract<MemberCommand, { kind: 'reopenReplicaSet' }>,
+  { remove, epoch }: CommandOf<'reopenReplicaSet'>,
 ): Promise<CommandOutcome> {
   const db = (): Db => admin(context, internalLogin(context.config));
   await removeMembers(db, remove);

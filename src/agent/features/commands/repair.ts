@@ -8,6 +8,7 @@ import type {
   RepairCommand,
 } from '../../../protocol/goalConfig.ts';
 import { done } from '../../core/database/commandContext.ts';
+import { refusedHere } from './localRefusals.ts';
 
 interface RepairTarget {
   readonly config: MemberGoalConfig | null;
@@ -27,10 +28,7 @@ export async function runRepair(target: RepairTarget, command: RepairCommand): P
     if (pid === command.pid && facts.database?.kind !== 'reachable') target.kill(pid);
     return done();
   }
-  if (config === null) {
-    const message = 'the member has no configuration';
-    return { kind: 'refused', code: null, codeName: 'MemberNotRunning', message, class: 'transient' };
-  }
+  if (config === null) return refusedHere('MemberNotRunning', 'the member has no configuration', 'transient');
   const { kind: _, as, restart, ...certificate } = command;
   const { clusterPem: __, ...kept } = config;
   target.publish({ ...kept, ...certificate, certificatesOnline: !restart });

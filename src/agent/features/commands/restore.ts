@@ -5,7 +5,7 @@ import type { Db, Document } from 'mongodb';
 import { publicName, splitNamespace } from '../../../backup/oplog/operation.ts';
 import { formatCount, type Millis, SECOND } from '../../../base/units.ts';
 import { STILL_DROPPING } from '../../../protocol/dataDirectory.ts';
-import type { CommandOutcome, Login, MemberCommand } from '../../../protocol/goalConfig.ts';
+import type { CommandOf, CommandOutcome, Login } from '../../../protocol/goalConfig.ts';
 import {
   admin,
   type CommandContext,
@@ -15,9 +15,8 @@ import {
   unless,
 } from '../../core/database/commandContext.ts';
 import { internalLogin } from '../../core/database/mongo.ts';
+import { refusedHere } from './localRefusals.ts';
 import { reconcileUsers } from './users.ts';
-
-type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
 
 const [NAMESPACE_NOT_FOUND, INDEX_NOT_FOUND, DATABASE_DROP_PENDING] = [26, 27, 215];
 /** Below the time limit of a command. The server continues a drop that it has begun. */
@@ -29,7 +28,7 @@ const database = (context: CommandContext, as: Login, name: string): Db => admin
 
 export async function checkSelection(
   context: CommandContext,
-  { as, collections, since }: Of<'checkSelection'>,
+  { as, collections, since }: CommandOf<'checkSelection'>,
 ): Promise<CommandOutcome> {
   for (const db of new Set(Object.keys(collections).map((name) => name.slice(0, name.indexOf('.'))))) {
     const moved =
@@ -66,7 +65,7 @@ async function findRenamed(db: Db, selected: Readonly<Record<string, string>>): 
 
 export async function setWriteBlock(
   context: CommandContext,
-  { as, blocked }: Of<'setWriteBlock'>,
+  { as, blocked }: CommandOf<'setWriteBlock'>,
 ): Promise<CommandOutcome> {
   await admin(context, as).command({ setUserWriteBlockMode: 1, global: blocked });
   return done();
@@ -74,7 +73,7 @@ export async function setWriteBlock(
 
 export async function setDefaultConcerns(
   context: Connection,
-  { as, concerns }: Of<'setDefaultConcerns'>,
+  { as, concerns }: CommandOf<'setDefaultConcerns'>,
 ): Promise<CommandOutcome> {
   // Explicit, because the default may need a member that is down.
   const writeConcern = { w: 'majority', wtimeout: 5 * SECOND };
@@ -84,7 +83,7 @@ export async function setDefaultConcerns(
 
 export async function suspendUsers(
   context: CommandContext,
-  { as, except }: Of<'suspendUsers'>,
+  { as, except }: CommandOf<'suspendUsers'>,
 ): Promise<CommandOutcome> {
   const { users } = await admin(context, as).command({ usersInfo: { forAllDBs: true } });
   // Dropping a user instead would leave its open connections unauthenticated after the restore.
@@ -96,7 +95,7 @@ export async function suspendUsers(
 
 export async function dropData(
   context: CommandContext,
-  { as, namespaces }: Of<'dropData'>,
+  { as, namespaces }: CommandOf<'dropData'>,
 ): Promise<CommandOutcome> {
   const refusal = await notPrimary(context);
   if (refusal) return refusal;
@@ -111,14 +110,14 @@ export async function dropData(
     await late;
     const { length } = await db.listCollections({}, { nameOnly: true }).toArray();
     const message = `${formatCount(all.length - index, 'namespace')} left; ${name} still has ${formatCount(length, 'collection')}`;
-    return { kind: 'refused', code: null, codeName: STILL_DROPPING, message, class: 'transient' };
+    return refusedHere(STILL_DROPPING, message, 'transient');
   }
   return done();
 }
 
 export async function dropIndexes(
   context: CommandContext,
-  { as, indexes }: Of<'dropIndexes'>,
+  { as, indexes }: CommandOf<'dropIndexes'>,
 ): Promise<CommandOutcome> {
   for (const { namespace, index } of indexes) {
     const [db, collection] = splitNamespace(namespace);
@@ -142,7 +141,10 @@ async function applicationDatabases(context: CommandContext, as: Login): Promise
     .map((name) => `${name}.*`);
 }
 
-export function resetUsers(context: CommandContext, command: Of<'resetUsers'>): Promise<CommandOutcome> {
+export function resetUsers(
+  context: CommandContext,
+  command: CommandOf<'resetUsers'>,
+): Promise<CommandOutcome> {
   // The server logs out the connections of users that were replaced.
   context.clients.clear();
   return reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: internalLogin(context.config) });

@@ -1,15 +1,16 @@
 /** Commands that only a router knows. */
 
 import type { Ask } from '../../../driver/command.ts';
-import type { CommandOutcome, MemberCommand } from '../../../protocol/goalConfig.ts';
+import type { CommandOf, CommandOutcome } from '../../../protocol/goalConfig.ts';
 import { admin, type CommandContext, done } from '../../core/database/commandContext.ts';
-import { mayHaveHappened, refusal } from '../../core/database/mongo.ts';
 import { readAutoMerge, writeAutoMerge } from '../../core/database/router.ts';
-
-type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
+import { afterFailure } from './members.ts';
 
 /** Registers a set as a shard under its own name. The server answers the same for one that is registered already. */
-export async function addShard(context: CommandContext, command: Of<'addShard'>): Promise<CommandOutcome> {
+export async function addShard(
+  context: CommandContext,
+  command: CommandOf<'addShard'>,
+): Promise<CommandOutcome> {
   const db = admin(context, command.as);
   const name = command.shard.split('/')[0] as string;
   const listed = await db.command({ listShards: 1 });
@@ -20,8 +21,7 @@ export async function addShard(context: CommandContext, command: Of<'addShard'>)
     await db.command({ addShard: command.shard, name });
     return done({ shard: name });
   } catch (failure) {
-    const refused = refusal(failure);
-    return mayHaveHappened(failure) ? { kind: 'unknown', message: refused.message } : refused;
+    return afterFailure(failure);
   }
 }
 
@@ -31,7 +31,7 @@ export async function addShard(context: CommandContext, command: Of<'addShard'>)
  */
 export async function setBalancer(
   context: CommandContext,
-  command: Of<'setBalancer'>,
+  command: CommandOf<'setBalancer'>,
 ): Promise<CommandOutcome> {
   const db = admin(context, command.as);
   const ask: Ask = (name, asked) => db.client.db(name).command(asked);
@@ -44,7 +44,6 @@ export async function setBalancer(
     if (command.autoMerge !== undefined) await writeAutoMerge(ask, command.autoMerge);
     return done({ wasEnabled, ...(autoMergeWas === undefined ? {} : { autoMergeWas }) });
   } catch (failure) {
-    const refused = refusal(failure);
-    return mayHaveHappened(failure) ? { kind: 'unknown', message: refused.message } : refused;
+    return afterFailure(failure);
   }
 }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Db, Document } from 'mongodb';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import type { CommandOutcome, DatabaseCommand } from '../../../protocol/goalConfig.ts';
+import type { CommandOf, CommandOutcome } from '../../../protocol/goalConfig.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { admin, type CommandContext, done } from '../../core/database/commandContext.ts';
 import { clientCertificate, dropClient, internalLogin, openClient } from '../../core/database/mongo.ts';
@@ -21,7 +21,7 @@ const ELECTION_PAUSE: Millis = 100;
  */
 export async function switchover(
   context: CommandContext,
-  { primary, freeze }: Extract<DatabaseCommand, { kind: 'switchover' }>,
+  { primary, freeze }: CommandOf<'switchover'>,
 ): Promise<CommandOutcome> {
   const { config, signal } = context;
   const login = internalLogin(config);

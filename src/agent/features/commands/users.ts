@@ -1,14 +1,15 @@
 /** Users and roles: the first one through the localhost exception, then everything else by the user administrator. */
-import { randomUUID } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
+import { createHash, createHmac, pbkdf2, randomUUID } from 'node:crypto';
+import { isDeepStrictEqual, promisify } from 'node:util';
 import type { Db, Document } from 'mongodb';
-import { parseUserCredentials } from '../../../model/mongodb/scram.ts';
+import type { Secret } from '../../../base/secret.ts';
+import { parseUserCredentials, SCRAM, type ScramCredentials } from '../../../model/mongodb/scram.ts';
 import type {
+  CommandOf,
   CommandOutcome,
   Login,
   ManagedRole,
   ManagedUser,
-  MemberCommand,
 } from '../../../protocol/goalConfig.ts';
 import {
   admin,
@@ -20,7 +21,6 @@ import {
 } from '../../core/database/commandContext.ts';
 import { mayHaveHappened, refusal } from '../../core/database/mongo.ts';
 import { type Refusal, refused } from '../../core/database/refusals.ts';
-import { hasPassword } from './passwords.ts';
 
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
@@ -71,7 +71,7 @@ export async function createFirstUser(context: Connection, user: ManagedUser): P
   );
 }
 
-type Reconcile = Extract<MemberCommand, { kind: 'reconcileUsers' }>;
+type Reconcile = CommandOf<'reconcileUsers'>;
 
 /**
  * Makes users and roles equal to the wanted ones. Roles and system users are written only if they differ; users with
@@ -187,8 +187,8 @@ async function reconcileRole(
 }
 
 export function sameRole(found: Document, role: ManagedRole): boolean {
-  if (!sameRefs(found['roles'], role.roles) || !samePrivileges(found['privileges'], role.privileges))
-    return false;
+  if (!sameRefs(found['roles'], role.roles)) return false;
+  if (canonicalPrivileges(found['privileges']) !== canonicalPrivileges(role.privileges)) return false;
   const { authenticationRestrictions: wanted } = role;
   // The server gives a list of lists: one inner list per role that restricts.
   const [own = []] = (found['authenticationRestrictions'] ?? []) as unknown[][];
@@ -196,9 +196,6 @@ export function sameRole(found: Document, role: ManagedRole): boolean {
 }
 
 /** Privileges as a set: order of privileges, actions and resource fields means nothing. */
-const samePrivileges = (found: unknown, wanted: readonly unknown[]): boolean =>
-  canonicalPrivileges(found) === canonicalPrivileges(wanted);
-
 function canonicalPrivileges(privileges: unknown): string {
   const list = Array.isArray(privileges) ? (privileges as { resource?: object; actions?: string[] }[]) : [];
   const texts = list.map(({ resource = {}, actions = [] }) => {
@@ -312,4 +309,28 @@ async function dropUser(
     manage(context, db.client.db(user.db), { dropUser: user.user }),
   );
   if (gone) changes.dropped.push(key(user));
+}
+
+/**
+ * Compares with the stored credentials, because a login would depend on the user's restrictions. False if the user does not
+ * exist. Generated passwords are ASCII, so SASLprep does not change them.
+ */
+async function hasPassword(
+  admin: Db,
+  { user, db }: { readonly user: string; readonly db: string },
+  password: Secret<string> | null,
+): Promise<boolean> {
+  const { users } = await admin.command({ usersInfo: { user, db }, showCredentials: true });
+  const all: Readonly<Record<string, ScramCredentials>> = users[0]?.credentials ?? {};
+  const mechanism = 'SCRAM-SHA-256' in all ? 'SCRAM-SHA-256' : 'SCRAM-SHA-1';
+  const stored = all[mechanism];
+  if (stored === undefined || password === null) return false;
+  const { hash, keyBytes } = SCRAM[mechanism];
+  const prepared =
+    mechanism === 'SCRAM-SHA-1'
+      ? createHash('md5').update(`${user}:mongo:${password.reveal()}`).digest('hex')
+      : password.reveal();
+  const salt = Buffer.from(stored.salt, 'base64');
+  const salted = await promisify(pbkdf2)(prepared, salt, stored.iterationCount, keyBytes, hash);
+  return createHmac(hash, salted).update('Server Key').digest('base64') === stored.serverKey;
 }

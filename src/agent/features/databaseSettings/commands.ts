@@ -19,11 +19,9 @@ import {
   writeConcernWarning,
 } from '../../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
-import type { CommandOutcome, DatabaseCommand } from '../../../protocol/goalConfig.ts';
+import type { CommandOf, CommandOutcome } from '../../../protocol/goalConfig.ts';
 import { admin, type CommandContext, done } from '../../core/database/commandContext.ts';
 import { internalLogin, refusal } from '../../core/database/mongo.ts';
-
-type Of<K extends DatabaseCommand['kind']> = Extract<DatabaseCommand, { kind: K }>;
 
 export function configDifferences(
   { settings, ...fields }: ConfigSettings,
@@ -40,7 +38,7 @@ export function configDifferences(
 
 export async function restoreConfigSettings(
   context: CommandContext,
-  { config: wanted, absent }: Of<'restoreConfigSettings'>,
+  { config: wanted, absent }: CommandOf<'restoreConfigSettings'>,
 ): Promise<CommandOutcome> {
   const db = admin(context, internalLogin(context.config));
   const config: ReplSetConfig = (await db.command({ replSetGetConfig: 1 }))['config'];
@@ -64,7 +62,7 @@ export async function restoreConfigSettings(
 
 export async function restoreClusterSettings(
   context: CommandContext,
-  { as, cluster, capacity, keepOthers }: Of<'restoreClusterSettings'>,
+  { as, cluster, capacity, keepOthers }: CommandOf<'restoreClusterSettings'>,
 ): Promise<CommandOutcome> {
   const { client } = admin(context, as ?? internalLogin(context.config));
   const actual = clusterSettingsOf(await readClusterDocuments(client));

@@ -1,5 +1,7 @@
 /** Reads the record of a database's settings, which every backup stores, and compares restored data with it. */
 
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { BSON, type MongoClient, Timestamp } from 'mongodb';
 import { z } from 'zod';
 import {
@@ -22,6 +24,7 @@ import { managedKey } from '../../../model/mongodb/managedKeys.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import { PRIVATE } from '../../../system/files.ts';
 import { refusal } from '../../core/database/mongo.ts';
 
 const contentsSchema = z.object({
@@ -176,4 +179,22 @@ export async function compareWithRecord(
   });
   const more = differences.length > 3 ? `, and ${differences.length - 3} more differences` : '';
   return differences.length === 0 ? null : `${differences.slice(0, 3).join('; ')}${more}`;
+}
+
+/** A snapshot has its record in the data directory, so restic encrypts it and deletes it with the snapshot. */
+const fileIn = (dataPath: string): string => join(dataPath, 'belay-settings.json');
+
+export const writeRecordFile = (dataPath: string, record: SettingsRecord): Promise<void> =>
+  writeFile(fileIn(dataPath), JSON.stringify(record), { mode: PRIVATE });
+
+export const removeRecordFile = (dataPath: string): Promise<void> => rm(fileIn(dataPath), { force: true });
+
+/** Compares recovered data, which still has its oplog, with the record. Null if they agree, or if the snapshot has no record. */
+export async function compareSnapshot(client: MongoClient, dataPath: string): Promise<string | null> {
+  const text = await readFile(fileIn(dataPath), 'utf8').catch(() => null);
+  if (text === null) return null;
+  const [contents] = Object.values(recordSchema.parse(JSON.parse(text)).contents);
+  // An older agent leaves the file in the data that it restores, so the record can be older than the oplog.
+  const replayed = contents && (await changedSince(client, recordedAt(contents)));
+  return contents && replayed ? compareWithRecord(client, contents, replayed) : null;
 }

@@ -4,8 +4,7 @@ import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { dropClient, internalLogin, memberEndpoint, openClient } from '../../core/database/mongo.ts';
-import { endSampling } from './profiler.ts';
-import { purgeResidue } from './residue.ts';
+import { endSampling, purgeResidue } from './profiler.ts';
 
 const END_LIMIT: Millis = 15 * SECOND;
 /** It takes several checkpoints for each sampled database. */

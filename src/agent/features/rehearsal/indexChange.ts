@@ -76,15 +76,13 @@ async function change(client: MongoClient, index: IndexChange): Promise<Measured
   return { name, sizeBytes };
 }
 
-async function changeIndex(client: MongoClient, index: IndexChange): Promise<MeasuredIndex> {
-  return change(client, index).catch((error: unknown) => {
-    if (!(error instanceof MongoServerError)) throw error;
-    // Other messages can quote documents.
-    const reason = INVALID_REQUEST.includes(error.code) ? error.message : REASONS[Number(error.code)];
-    throw refusal(
-      `cannot ${index.action.toLowerCase()} the index: ${reason ?? 'MongoDB refused'} (error ${error.code}, ${error.codeName})`,
-    );
-  });
+function explained(error: unknown, { action }: IndexChange): unknown {
+  if (!(error instanceof MongoServerError)) return error;
+  // Other messages can quote documents.
+  const reason = INVALID_REQUEST.includes(error.code) ? error.message : REASONS[Number(error.code)];
+  return refusal(
+    `cannot ${action.toLowerCase()} the index: ${reason ?? 'MongoDB refused'} (error ${error.code}, ${error.codeName})`,
+  );
 }
 
 export interface ChangedIndexes {
@@ -104,7 +102,7 @@ export async function changeIndexes(
   for (const each of changes) {
     await checkIndexChange(client, each);
     before ??= await collection.indexes();
-    indexes.push(await changeIndex(client, each));
+    indexes.push(await change(client, each).catch((error) => Promise.reject(explained(error, each))));
   }
   return { indexes, effects: await effectsOf(collection, before ?? [], await collection.indexes()) };
 }

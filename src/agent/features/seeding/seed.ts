@@ -9,7 +9,7 @@ import type { RecoveryJob } from '../../../protocol/recovery.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { withSpace } from '../../jobs/space.ts';
-import { removeRecordFile } from '../databaseSettings/snapshot.ts';
+import { removeRecordFile } from '../databaseSettings/record.ts';
 import { flushAll } from '../snapshotRestore/flush.ts';
 import { inspect, restoreFiles } from '../snapshotRestore/snapshotFiles.ts';
 import { Primary } from './primary.ts';

@@ -15,7 +15,7 @@ import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { RECOUNTED_BYTES } from '../../jobs/limits.ts';
 import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { dropBackupState } from '../backup/methods.ts';
-import { compareSnapshot, removeRecordFile } from '../databaseSettings/snapshot.ts';
+import { compareSnapshot, removeRecordFile } from '../databaseSettings/record.ts';
 import { joinCluster } from './clusterIdentity.ts';
 import { flushAll } from './flush.ts';
 import { withRecoveredData } from './replay.ts';

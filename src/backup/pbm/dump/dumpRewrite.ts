@@ -7,8 +7,7 @@ import { Long } from 'mongodb';
 import { DamagedFile } from '../../storage/documents.ts';
 import { withRewrittenFile } from '../manifest.ts';
 import { Crc64 } from './crc64.ts';
-import { readDumpIndex, writeDumpIndex } from './dumpIndex.ts';
-import { type Dump, type DumpSource, meter, scanDump } from './dumps.ts';
+import { type Dump, type DumpSource, meter, readDumpIndex, scanDump, writeDumpIndex } from './dumps.ts';
 import { filtered } from './filter.ts';
 
 /** Allows for the framing of data that does not compress. */

@@ -12,7 +12,7 @@ import { sizesOf } from '../layout.ts';
 import { changedFiles, readManifest, writeManifest } from '../manifest.ts';
 import type { BackupMetadata } from '../metadata.ts';
 import { Crc64 } from './crc64.ts';
-import { readDumpIndex } from './dumpIndex.ts';
+import { readDumpIndex } from './dumps.ts';
 import { removeDuplicates } from './duplicates.ts';
 import { filtered } from './filter.ts';
 

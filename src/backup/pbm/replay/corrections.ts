@@ -17,7 +17,7 @@ import {
 import { RawDocument } from '../../rawDocument.ts';
 import type { Catalog, Collection } from './catalog.ts';
 import { idOf, looseKey } from './documentId.ts';
-import { DeferredWrites, splitEntry } from './oversized.ts';
+import { DeferredWrites, splitEntry } from './limits.ts';
 import { SettingsChanges, writesBalancerSettings } from './settingsChanges.ts';
 import { SupersededUpdates } from './superseded.ts';
 

@@ -18,8 +18,7 @@ import { omittedOptions, readManifest } from '../manifest.ts';
 import type { BackupMetadata } from '../metadata.ts';
 import { Catalog } from './catalog.ts';
 import { Corrections } from './corrections.ts';
-import { physicalReason, unsupportedReason, viewlessSeriesReason } from './limits.ts';
-import type { DeferredWrite } from './oversized.ts';
+import { type DeferredWrite, physicalReason, unsupportedReason, viewlessSeriesReason } from './limits.ts';
 
 export interface RestoreTarget {
   readonly meta: BackupMetadata;

@@ -170,13 +170,9 @@ export class ApiClient {
 /** Adds the scheme and removes trailing slashes. Throws `Usage` for an invalid URL. */
 export function serverUrl(text: string): string {
   const withScheme = /^[a-z]+:\/\//i.test(text) ? text : `http://${text}`;
-  try {
-    const { protocol, host, pathname, username } = new URL(withScheme);
-    if (/^https?:$/.test(protocol) && username === '')
-      return `${protocol}//${host}${pathname.replace(/\/+$/, '')}`;
-  } catch {
-    // Reported below.
-  }
+  const url = URL.parse(withScheme);
+  if (url !== null && /^https?:$/.test(url.protocol) && url.username === '')
+    return url.origin + url.pathname.replace(/\/+$/, '');
   throw usage(
     `${text} is not a valid control plane URL`,
     'use a URL such as http://127.0.0.1:7717 or https://control:7717',

@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { attempt } from '../../../base/attempt.ts';
 import { BelayError } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 
@@ -21,14 +22,13 @@ const file = (env: Env): string => path.join(directory(env), 'profile.json');
 
 /** Null if the profile is missing or unreadable. */
 export function readProfile(env: Env = process.env): Profile | null {
-  try {
-    const value = JSON.parse(readFileSync(file(env), 'utf8')) as Partial<Profile>;
-    if (typeof value.server !== 'string' || typeof value.tokenFile !== 'string') return null;
-    const { server, tokenFile, caFile } = value;
-    return { server, tokenFile, ...(typeof caFile === 'string' ? { caFile } : {}) };
-  } catch {
-    return null;
-  }
+  const stored = attempt<Partial<Profile> | null, null>(
+    () => JSON.parse(readFileSync(file(env), 'utf8')),
+    null,
+  );
+  const { server, tokenFile, caFile } = stored ?? {};
+  if (typeof server !== 'string' || typeof tokenFile !== 'string') return null;
+  return { server, tokenFile, ...(typeof caFile === 'string' ? { caFile } : {}) };
 }
 
 /** Replaces the profile atomically. */

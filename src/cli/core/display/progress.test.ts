@@ -4,7 +4,7 @@ import { rowsOf } from '../../features/resources/rows.ts';
 import type { Terminal } from '../output.ts';
 import { makePainter, memberLine, progressLines } from './progress.ts';
 
-function screen(columns: number, rows = 24) {
+function screen(columns: number, rows = 24, errIsTty = true) {
   const drawn: string[] = [];
   const terminal: Terminal = {
     out: () => {},
@@ -12,7 +12,7 @@ function screen(columns: number, rows = 24) {
     outRaw: () => {},
     errRaw: (text) => void drawn.push(text),
     outIsTty: true,
-    errIsTty: true,
+    errIsTty,
     columns,
     rows,
     color: false,
@@ -107,4 +107,18 @@ test('a wait prints the block once, and the remedies', () => {
     '  Blocked    orders-0 cannot start',
     '  fix        read its log:   belay logs orders orders-0',
   ]);
+});
+
+test('a log repeats a member when its state changes, but not when only its lag does', () => {
+  const { drawn, paint } = screen(80, 24, false);
+  for (const [state, lagMillis] of [
+    ['SECONDARY', 0],
+    ['SECONDARY', 90_000],
+    ['PRIMARY', 0],
+  ]) {
+    const status = { phase: 'Ready', members: [{ name: 'orders-0', external: true, state, lagMillis }] };
+    const database = { kind: 'MongoDB', metadata: { name: 'orders' }, spec: {}, status } as never;
+    paint(progressLines(database), progressLines(database, false));
+  }
+  expect(drawn).toEqual(['  orders-0   SECONDARY  lag 0 s', '  orders-0   PRIMARY    lag –']);
 });

@@ -26,21 +26,22 @@ import { lag, statusOf } from './status.ts';
 const REACHED: Readonly<Record<string, number>> = { planned: -1, suspended: -1, imported: 0, removing: -1 };
 
 /** One line for a member: `orders-1  ✔ provisioned  ✔ deployed  ✔ running   SECONDARY  lag 0 s`. */
-export function memberLine(member: MemberStatus, width: number): string {
+export function memberLine(member: MemberStatus, width: number, showLag = true): string {
   const reached = REACHED[member.stage ?? 'planned'] ?? 1;
   const mark = (done: boolean, text: string): string => `${done ? '✔' : '·'} ${text}`;
   const running = member.state !== undefined && member.state !== 'DOWN';
   const steps = [mark(reached >= 0, 'provisioned'), mark(reached >= 1, 'deployed'), mark(running, 'running')];
   const state = (member.state ?? '').padEnd(9);
   const done = member.external ? '' : `${steps.join('  ')}   `;
-  return `  ${member.name.padEnd(width)}   ${done}${state}  ${tailOf(member)}`.trimEnd();
+  return `  ${member.name.padEnd(width)}   ${done}${state}  ${tailOf(member, showLag)}`.trimEnd();
 }
 
-function tailOf(member: MemberStatus): string {
+function tailOf(member: MemberStatus, showLag: boolean): string {
   if (member.progressPercent !== undefined)
     return `${member.initialSync?.method === 'Snapshot' ? 'seeding' : 'initial sync'} ${Math.round(member.progressPercent)} %`;
-  if (member.state === 'PRIMARY') return 'lag –';
-  if (member.state === 'SECONDARY' && member.lagMillis !== undefined) return `lag ${lag(member.lagMillis)}`;
+  if (member.state === 'PRIMARY') return showLag ? 'lag –' : '';
+  if (member.state === 'SECONDARY' && member.lagMillis !== undefined)
+    return showLag ? `lag ${lag(member.lagMillis)}` : '';
   return withoutName(member.message ?? '', member.name);
 }
 
@@ -49,7 +50,7 @@ const withoutName = (text: string, name: string): string =>
   text.startsWith(`${name} `) ? text.slice(name.length + 1) : text;
 
 /** The members and replica sets of a database, followed by its activity or its problems. */
-export function progressLines(object: ApiObject): readonly string[] {
+export function progressLines(object: ApiObject, showLag = true): readonly string[] {
   if (object.kind === 'Operation') return operationLines(object);
   if (object.kind !== 'MongoDB') return [phaseLine(object)];
   const status = statusOf(object);
@@ -57,7 +58,7 @@ export function progressLines(object: ApiObject): readonly string[] {
   const summary = summarize(object);
   const width = Math.max(3, ...members.map((m) => m.name.length));
   const lines = members.map((m) =>
-    memberLine({ ...m, message: memberNote(object, summary, m) ?? '' }, width),
+    memberLine({ ...m, message: memberNote(object, summary, m) ?? '' }, width, showLag),
   );
   if (!members.some(({ external }) => external))
     for (const set of sets) lines.push(setLine(set, sets.length === 1 ? 'set' : set.name, width));
@@ -115,9 +116,6 @@ function phaseLine(object: ApiObject): string {
   return `  ${object.metadata.name}   ${phase === 'Deleting' ? phase : state}${message ? `   ${message}` : ''}`;
 }
 
-/** The lag changes constantly, which would repeat the line in a log. */
-const withoutLag = (line: string): string => line.replace(/ {2}lag \S+( \S+)?$/, '');
-
 /** The indentation of a continuation line, and the minimum width of its text. */
 const [INDENT, MIN_WIDTH] = [6, 20] as const;
 
@@ -130,16 +128,20 @@ function wrapped(line: string, width: number): readonly string[] {
   return [line.slice(0, end).trimEnd(), ...wrapped(`${' '.repeat(INDENT)}${rest}`, width)];
 }
 
-/** On a terminal, redraws the block of lines. Elsewhere, prints only the lines that changed. */
-export function makePainter(terminal: Terminal): (lines: readonly string[]) => void {
+/** A line without a key is its own key. */
+type Painter = (lines: readonly string[], keys?: readonly string[]) => void;
+
+/** On a terminal, redraws the block of lines. Elsewhere, prints only the lines whose key is new. */
+export function makePainter(terminal: Terminal): Painter {
   let drawn = 0;
   let before: readonly string[] = [];
-  return (given) => {
+  return (given, keys = []) => {
     const lines = given.map(inLine);
     if (!terminal.errIsTty) {
-      const known = before.map(withoutLag);
-      for (const line of lines) if (!known.includes(withoutLag(line))) terminal.err(line);
-      before = lines;
+      const keyOf = (line: string, index: number): string => keys[index] ?? line;
+      for (const [index, line] of lines.entries())
+        if (!before.includes(keyOf(line, index))) terminal.err(line);
+      before = lines.map(keyOf);
       return;
     }
     // Lines that scroll off the screen cannot be redrawn. The last ones have the activity and the remedies.
@@ -200,9 +202,9 @@ export async function follow(
     if (last !== null && !context.quiet) {
       const obstacle = options.obstacle?.(last);
       const own = [...progressLines(last), ...(obstacle ? [`  ${obstacle}`] : [])];
-      paint(
-        database === null || database === last ? own : [...own, ...problemLines(database, 5, own.join())],
-      );
+      const problems = database === null || database === last ? [] : problemLines(database, 5, own.join());
+      // The lag changes constantly, which would repeat a member's line in a log.
+      paint([...own, ...problems], progressLines(last, false));
     }
     return options.reached(last);
   };

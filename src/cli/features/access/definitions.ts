@@ -27,12 +27,12 @@ export function tokenCommands(program: CliCommand): void {
     .addOption(new Option('--role <role>', 'role of the token').choices(ROLES).default('viewer'))
     .option('--namespaces <a,b>', 'limit the role to these namespaces (default: the whole installation)')
     .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseMillis)
-    .run(async (c, o, name) => (await import('./tokens.ts')).createToken(c, name, o));
+    .run(async (c, o, name) => (await import('./commands.ts')).createToken(c, name, o));
   token
     .subcommand('list', 'list API tokens, without their values')
     .option('--sessions', 'list browser sessions instead')
-    .run(async (c, o) => (await import('./tokens.ts')).listTokens(c, flag(o, 'sessions')));
+    .run(async (c, o) => (await import('./commands.ts')).listTokens(c, flag(o, 'sessions')));
   token
     .subcommand('revoke <id>', 'revoke an API token or a browser session')
-    .run(async (c, _, id) => (await import('./tokens.ts')).revokeToken(c, id));
+    .run(async (c, _, id) => (await import('./commands.ts')).revokeToken(c, id));
 }

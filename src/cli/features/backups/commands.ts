@@ -3,8 +3,10 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, refused, usage } from '../../../base/error.ts';
-import { pointOf } from '../../../base/oplogPosition.ts';
-import { formatCount, MINUTE, type Millis } from '../../../base/units.ts';
+import { parsePosition, pointOf } from '../../../base/oplogPosition.ts';
+import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
+import { DELETED_SOURCE_ANNOTATION, unsavedWritesText } from '../../../model/kinds/deletion.ts';
+import { seriesOf } from '../../../model/mongodb/series.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import {
@@ -12,23 +14,24 @@ import {
   latestProblem,
   latestTargetOf,
   type RestoreTarget,
+  reachOf,
+  selectBackup,
   selectorFor,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
-import { specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
+import { cloneSeries, specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/source.ts';
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
 import { type Context, inform, kindOf } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { create, followJob, jobDocument, show, showResult } from '../../core/jobs.ts';
-import { flag, type Options, text } from '../../core/options.ts';
+import { flag, type Options, text, type WaitOptions } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
 import { confirmRestore, planOf, showPlans } from '../preview/commands.ts';
 import { untilReady } from '../resources/apply.ts';
+import { isBackupOf } from '../resources/backupDeletion.ts';
 import { remove } from '../resources/delete.ts';
 import { print } from '../resources/get.ts';
-import { cloneWarnings } from './cloneWarnings.ts';
-import { backupsOfDeleted, deletedSource } from './deletedDatabase.ts';
 import {
   candidateOf,
   findDatabase,
@@ -327,4 +330,82 @@ export async function importBackups(context: Context, options: Options, storage:
     query,
   });
   await printJobs(context, 'backups', items, false, `no new backups found on ${storage}`);
+}
+
+/** Warns about a clone with less data or fewer members than it could have. */
+function cloneWarnings(
+  all: readonly Candidate[],
+  backup: Candidate,
+  database: ApiObject<'MongoDB'> | null,
+  spec: Loose,
+  options: Options,
+): readonly string[] {
+  const warnings: string[] = [];
+  const { source, restoreTo = '' } = backup.status;
+  const time = text(options, 'time');
+  const end =
+    time === LATEST
+      ? reachOf(backup)
+      : (parsePosition(text(options, 'position') ?? '')?.time ?? Date.parse(time ?? restoreTo));
+  const usable = all.filter(
+    ({ status }) => status.source?.uid === source?.uid && status.problem === undefined,
+  );
+  const best = selectBackup(usable, { database: source?.name ?? '', latest: true });
+  if (best.ok && reachOf(best.value) > end && !(time === LATEST && best.value.name === backup.name))
+    warnings.push(
+      `the clone stops at ${formatMoment(end)}, but ${source?.name} can be restored up to ${formatMoment(reachOf(best.value))}; for that, clone with --backup ${best.value.name} --time latest`,
+    );
+  if (time === LATEST && database !== null && database.metadata.uid === source?.uid) {
+    const { restorable, latestPosition } = database.status?.backup ?? {};
+    const endReason = latestPosition === undefined ? restorable?.at(-1)?.endReason : undefined;
+    const cause = endReason ?? unsavedWritesText(database);
+    if (cause !== null)
+      warnings.push(
+        `the clone stops at ${formatMoment(end)}, and may differ from the current data of ${source.name}: ${cause}`,
+      );
+  }
+  if (
+    (options['members'] ?? options['filename']) === undefined &&
+    ['mongodsPerShardCount', 'configServerCount'].some((field) => Number(spec[field]) < 3)
+  )
+    warnings.push(
+      'like its source, the clone has replica sets of fewer than three members; for failover, clone with --members 3',
+    );
+  return warnings;
+}
+
+/** They applied only to the creation, or would keep the clone from starting. */
+const NOT_CLONED = ['adoption', 'featureCompatibilityVersion', 'paused', 'suspend'];
+
+/** The settings of the backup's database, if its deletion has recorded them. */
+async function deletedSource(
+  { client, namespace }: Context,
+  { name, type, status }: Candidate,
+): Promise<{ readonly labels: Loose; readonly spec: Loose } | undefined> {
+  const { metadata } = await getObject(client, 'backups', namespace, name);
+  const record: unknown = JSON.parse(metadata.annotations?.[DELETED_SOURCE_ANNOTATION] ?? 'null');
+  if (record === null) return undefined;
+  const spec = Object.fromEntries(
+    Object.entries(mapAt(record, 'spec')).filter(([field]) => !NOT_CLONED.includes(field)),
+  );
+  const version = cloneSeries({ type, status });
+  return {
+    labels: mapAt(record, 'labels'),
+    spec: seriesOf(String(spec['version'])) === version ? spec : { ...spec, version },
+  };
+}
+
+/** Never those of an existing database with this name, or imported ones, whose database may run elsewhere. */
+async function backupsOfDeleted({ client, namespace }: Context, name: string): Promise<readonly string[]> {
+  const backups = await listAll(client, 'backups', namespace);
+  const existing = await listAll(client, 'mongodb', namespace);
+  const names = backups
+    .filter(({ metadata, status }) => status?.source?.name === name && metadata.finalizers?.length)
+    .filter((backup) => !existing.some((database) => isBackupOf(backup, database)))
+    .map(({ metadata }) => metadata.name);
+  if (names.length > 0) return names;
+  throw refused(
+    `no deleted database named ${name} has backups`,
+    `list the backups with: ${belay(namespace, 'backup', 'list')}`,
+  );
 }

@@ -3,7 +3,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { POSITION_EXAMPLE, parsePosition } from '../../../base/oplogPosition.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { type Action, collect, parseCount, text, timeOption } from '../../core/options.ts';
+import { type Action, collect, numberOrText, type Options, parseCount, text } from '../../core/options.ts';
 
 /** Accepts names as commands print them, such as `backups/nightly`. */
 const bare = (word: string): string =>
@@ -25,14 +25,13 @@ const describe =
   async (context, _, name) =>
     (await import('../resources/describe.ts')).describe(context, [kind, bare(name)]);
 
-const waiting = (command: CliCommand, timeout = '24h'): CliCommand =>
-  command
-    .option('--no-wait', 'do not wait for it to finish')
-    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', timeout));
+const FINISH = 'it to finish';
 
 export function backupCommands(program: CliCommand): void {
   const backup = program.command('backup').description('take, list, test and delete backups');
-  waiting(backup.subcommand('create <database>', 'back up a database'))
+  backup
+    .subcommand('create <database>', 'back up a database')
+    .waits(FINISH, '24h')
     .option('--name <name>', 'name of the Backup (default: generated)')
     .option('--storage <name>', 'BackupStorage (default: spec.backup.storage)')
     .option(
@@ -56,11 +55,14 @@ export function backupCommands(program: CliCommand): void {
     .addOption(new Option('-A, --all-namespaces', 'list backups in all namespaces').conflicts('storage'))
     .run(action('listBackups'));
   backup.subcommand('describe <backup>', 'show the details of a backup').run(describe('backup'));
-  waiting(backup.subcommand('cancel <backup>', 'cancel a waiting or running backup'), '5m').run(
-    async (c, o, name) => (await import('../../core/jobs.ts')).cancelJob(c, 'backups', bare(name), o),
-  );
+  backup
+    .subcommand('cancel <backup>', 'cancel a waiting or running backup')
+    .waits(FINISH, '5m')
+    .run(async (c, o, name) => (await import('../../core/jobs.ts')).cancelJob(c, 'backups', bare(name), o));
 
-  waiting(backup.subcommand('delete [backups...]', 'delete backups and their files'), '5m')
+  backup
+    .subcommand('delete [backups...]', 'delete backups and their files')
+    .waits(FINISH, '5m')
     .option('--of-deleted <database>', 'delete all backups of the deleted databases with this name')
     .option('--keep-backups', 'delete only the objects and leave the files on the storage')
     .option('-y, --yes', 'skip the confirmation prompt')
@@ -70,14 +72,14 @@ export function backupCommands(program: CliCommand): void {
     .option('--source <directory>', 'import only the backups of this source, as shown by backup list -o wide')
     .option('--original-names', 'give the backups the names that they had, instead of generated ones')
     .run(action('importBackups'));
-  waiting(backup.subcommand('drill <database>', 'test a backup by restoring it into a scratch database'))
+  backup
+    .subcommand('drill <database>', 'test a backup by restoring it into a scratch database')
+    .waits(FINISH, '24h')
     .option('--name <name>', 'name of the RestoreDrill (default: generated)')
     .option('--backup <name>', 'backup to test (default: the newest, with its oplog)')
     .option('--collection <db.collection>', 'collection to query after the restore')
     .option('--filter <json>', 'query filter in Extended JSON (default: {})')
-    .option('--min-count <number>', 'fail if fewer documents match (default: 1)', (value) =>
-      /^\d+$/.test(value) ? Number(value) : value,
-    )
+    .option('--min-count <number>', 'fail if fewer documents match (default: 1)', numberOrText)
     .option(
       '--host <name>',
       "host for the scratch database (repeatable; default: the source's hosts)",
@@ -110,7 +112,8 @@ const position = (): Option =>
     });
 
 const replacing = (command: CliCommand): CliCommand =>
-  waiting(command)
+  command
+    .waits(FINISH, '24h')
     .addOption(
       new Option(
         '--previous-data <choice>',
@@ -148,12 +151,12 @@ export function restoreCommands(program: CliCommand): void {
       'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders --as shop.orders_old',
     )
     .run(action('createRestore'));
-  waiting(
-    restore.subcommand(
+  restore
+    .subcommand(
       'clone <source> <new-name>',
       'create a database from a backup of another, which may be deleted',
-    ),
-  )
+    )
+    .waits(FINISH, '24h')
     .option('--backup <name>', 'backup to restore (default: the newest)')
     .addOption(time())
     .addOption(position())

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { createHash, X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -113,20 +114,18 @@ async function startShell(
   const ignore = (): void => {};
   for (const signal of ['SIGINT', 'SIGQUIT'] as const) process.on(signal, ignore);
   try {
-    return await new Promise<number>((resolve, reject) => {
-      const { BELAY_TOKEN: _, ...environment } = env;
-      const shell = spawn('mongosh', ['--nodb', '--quiet', ...shellArguments(script, userArguments)], {
-        stdio: 'inherit',
-        env: environment,
-      });
-      const forward = (): void => void shell.kill('SIGTERM');
-      process.once('SIGTERM', forward);
-      shell.once('error', (cause: NodeJS.ErrnoException) => reject(shellError(namespace, name, cause)));
-      shell.once('exit', (code) => {
-        process.off('SIGTERM', forward);
-        resolve(code ?? EXIT.failed);
-      });
+    const { BELAY_TOKEN: _, ...environment } = env;
+    const shell = spawn('mongosh', ['--nodb', '--quiet', ...shellArguments(script, userArguments)], {
+      stdio: 'inherit',
+      env: environment,
     });
+    const forward = (): void => void shell.kill('SIGTERM');
+    process.once('SIGTERM', forward);
+    const [code] = await once(shell, 'exit').catch((cause) =>
+      Promise.reject(shellError(namespace, name, cause)),
+    );
+    process.off('SIGTERM', forward);
+    return code ?? EXIT.failed;
   } finally {
     for (const signal of ['SIGINT', 'SIGQUIT'] as const) process.off(signal, ignore);
     rmSync(directory, { recursive: true, force: true });

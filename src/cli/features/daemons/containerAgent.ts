@@ -8,7 +8,7 @@ import { Secret } from '../../../base/secret.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { makeLog } from '../../../security/log.ts';
-import { surviveFullDisk } from './fullDisk.ts';
+import { surviveFullDisk } from './lifetime.ts';
 
 const log = makeLog({ level: 'info' });
 

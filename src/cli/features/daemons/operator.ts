@@ -9,7 +9,7 @@ import type { Architecture } from '../../../operator/plan/architecture.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { systemClock } from '../../../server/core/clock.ts';
-import { untilSignal } from './signals.ts';
+import { untilSignal } from './lifetime.ts';
 
 /** The operator's options that have a flag of the same name and type. */
 type Direct = Omit<

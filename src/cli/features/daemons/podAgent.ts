@@ -2,7 +2,7 @@
 import type { PodAgentOptions } from '../../../agent/pod/podAgent.ts';
 import { usage } from '../../../base/error.ts';
 import type { InstallFlags } from '../../../install/settings.ts';
-import { surviveFullDisk } from './fullDisk.ts';
+import { surviveFullDisk } from './lifetime.ts';
 
 type Flags = InstallFlags &
   Omit<PodAgentOptions, 'dataDir' | 'log'> & {

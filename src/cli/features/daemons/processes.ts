@@ -12,13 +12,15 @@ import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
+import type { InstallFlags } from '../../../install/settings.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
-import { startServer } from '../../../server/start.ts';
+import { type ServerOptions, startServer } from '../../../server/start.ts';
 import { ownVersion } from '../../core/version.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
-import { surviveFullDisk } from './fullDisk.ts';
+import { shutDown, surviveFullDisk, untilSignal } from './lifetime.ts';
 import {
+  type ControlPlaneFlags,
   maintenanceOf,
   signInOf,
   type TlsFlags,
@@ -26,7 +28,6 @@ import {
   type ZeropsFlags,
   zeropsOf,
 } from './serverOptions.ts';
-import { shutDown, untilSignal } from './signals.ts';
 
 interface ServerFlags
   extends ControlPlaneFlags,
@@ -111,11 +112,7 @@ export async function agent(options: AgentFlags): Promise<void> {
 }
 
 function labelsOf(pairs: readonly string[]): Readonly<Record<string, string>> {
-  const labels: Record<string, string> = {};
-  for (const pair of pairs) {
-    const at = pair.indexOf('=');
-    if (at < 1) throw usage(`--label ${pair} is not key=value`);
-    labels[pair.slice(0, at)] = pair.slice(at + 1);
-  }
-  return labels;
+  const invalid = pairs.find((pair) => pair.indexOf('=') < 1);
+  if (invalid !== undefined) throw usage(`--label ${invalid} is not key=value`);
+  return Object.fromEntries(pairs.map((pair) => pair.split(/=(.*)/s)));
 }

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { ROLES } from '../../../base/access.ts';
 import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
+import type { InstallFlags } from '../../../install/settings.ts';
 import { isDnsLabel } from '../../../model/index.ts';
 import { grantsFor } from '../../../security/grants.ts';
 import type { OidcOptions } from '../../../server/auth/oidc.ts';

@@ -3,6 +3,7 @@
 import { existsSync, globSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import type { AgentOptions } from '../../../agent/agent.ts';
 import { openExecutables } from '../../../agent/core/host/executables.ts';
 import {
   type NetworkFlags,
@@ -11,6 +12,7 @@ import {
 } from '../../../agent/features/routes/settings.ts';
 import { type RunningAgent, runAgent } from '../../../agent/index.ts';
 import { isDiskFull, permanent } from '../../../base/error.ts';
+import type { Log } from '../../../base/log.ts';
 import { Secret } from '../../../base/secret.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
@@ -24,9 +26,8 @@ import { type Terminal, terminalOf } from '../../core/output.ts';
 import { ownVersion } from '../../core/version.ts';
 import { packageFile } from '../../packageFile.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
-import { surviveFullDisk } from './fullDisk.ts';
-import { maintenanceOf, signInOf } from './serverOptions.ts';
-import { shutDown, untilSignal } from './signals.ts';
+import { shutDown, surviveFullDisk, untilSignal } from './lifetime.ts';
+import { type ControlPlaneFlags, maintenanceOf, signInOf } from './serverOptions.ts';
 
 interface UpOptions extends ControlPlaneFlags, NetworkFlags {
   readonly data?: string;

@@ -12,7 +12,8 @@ import { formatDuration } from '../../../base/units.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { INSTALL_TIMEOUT, type Installer } from '../../../install/installer.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
-import { preferConda } from '../../../install/settings.ts';
+import { type InstallFlags, preferConda } from '../../../install/settings.ts';
+import { blocksOf, nextSteps, nextStepText } from '../../../model/display/summary.ts';
 import { distributionOf } from '../../../model/index.ts';
 import { ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import { readProfile, removeProfile, writeProfile } from '../../core/connection/profile.ts';
@@ -23,12 +24,10 @@ import type { Io } from '../../core/io.ts';
 import { type Terminal, terminalOf } from '../../core/output.ts';
 import { packageFile } from '../../packageFile.ts';
 import { cacheCaFile, withCa } from '../connections/connect.ts';
-import { untilSignal } from '../daemons/signals.ts';
 import { type Local, offerProfile, simulatedBuilds, startLocal } from '../daemons/up.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
 import { apply } from '../resources/apply.ts';
 import { goalTest } from '../resources/wait.ts';
-import { milestones } from './milestones.ts';
 
 export interface DemoOptions extends InstallFlags {
   readonly simulate?: boolean;
@@ -53,14 +52,28 @@ export async function demo(options: DemoOptions, given: Io): Promise<void> {
   process.env['BELAY_SIM_SHUTDOWN_MILLIS'] ??= '500';
   process.env['BELAY_QUIESCE_MILLIS'] ??= '500';
   terminal.err('Belay demo · everything below runs on this machine; its data is removed on exit');
+  const stopped = untilFirstSignal(io);
   try {
-    await run(options, terminal, io);
+    await run(options, terminal, io, stopped);
   } catch (error) {
     if (!(error instanceof NoBinary)) throw error;
     terminal.err(`\n  Falling back to the simulator: ${error.message}`);
-    await run({ ...options, simulate: true }, terminal, io);
+    await run({ ...options, simulate: true }, terminal, io, stopped);
   }
 }
+
+/**
+ * Later signals are ignored, because the members run in their own sessions and would outlive an interrupted cleanup.
+ * One Ctrl-C arrives twice under `npm run`, and also ends the reader of a pipe.
+ */
+const untilFirstSignal = (io: Io): Promise<'interrupted'> =>
+  new Promise((resolve) => {
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+      process.on(signal, () => {
+        io.outliveOutput?.();
+        resolve('interrupted');
+      });
+  });
 
 /** The fallback reads `-f -` a second time. */
 function withReplayableInput(io: Io): Io {
@@ -74,7 +87,12 @@ function withReplayableInput(io: Io): Io {
   return { ...io, stdin: () => (chunks.length > 0 ? chunks : record()) };
 }
 
-async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<void> {
+async function run(
+  options: DemoOptions,
+  terminal: Terminal,
+  io: Io,
+  stopped: Promise<'interrupted'>,
+): Promise<void> {
   const scratch = mkdtempSync(path.join(os.tmpdir(), 'belay-demo-'));
   terminal.err(
     `  MongoDB executables   ${options.simulate ? 'the simulator (not real MongoDB)' : 'real MongoDB, installed if missing'}`,
@@ -83,7 +101,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
   const before = readProfile();
   const ended = new AbortController();
   let local: Local | null = null;
-  const { stopped, release } = untilSignal();
+
   try {
     installer = options.simulate ? null : mongodbInstaller(preferConda(options, io.env), io.env, scratch);
     const executables = installer
@@ -100,7 +118,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
     const created = createDatabases(contextFor(local, terminal, io, ended.signal), options, local, scratch);
     // After Ctrl-C, the outcome no longer matters.
     created.catch(() => undefined);
-    const outcome = await Promise.race([created, stopped.then(() => 'interrupted' as const)]);
+    const outcome = await Promise.race([created, stopped]);
     if (outcome !== 'interrupted' && !options.once) {
       offerProfile({ server: local.server.url, tokenFile: local.server.tokenFile }, io.env, terminal);
       terminal.err(`  console      ${await local.server.createSignInLink()}`);
@@ -112,8 +130,6 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
       ? new NoBinary([error.message, ...(installer?.problems ?? [])].join('\n    '))
       : error;
   } finally {
-    // From here on, a second Ctrl-C ends the process.
-    release();
     ended.abort();
     await installer?.close();
     await cleanUp(local, scratch, terminal, io);
@@ -272,7 +288,7 @@ function executableName(env: Io['env']): string {
   return onPath ? 'belay' : path.relative(process.cwd(), packageFile('bin/belay'));
 }
 
-/** Deletes the databases, stops the daemons and removes the directory. If a deletion fails, it stops the members. */
+/** Deletes the databases, stops the daemons and removes the directory. */
 async function cleanUp(local: Local | null, scratch: string, terminal: Terminal, io: Io): Promise<void> {
   terminal.err('  cleaning up');
   if (local !== null) {
@@ -280,11 +296,12 @@ async function cleanUp(local: Local | null, scratch: string, terminal: Terminal,
       await deleteAll({ ...contextFor(local, terminal, io), quiet: true });
     } catch (error) {
       terminal.err(`  deletion did not finish (${(error as Error).message}); stopping the processes`);
-      await local.agent.close({ stopMembers: true });
     }
-    await local.close();
+    // A member is left if its deletion failed, or if its database was still being created.
+    await local.agent.close({ stopMembers: true });
+    await local.server.close();
   }
-  if (existsSync(scratch)) rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });
+  rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });
   terminal.err('  all processes stopped');
 }
 
@@ -302,4 +319,26 @@ async function deleteAll(context: Context): Promise<void> {
     };
     await follow(context, database, wait);
   }
+}
+
+/** For output that is not a terminal: the milestones that the database has reached, and its blocks with their remedies. */
+function milestones(object: ApiObject): readonly string[] {
+  const { members = [], replicaSets = [] } = statusOf(object);
+  const all = (reached: (member: (typeof members)[number]) => boolean): boolean =>
+    members.length > 0 && members.every(reached);
+  const blocks = blocksOf(object.status);
+  const lines = [
+    all(({ stage = 'planned' }) => stage !== 'planned') &&
+      `✔ provisioned ${members.map(({ name }) => name).join(', ')}`,
+    all(({ stage = 'planned' }) => stage !== 'planned' && stage !== 'imported') && '✔ deployed MongoDB',
+    all(({ state = 'DOWN' }) => state !== 'DOWN') && '✔ started all members',
+    ...replicaSets.flatMap(({ name, stage, registered }) => [
+      (stage === 'users' || stage === 'ready') && `✔ initiated ${name}`,
+      stage === 'ready' && `✔ created the system users of ${name}`,
+      registered === true && `✔ added ${name} as a shard`,
+    ]),
+    ...blocks.map(({ message }) => `! blocked: ${message}`),
+    ...(blocks.length === 0 ? [] : nextSteps(object)).map((step) => `  fix: ${nextStepText(step)}`),
+  ];
+  return lines.filter((line) => line !== false).map((line) => `  ${line}`);
 }

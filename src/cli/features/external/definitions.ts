@@ -1,7 +1,6 @@
 /** Declares `belay adopt` and its subcommands. */
 
 import type { CliCommand } from '../../core/command.ts';
-import { timeOption } from '../../core/options.ts';
 
 export function adoptCommands(program: CliCommand): void {
   const adopt = program
@@ -20,9 +19,9 @@ export function adoptCommands(program: CliCommand): void {
   const add = (name: 'finish' | 'abort' | 'resume', description: string): CliCommand =>
     adopt
       .subcommand(`${name} <name>`, description)
-      .option('--no-wait', 'do not wait for the operation to finish')
+      .waits('the operation to finish', '6h')
       .option('--plan', 'show the steps without running them')
-      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '6h'))
+
       .run(async (c, o, database) => (await import('./adoption.ts'))[name](c, database, o));
   add('finish', 'remove the last old member and replace the old key')
     .option('-y, --yes', 'do not ask')

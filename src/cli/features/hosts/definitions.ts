@@ -8,7 +8,7 @@ export function hostCommands(program: CliCommand): void {
     .subcommand('token [name]', 'create a single-use join token for an agent')
     .option('--setup', 'print a command that installs the agent as a systemd service')
     .addOption(timeOption('--ttl <duration>', 'token lifetime', '1h').argParser(parseMillis))
-    .run(async (c, o, name) => (await import('./joinToken.ts')).hostToken(c, name, o));
+    .run(async (c, o, name) => (await import('./commands.ts')).hostToken(c, name, o));
   host
     .subcommand('drain <name>', 'stop scheduling on a host and move its members')
     .option('--plan', 'show the moves and change nothing')
@@ -25,5 +25,5 @@ export function hostCommands(program: CliCommand): void {
     .option('--undo', 'use a host again after it has returned')
     .option('-y, --yes', 'do not ask for confirmation')
     .examples('belay host lost db3', 'belay host lost db3 --undo')
-    .run(async (c, o, name) => (await import('./lostHost.ts')).declareLost(c, name, o));
+    .run(async (c, o, name) => (await import('./commands.ts')).declareLost(c, name, o));
 }

@@ -3,12 +3,17 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
+import type { ApiObject } from '../../../api/objects.ts';
 import { commandLine } from '../../../base/commandLine.ts';
 import { ignoring, permanent, usage } from '../../../base/error.ts';
-import { isDnsLabel, validate } from '../../../model/index.ts';
+import { type Bytes, formatCount, GIB } from '../../../base/units.ts';
+import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
+import { isDnsLabel, parseBytes, validate } from '../../../model/index.ts';
 import { isQuoted } from '../../../model/input/secretText.ts';
 import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/specRevision.ts';
 import { DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
+import { textAt } from '../../../model/schema/paths.ts';
+import { memorySize, USABLE_SHARE } from '../../../mongodb/plan/status/memory.ts';
 import { listAll, locate } from '../../core/connection/client.ts';
 import { type Context, kindOf, printResult } from '../../core/context.ts';
 import { readSecretLine } from '../../core/input/secretInput.ts';
@@ -21,7 +26,6 @@ import {
   type Target,
   userDocument,
 } from './documents.ts';
-import { memoryFor } from './memory.ts';
 
 interface Options extends Partial<Bucket> {
   readonly namespace?: string;
@@ -181,4 +185,37 @@ function write(file: string, text: string, mode: number): void {
       'choose another directory with --dir',
     );
   }
+}
+
+const SECTIONS = { replica: '', shard: 'shard', config: 'configSrv', router: 'mongos' };
+/** A drill's default. On a small host, it gets a third. */
+const DRILL_MEMORY: Bytes = 2 * GIB;
+
+/** Placement ignores memory, so the size must fit every host, beside its members and a drill. */
+function memoryFor(hosts: readonly ApiObject<'Host'>[], databases: readonly ApiObject<'MongoDB'>[]): string {
+  const taken = new Map<string | undefined, Bytes>();
+  for (const { spec, status } of databases)
+    for (const { hostName, role = 'replica' } of status?.members ?? []) {
+      const size = parseBytes(
+        textAt(spec, SECTIONS[role], 'resources', 'memory') ?? spec.resources.memory ?? '512Mi',
+      );
+      taken.set(hostName, (taken.get(hostName) ?? 0) + (size.ok ? size.value : 0));
+    }
+  const free = hosts
+    .filter(
+      ({ metadata, spec, status }) =>
+        status?.connected && !spec.unschedulable && !spec.lost && !isDedicatedHost(metadata.name),
+    )
+    .map(({ metadata, status }) => {
+      const usable = USABLE_SHARE * (status?.memoryBytes ?? 0);
+      return usable - Math.min(DRILL_MEMORY, usable / 3) - (taken.get(metadata.name) ?? 0);
+    });
+  if (free.length < 3)
+    throw usage(
+      `the database needs three hosts, and can use ${formatCount(free.length, 'host')}`,
+      'add hosts with belay host token --setup, or pass --memory to write the file first',
+    );
+  const size = memorySize(Math.min(...free));
+  if (size !== null) return size;
+  throw usage('a host has less than 512Mi of memory left for another member', 'choose a size with --memory');
 }

@@ -8,6 +8,7 @@ import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { installPbm, pbmInstaller } from '../../../install/pbm/installer.ts';
 import { RCLONE } from '../../../install/rclone.ts';
 import { RESTIC } from '../../../install/restic.ts';
+import type { InstallFlags } from '../../../install/settings.ts';
 import { installBest } from '../../../install/tool.ts';
 import { chooseBuild, resolveVersion } from '../../../model/index.ts';
 import { findSeries, SUPPORTED_SERIES } from '../../../model/mongodb/series.ts';

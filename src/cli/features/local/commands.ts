@@ -59,10 +59,8 @@ export async function catalog(context: Context): Promise<void> {
   const old = catalogAgeWarning(Date.now());
   if (old !== null) inform(context, `warning: ${old}`);
   if (structured(context)) return printData(context, CATALOG);
-  if (context.output === 'name') {
-    for (const build of CATALOG) context.terminal.out(build.version);
-    return;
-  }
+  if (context.output === 'name')
+    return context.terminal.out(CATALOG.map(({ version }) => version).join('\n'));
   const rows = CATALOG.map((b) => [
     b.version,
     b.series,

@@ -3,7 +3,7 @@ import type { Command, Option } from 'commander';
 import type { ApiObject } from '../../../api/objects.ts';
 import { usage } from '../../../base/error.ts';
 import { locate } from '../../core/connection/client.ts';
-import { kindOf, makeContext, namespaceFor } from '../../core/context.ts';
+import { type Context, kindOf, makeContext, namespaceFor } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
 import type { Io } from '../../core/io.ts';
 
@@ -79,7 +79,7 @@ export async function candidates(
   if (command === null) return [];
   const lastOption = options.at(-1);
   if (lastOption !== undefined && lastOption.value === undefined)
-    return matching(await valuesOf(lastOption.option));
+    return matching(valuesOf(lastOption.option));
   if (last.startsWith('-')) return matching(optionsOf(command));
   const below = command.commands.filter((c) => c.name() !== 'complete');
   if (below.length > 0) return positional.length === 0 ? matching(below.map((c) => c.name())) : [];
@@ -139,10 +139,8 @@ const optionsOf = (command: Command): readonly string[] =>
 /** Common values of `--for`. */
 const GOALS = ['Ready', 'condition=Ready', 'phase=Suspended', 'delete'];
 
-async function valuesOf(option: Option): Promise<readonly string[]> {
-  if (option.argChoices !== undefined) return option.argChoices;
-  return option.attributeName() === 'for' ? GOALS : [];
-}
+const valuesOf = (option: Option): readonly string[] =>
+  option.argChoices ?? (option.attributeName() === 'for' ? GOALS : []);
 
 async function kinds(): Promise<readonly string[]> {
   const { KINDS } = await import('../../../model/index.ts');

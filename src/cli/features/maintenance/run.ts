@@ -319,7 +319,11 @@ class RollingRun {
 
   /** Waits for running commands, then drops the task. */
   async end(): Promise<void> {
-    if (this.#running.size > 0 && this.#task !== null) await this.#withdrawPending();
+    // Pending actions would block other tasks meanwhile.
+    if (this.#running.size > 0 && this.#task !== null)
+      await this.#context.client
+        .call('POST maintenance/tasks/{name}/withdraw', { params: { name: this.#name } })
+        .catch(() => undefined);
     await Promise.race([Promise.allSettled(this.#running), aborted(this.#quit, this)]);
     if (this.#quit.aborted) return this.#giveUp();
     if (this.#task === null) return;
@@ -332,13 +336,6 @@ class RollingRun {
       const until = [...this.#jobs.values()].map((job) => `; ${job.name} is locked until ${iso(job.until)}`);
       this.#context.terminal.err(`task ${this.#name} could not be dropped${until.join('')}`);
     }
-  }
-
-  /** Withdraws the pending actions early, so that they do not block other tasks. */
-  async #withdrawPending(): Promise<void> {
-    await this.#context.client
-      .call('POST maintenance/tasks/{name}/withdraw', { params: { name: this.#name } })
-      .catch(() => undefined);
   }
 
   #giveUp(): void {

@@ -6,7 +6,7 @@ import { formatCount } from '../../../base/units.ts';
 import { DEFAULT_INTERVAL } from '../../../protocol/notifications.ts';
 import { type Context, inform, printData, printResult, structured } from '../../core/context.ts';
 import { readSecretLine } from '../../core/input/secretInput.ts';
-import { text } from '../../core/options.ts';
+import { type Options, text } from '../../core/options.ts';
 import { age, table } from '../../core/output.ts';
 
 function paramsOf(name: string): { readonly name: string } {

@@ -11,9 +11,10 @@ import { follow, named } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { resultOf, show, showResult } from '../../core/jobs.ts';
+import type { WaitOptions } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
 import { showPlans } from '../preview/commands.ts';
-import { get } from '../resources/get.ts';
+import { type GetOptions, get } from '../resources/get.ts';
 
 /** An operation's spec without its database. */
 export type OperationSpec = Readonly<Record<string, unknown>> & { readonly type: string };

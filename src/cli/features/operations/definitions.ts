@@ -2,8 +2,7 @@
 
 import { usage } from '../../../base/error.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { collect, flag, type Options, text, timeOption } from '../../core/options.ts';
-import type { OperationSpec } from './commands.ts';
+import { collect, flag, type Options, text } from '../../core/options.ts';
 import type { RotateCaOptions } from './rotateCa.ts';
 
 /** The default timeout, long enough for an initial sync. */
@@ -11,20 +10,20 @@ const DEFAULT_TIMEOUT = '6h';
 
 const list = (options: Options, name: string): readonly string[] => options[name] as readonly string[];
 
-/** Declares a subcommand that requests an operation. `member` is its second argument, if it has one. */
+/** Declares a subcommand that requests an operation. Its second argument, if it has one, is a member. */
 const operation = (
   parent: CliCommand,
+  type: string,
   spec: string,
   description: string,
-  specOf: (options: Options, member: string) => OperationSpec,
+  fieldsOf?: (options: Options) => object,
 ): CliCommand =>
   parent
     .subcommand(spec, description)
-    .option('--no-wait', 'do not wait for the operation to finish')
+    .waits('the operation to finish', DEFAULT_TIMEOUT)
     .option('--plan', 'show the steps without running them')
-    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT))
     .run(async (c, o, name, member) =>
-      (await import('./commands.ts')).requestOperation(c, name, specOf(o, member), o),
+      (await import('./commands.ts')).requestOperation(c, name, { type, member, ...fieldsOf?.(o) }, o),
     );
 
 export function operationCommands(program: CliCommand): void {
@@ -32,15 +31,14 @@ export function operationCommands(program: CliCommand): void {
   rotateCommands(program);
   databaseCommands(program);
   const balancer = program.command('balancer').description('start or stop the balancer of a sharded cluster');
-  operation(balancer, 'on <name>', 'start the balancer', () => ({ type: 'StartBalancer' }));
-  operation(balancer, 'off <name>', 'stop the balancer', () => ({ type: 'StopBalancer' }));
+  operation(balancer, 'StartBalancer', 'on <name>', 'start the balancer');
+  operation(balancer, 'StopBalancer', 'off <name>', 'stop the balancer');
   listAndCancelCommands(program);
 }
 
 /** Operations on members. */
 function memberCommands(program: CliCommand): void {
-  operation(program, 'restart <name>', 'perform a rolling restart, primary last', (o) => ({
-    type: 'Restart',
+  operation(program, 'Restart', 'restart <name>', 'perform a rolling restart, primary last', (o) => ({
     members: list(o, 'member'),
   }))
     .option('--member <name>', 'limit the operation to this name (repeatable)', collect, [])
@@ -51,32 +49,23 @@ function memberCommands(program: CliCommand): void {
     );
   operation(
     program,
+    'Switchover',
     'switchover <name> <member>',
     'make a member the primary of its replica set',
-    (_, member) => ({
-      type: 'Switchover',
-      member,
-    }),
   ).examples('belay switchover orders orders-1');
-  operation(program, 'replace <name> <member>', 'replace a member with a new one', (_, member) => ({
-    type: 'Replace',
-    member,
-  })).examples('belay replace orders orders-2');
+  operation(program, 'Replace', 'replace <name> <member>', 'replace a member with a new one').examples(
+    'belay replace orders orders-2',
+  );
   operation(
     program,
+    'Resync',
     'resync <name> <member>',
     "copy a member's data again from its replica set",
-    (o, member) => ({
-      type: 'Resync',
-      member,
-      ...(flag(o, 'discardData') && { discardData: true }),
-    }),
+    (o) => ({ discardData: o['discardData'] }),
   )
     .option('--discard-data', "delete the member's data first, if its disk cannot hold two copies")
     .examples('belay resync orders orders-2');
-  operation(program, 'move <name> <member>', 'move a member to another host', (o, member) => ({
-    type: 'Move',
-    member,
+  operation(program, 'Move', 'move <name> <member>', 'move a member to another host', (o) => ({
     avoidHosts: list(o, 'avoid'),
     ...(list(o, 'avoidDomain').length > 0 && { avoidDomains: list(o, 'avoidDomain') }),
     host: text(o, 'to'),
@@ -93,26 +82,28 @@ function memberCommands(program: CliCommand): void {
 
 /** Operations on a whole database. */
 function databaseCommands(program: CliCommand): void {
-  operation(program, 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
-    type: 'RaiseFCV',
+  operation(program, 'RaiseFCV', 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
     version: text(o, 'to'),
   })).option('--to <version>', 'target version as X.Y (default: the running release series)');
   operation(
     program,
+    'ResumeExpiry',
     'resume-expiry <name>',
     'let TTL indexes delete documents again after a restore with --pause-expiry',
-    () => ({ type: 'ResumeExpiry' }),
   );
   operation(
     program,
+    'AcceptDataLoss',
     'accept-data-loss <name>',
     'continue with the current data, although it has DataMissing or its restore has an unknown outcome',
-    () => ({ type: 'AcceptDataLoss' }),
   );
-  operation(program, 'force-reconfig <name>', 'force a reconfiguration after losing the majority', (o) => ({
-    type: 'ForceReconfig',
-    acknowledge: acknowledged(o),
-  }))
+  operation(
+    program,
+    'ForceReconfig',
+    'force-reconfig <name>',
+    'force a reconfiguration after losing the majority',
+    (o) => ({ acknowledge: acknowledged(o) }),
+  )
     .option(
       '--acknowledge <risk>',
       'must be LoseUnreplicatedWrites: writes that reached only the lost members are discarded. Never use while those members may still be running',
@@ -120,14 +111,10 @@ function databaseCommands(program: CliCommand): void {
     .examples('belay force-reconfig orders --acknowledge LoseUnreplicatedWrites');
   operation(
     program,
+    'OverrideWindows',
     'override-windows <name>',
     'temporarily allow changes outside maintenance windows',
-    (o) => ({
-      type: 'OverrideWindows',
-      reason: overrideReason(o),
-      ...(flag(o, 'end') ? { end: true } : {}),
-      duration: text(o, 'for'),
-    }),
+    (o) => ({ reason: overrideReason(o), end: o['end'], duration: text(o, 'for') }),
   )
     .option('--reason <text>', 'reason for the override, recorded with the requester')
     .option('--for <duration>', 'duration of the override (default: 2h)')
@@ -136,8 +123,8 @@ function databaseCommands(program: CliCommand): void {
       'belay override-windows orders --reason "CVE-2026-1234" --for 4h',
       'belay override-windows orders --end',
     );
-  operation(program, 'suspend <name>', 'stop all members and keep their data', () => ({ type: 'Suspend' }));
-  operation(program, 'resume <name>', 'start a suspended database', () => ({ type: 'Resume' }));
+  operation(program, 'Suspend', 'suspend <name>', 'stop all members and keep their data');
+  operation(program, 'Resume', 'resume <name>', 'start a suspended database');
 }
 
 /** Ending an override needs no reason. */
@@ -162,25 +149,26 @@ function acknowledged(options: Options): string {
 
 function rotateCommands(program: CliCommand): void {
   const rotate = program.command('rotate').description('rotate passwords, certificates or keys');
-  operation(rotate, 'users <name>', "rotate the system users' passwords", (o) => ({
-    type: 'RotateUsers',
+  operation(rotate, 'RotateUsers', 'users <name>', "rotate the system users' passwords", (o) => ({
     users: list(o, 'user'),
   }))
     .option('--user <name>', 'limit the operation to this name (repeatable)', collect, [])
     .examples('belay rotate users orders', 'belay rotate users orders --user clusterMonitor');
-  operation(rotate, 'tls <name>', 'rotate member certificates, one member at a time', () => ({
-    type: 'RotateTLS',
-  })).examples('belay rotate tls orders');
-  operation(rotate, 'keyfile <name>', "replace the members' shared key, in two rolling restarts", () => ({
-    type: 'RotateKeyfile',
-  })).examples('belay rotate keyfile orders');
+  operation(rotate, 'RotateTLS', 'tls <name>', 'rotate member certificates, one member at a time').examples(
+    'belay rotate tls orders',
+  );
+  operation(
+    rotate,
+    'RotateKeyfile',
+    'keyfile <name>',
+    "replace the members' shared key, in two rolling restarts",
+  ).examples('belay rotate keyfile orders');
 
   rotate
     .subcommand('ca [name]', 'rotate the CA of a database or of the control plane')
     .option('--all', 'rotate the CAs of the control plane and of the databases in all namespaces')
     .option('--clients-updated', 'confirm that clients trust both CAs, and switch to the new one')
-    .option('--no-wait', 'do not wait for members and agents')
-    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT))
+    .waits('members and agents', DEFAULT_TIMEOUT)
     .examples(
       'belay rotate ca orders',
       'belay rotate ca orders --clients-updated',
@@ -205,8 +193,7 @@ function listAndCancelCommands(program: CliCommand): void {
     .run(async (c, o, name) => (await import('./commands.ts')).operations(c, name, o));
   program
     .subcommand('cancel <operation>', 'cancel an operation at the next safe point, or rehearsals/NAME')
-    .option('--no-wait', 'do not wait for the operation to stop')
-    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT))
+    .waits('the operation to stop', DEFAULT_TIMEOUT)
     .run(async (c, o, name) => {
       const rehearsal = /^rehearsals?\/(.+)/i.exec(name)?.[1];
       return rehearsal === undefined

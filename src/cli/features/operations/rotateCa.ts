@@ -5,6 +5,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, BelayError, refused, usage } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { type Context, inform, printData, structured } from '../../core/context.ts';
+import type { WaitOptions } from '../../core/options.ts';
 
 export interface RotateCaOptions extends WaitOptions {
   /** Undefined selects the control-plane CA. */

@@ -1,7 +1,7 @@
 /** `belay api-key`: keys for the Ops Manager API. */
 
 import { type Context, printData, structured } from '../../core/context.ts';
-import { flag, text } from '../../core/options.ts';
+import { flag, type Options, text } from '../../core/options.ts';
 import { age, table } from '../../core/output.ts';
 
 /** The output suits a shell and `kubectl create secret --from-env-file`. */

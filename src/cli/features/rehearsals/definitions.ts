@@ -1,12 +1,9 @@
 import { Option } from 'commander';
 import type { CliCommand } from '../../core/command.ts';
-import { collect, timeOption } from '../../core/options.ts';
+import { collect, numberOrText } from '../../core/options.ts';
 
 const indexOption = (flags: string, description: string): Option =>
   new Option(flags, `${description} (repeatable)`).argParser(collect).conflicts(['to', 'filename']);
-
-/** The server checks the range. */
-const numberOrText = (value: string): number | string => (/^\d+$/.test(value) ? Number(value) : value);
 
 export function rehearseCommand(program: CliCommand): void {
   program
@@ -34,8 +31,7 @@ export function rehearseCommand(program: CliCommand): void {
     .option('--name <name>', 'name of the Rehearsal (default: generated)')
     .addOption(new Option('--strict', 'exit with 1 if the result is incomplete').conflicts('wait'))
     .option('--plan', 'show the steps without running them')
-    .option('--no-wait', 'do not wait for it to finish')
-    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '24h'))
+    .waits('it to finish', '24h')
     .addHelpText(
       'after',
       '\nExits with 0 for no regressions, 10 for regressions, and 1 if the rehearsal failed.',

@@ -73,7 +73,7 @@ export function changeCommands(program: CliCommand): void {
     .option('-y, --yes', 'skip the confirmation prompt for a change that deletes backups')
     .examples(`belay patch mongodb orders -p '{"spec":{"members":5}}'`)
     .run(async (c, o, ...words) =>
-      (await import('./patch.ts')).patch(c, words, text(o, 'patch') ?? '', flag(o, 'yes')),
+      (await import('./edit.ts')).patch(c, words, text(o, 'patch') ?? '', flag(o, 'yes')),
     );
 }
 
@@ -90,8 +90,7 @@ export function deleteCommand(program: CliCommand): void {
     )
     .option('--keep-volumes', 'remove the processes but keep data and credentials')
     .option('-y, --yes', 'skip the confirmation prompt')
-    .option('--no-wait', 'do not wait for the deletion to finish')
-    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '5m'))
+    .waits('the deletion to finish', '5m')
     .examples('belay delete mongodb orders --keep-volumes', 'belay delete -f orders.yaml --yes')
     .run(async (c, o, ...words) => (await import('./delete.ts')).remove(c, words, o));
 }

@@ -11,6 +11,7 @@ import { follow } from '../../core/display/progress.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
+import type { WaitOptions } from '../../core/options.ts';
 import {
   backupsOf,
   confirmBackupDeletion,

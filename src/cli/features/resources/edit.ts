@@ -1,4 +1,4 @@
-/** `belay edit KIND NAME`: changes an object in the user's editor. An edit that is not applied stays in its file. */
+/** `belay edit` and `belay patch`. An edit that is not applied stays in its file. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,12 +10,13 @@ import { equalValues } from '../../../base/equal.ts';
 import { BelayError, hasCode, permanent, usage } from '../../../base/error.ts';
 import { parseDocuments } from '../../../model/input/yaml.ts';
 import { editable, sameDocument } from '../../../model/schema/editable.ts';
-import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
+import { isMap, type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { locate } from '../../core/connection/client.ts';
 import { type Context, inform, namespaceFor, printResult, targetOf } from '../../core/context.ts';
 import { isDocumentRefusal, noteText, report, reportOn, syntaxReports } from '../../core/display/reports.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { asText } from '../../core/output.ts';
+import { confirm } from '../../core/input/confirm.ts';
+import { asText, inLine } from '../../core/output.ts';
 import { planText } from '../preview/display.ts';
 
 const HEADER =
@@ -145,4 +146,27 @@ async function replace({ client }: Context, { at, base }: Edit, document: Loose)
       if (attempt === WRITE_ATTEMPTS || !hasCode(error, 'Conflict')) throw error;
     }
   }
+}
+
+/** `belay patch KIND NAME`. */
+export async function patch(
+  context: Context,
+  words: readonly string[],
+  text: string,
+  yes: boolean,
+): Promise<void> {
+  const { client } = context;
+  const { kind, name } = await targetOf(words);
+  if (kind.kind === 'Secret') throw usage('a Secret cannot be patched', 'apply a Secret with the new values');
+  const { documents, problems } = parseDocuments(Buffer.from(text), '--patch');
+  const body = documents[0]?.value;
+  if (problems.length > 0 || documents.length > 1 || !isMap(body))
+    throw usage('the patch is not one JSON or YAML object', `for example: -p '{"spec":{"members":5}}'`);
+  const { object, params } = locate(kind.plural, namespaceFor(context, kind), name);
+  const plan = await client.call(`PATCH ${object}`, { params, body, query: { dryRun: 'plan' } });
+  for (const { path, message } of plan.warnings) inform(context, inLine(`warning: ${path} ${message}`));
+  if (plan.deletes !== undefined && !yes)
+    await confirm(context, `change permanently deletes ${plan.deletes}`, 'add --yes');
+  const what = `${kind.plural}/${name}`;
+  await printResult(context, await client.call(`PATCH ${object}`, { params, body }), `${what} patched`, what);
 }

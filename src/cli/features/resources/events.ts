@@ -7,6 +7,7 @@ import { locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
 import { table, type Widths } from '../../core/output.ts';
 import { periodOf } from '../../core/time.ts';
+import type { GetOptions } from './get.ts';
 import { rowsOf } from './rows.ts';
 
 type Filter = Readonly<Record<'since' | 'until' | 'type' | 'reason', string | undefined>>;

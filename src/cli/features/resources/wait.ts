@@ -16,14 +16,18 @@ import { isJob, resultOf, show, waitForJobs } from '../../core/jobs.ts';
 export async function waitFor(
   context: Context,
   words: readonly string[],
-  { for: wanted, timeout: timeoutMillis }: { readonly for?: string; readonly timeout: Millis },
+  { for: goal, timeout: timeoutMillis }: { readonly for?: string; readonly timeout: Millis },
 ): Promise<void> {
   const { kind, names } = await targetsOf(words);
-  if (kind.kind === 'Operation' && !/^deleted?$/i.test(wanted ?? ''))
-    return waitForOperations(context, names, wanted ?? 'Succeeded', timeoutMillis);
-  if (isJob(kind.kind) && !/^deleted?$/i.test(wanted ?? ''))
-    return waitForJobs(context, kind, names, wanted ?? 'Succeeded', timeoutMillis);
-  const goal = wanted ?? missingGoal();
+  if (kind.kind === 'Operation' && !/^deleted?$/i.test(goal ?? ''))
+    return waitForOperations(context, names, goal ?? 'Succeeded', timeoutMillis);
+  if (isJob(kind.kind) && !/^deleted?$/i.test(goal ?? ''))
+    return waitForJobs(context, kind, names, goal ?? 'Succeeded', timeoutMillis);
+  if (goal === undefined)
+    throw usage(
+      '--for is required',
+      'for example: --for Ready   (--for is optional only for operations, backups, restores and drills)',
+    );
   const reached = goalTest(goal);
   refuseUnknown(kind, goal);
   if (names.length === 0) throw usage(`no ${kind.plural} specified`, 'specify at least one name');
@@ -40,13 +44,6 @@ export async function waitFor(
     if (object !== null) await printResult(context, object, `${reference} ${goal}`, reference);
     else context.terminal.out(context.output === 'name' ? reference : `${reference} deleted`);
   }
-}
-
-function missingGoal(): never {
-  throw usage(
-    '--for is required',
-    'for example: --for Ready   (--for is optional only for operations, backups, restores and drills)',
-  );
 }
 
 /** A parsed value of `--for`. */

@@ -7,8 +7,7 @@ import { storedNameOf } from '../../../model/kinds/backup.ts';
 import { SELFTEST_LABEL, selftestOf } from '../../../model/kinds/selftest.ts';
 import { type ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import type { Attempt, Check } from './checklist.ts';
-import { requestDeletion } from './hosts.ts';
-import { isMarked, type Platform } from './platform.ts';
+import { isMarked, type Platform, requestDeletion } from './platform.ts';
 import { statusText } from './scratch.ts';
 
 /** Longer than the control plane's own limit. */

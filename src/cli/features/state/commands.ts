@@ -112,7 +112,6 @@ export async function adopt(
 }
 
 /** `belay key rotate`: re-encrypts all secrets in one transaction, and keeps the old key file. */
-/** `belay key rotate`: re-encrypts all secrets in one transaction, and keeps the old key file. */
 export async function rotateKey(options: Options, io: Io): Promise<void> {
   const done = await rotateMasterKeyOf({
     dataDir: resolve(options.data),

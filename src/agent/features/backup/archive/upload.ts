@@ -1,6 +1,6 @@
 /** Brings the archive up to a member's commit point. */
 import type { MongoClient } from 'mongodb';
-import { SegmentDraft } from '../../../../backup/archive/draft.ts';
+import { SegmentDraft } from '../../../../backup/archive/frames.ts';
 import type { Position, Segment } from '../../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';

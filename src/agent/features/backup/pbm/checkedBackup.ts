@@ -1,8 +1,7 @@
 /** Takes a backup, checks that it can be restored, and writes its settings record and its manifest. */
 
 import type { MongoClient, Timestamp } from 'mongodb';
-import { repairDumpIndex } from '../../../../backup/pbm/dump/dumpIndex.ts';
-import { largeDocuments } from '../../../../backup/pbm/dump/dumps.ts';
+import { largeDocuments, repairDumpIndex } from '../../../../backup/pbm/dump/dumps.ts';
 import { removeDuplicates } from '../../../../backup/pbm/dump/duplicates.ts';
 import { requireMetadata, sizesOf } from '../../../../backup/pbm/layout.ts';
 import {
@@ -20,9 +19,10 @@ import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { MINUTE } from '../../../../base/units.ts';
 import { codeOf } from '../../../../driver/command.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
+import type { JobResult } from '../queue/queue.ts';
 import type { TransferJob } from './cli.ts';
 import { type JobContext, retryBriefly } from './context.ts';
-import { setsOf, writeStoredRecord } from './dumpedSettings.ts';
+import { setsOf, writeStoredRecord } from './settings.ts';
 import { runTransfer } from './transfer.ts';
 
 /** The index options that PBM leaves out of a logical backup. */

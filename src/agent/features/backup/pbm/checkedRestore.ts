@@ -1,9 +1,9 @@
 /** A logical restore whose result equals the source: PBM replays a corrected copy of the oplog, then the result is repaired and checked. */
 
 import { createHash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
-import { repairDumpIndex } from '../../../../backup/pbm/dump/dumpIndex.ts';
-import { dumpsOf, refuseOversized, scanDump } from '../../../../backup/pbm/dump/dumps.ts';
+import { dumpsOf, refuseOversized, repairDumpIndex, scanDump } from '../../../../backup/pbm/dump/dumps.ts';
 import { removeDuplicates } from '../../../../backup/pbm/dump/duplicates.ts';
 import { requireMetadata } from '../../../../backup/pbm/layout.ts';
 import { readManifest } from '../../../../backup/pbm/manifest.ts';
@@ -24,17 +24,17 @@ import { withoutDocuments } from '../../../../backup/redact.ts';
 import { OplogSample } from '../../../../backup/replay/sample.ts';
 import { checkSample } from '../../../../backup/replay/sampleCheck.ts';
 import { asBelayError } from '../../../../base/error.ts';
-import { MINUTE, type Millis } from '../../../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { causeOfOutput } from '../../../../model/kinds/restoreCause.ts';
 import { REPLAY_FAILED, UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
+import { disablePasswords } from '../../../core/database/disabledPasswords.ts';
+import type { JobResult } from '../queue/queue.ts';
 import type { TransferJob } from './cli.ts';
 import { aliasOf } from './collections.ts';
-import { type JobContext, poll } from './context.ts';
-import { withholdWriteConcern } from './dumpedSettings.ts';
+import { type JobContext, type Polled, poll } from './context.ts';
 import { applyDeferredWrites, repairCatalog } from './repair.ts';
-import { withPasswordsDisabled } from './replacedPasswords.ts';
-import { completeRestore } from './restoredSettings.ts';
+import { completeRestore, withholdWriteConcern } from './settings.ts';
 import { runTransfer } from './transfer.ts';
 
 type RestoreJob = Extract<TransferJob, { kind: 'restore' }>;
@@ -250,3 +250,42 @@ export const checkFailure = (error: unknown): string =>
   error instanceof NotRestorable
     ? `the restored data does not match the source: ${error.message}`
     : `PBM restored the data, but Belay could not finish checking it: ${asBelayError(error).message}`;
+
+const SWEEP_INTERVAL: Millis = 20;
+
+/**
+ * PBM loads the backup's users into `pbmRUsers` with the data, copies them to `system.users` afterwards, and then replays their
+ * changes. It has no option to leave them out.
+ */
+async function withPasswordsDisabled<T>(
+  { access, collections, signal }: JobContext,
+  users: readonly string[] | undefined,
+  restore: () => Promise<T>,
+): Promise<T> {
+  if (users === undefined) return restore();
+  let running = true;
+  const sweep = async (client: MongoClient): Promise<void> => {
+    for (let last = false; !last; await sleep(SWEEP_INTERVAL)) {
+      last = !running;
+      await disablePasswords(client, users, 'pbmRUsers');
+      await disablePasswords(client, users);
+    }
+  };
+  // An election must not end the watch, nor fail the restore.
+  const persist = async (work: () => Promise<unknown>): Promise<void> => {
+    while (running && !signal.aborted) await work().catch(() => sleep(SECOND));
+  };
+  const watching = persist(async () => {
+    const sets = new Set((await collections.nodes()).map(({ replicaSet }) => replicaSet));
+    await Promise.all([
+      sleep(SWEEP_INTERVAL),
+      ...[...sets].map((set) => persist(() => access.withPrimary(set, sweep))),
+    ]);
+  });
+  try {
+    return await restore();
+  } finally {
+    running = false;
+    await watching;
+  }
+}

@@ -9,7 +9,7 @@ import { foreignPbmAgents, readExistingPbm } from '../../../../backup/pbm/existi
 import { isStale } from '../../../../backup/pbm/metadata.ts';
 import { SECOND } from '../../../../base/units.ts';
 import type { BackupDatabaseCommand } from '../../../../protocol/backups.ts';
-import type { CommandOutcome, DatabaseCommand } from '../../../../protocol/goalConfig.ts';
+import type { CommandOf, CommandOutcome } from '../../../../protocol/goalConfig.ts';
 import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../protocol/pbm/commands.ts';
 import {
   admin,
@@ -21,8 +21,6 @@ import {
 } from '../../../core/database/commandContext.ts';
 import { internalLogin } from '../../../core/database/mongo.ts';
 import { refused } from '../../../core/database/refusals.ts';
-
-type Of<K extends DatabaseCommand['kind']> = Extract<DatabaseCommand, { kind: K }>;
 
 /** The logins of Belay's pbm-agents in an adopted replica set. */
 export const ADOPTED_PBM_USER = /^belay-/;
@@ -82,7 +80,7 @@ async function isBusy(db: Db): Promise<boolean> {
 
 async function claimPbm(
   context: CommandContext,
-  { owner, replace }: Of<'claimPbm'>,
+  { owner, replace }: CommandOf<'claimPbm'>,
 ): Promise<CommandOutcome> {
   const elsewhere = await notPrimary(context);
   if (elsewhere) return elsewhere;
@@ -106,7 +104,7 @@ async function claimPbm(
 /** Belay's pbm-agents must be unable to log in. */
 export async function returnPbm(
   context: Connection,
-  { as, owner }: Of<'returnPbm'>,
+  { as, owner }: CommandOf<'returnPbm'>,
 ): Promise<CommandOutcome> {
   const elsewhere = await notPrimary(context);
   if (elsewhere) return elsewhere;

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { scratch } from '../../../../../test/support/agent/scratch.ts';
-import { pbmAccess } from './access.ts';
 import { Confinement } from './confinement.ts';
+import { pbmAccess } from './context.ts';
 
 const unavailable =
   spawnSync('unshare', ['--map-root-user', '--mount', 'true']).status !== 0 && !process.env['CI'];

@@ -13,6 +13,7 @@ import type { PbmJob } from '../../../../protocol/pbm/contract.ts';
 import { type StorageTarget, storageLocation } from '../../../../protocol/storage.ts';
 import { whileProgressing } from '../../../../system/progress.ts';
 import { endSamplingEverywhere } from '../../profiler/members.ts';
+import type { JobResult } from '../queue/queue.ts';
 import { runCheckedBackup } from './checkedBackup.ts';
 import { runCheckedRestore } from './checkedRestore.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
@@ -25,8 +26,7 @@ import {
   UNREADABLE_TIMEOUT,
   waitUntilReady,
 } from './context.ts';
-import { saveRestOfOplog } from './oplogEnd.ts';
-import { continuesSavedOplog, replicaSetsOf, startOplogRange } from './oplogStart.ts';
+import { continuesSavedOplog, replicaSetsOf, saveRestOfOplog, startOplogRange } from './ownChunks.ts';
 import {
   hasLongHistory,
   knowsRecordsOf,

@@ -11,8 +11,9 @@ import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { BackupJob } from '../../../../protocol/backups.ts';
 import type { StorageTarget } from '../../../../protocol/storage.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
+import type { JobResult } from '../queue/queue.ts';
 import type { JobContext, Polled } from './context.ts';
-import { readStoredRecord, setsOf, settingsAfter } from './dumpedSettings.ts';
+import { readStoredRecord, setsOf, settingsAfter } from './settings.ts';
 import { storageConfig } from './storageConfig.ts';
 
 const INTERVAL: Millis = 2 * SECOND;

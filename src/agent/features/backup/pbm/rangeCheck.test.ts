@@ -11,8 +11,8 @@ import { MINUTE } from '../../../../base/units.ts';
 import { RANGE_ENDS } from '../../../../model/kinds/rangeEnd.ts';
 import type { OplogRange } from '../../../../protocol/oplogRanges.ts';
 import type { PbmInventory } from '../../../../protocol/pbm/contract.ts';
-import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
+import type { PbmAccess } from './context.ts';
 import { RangeCheck } from './rangeCheck.ts';
 
 const LOST = expect.stringContaining('missing from the storage');

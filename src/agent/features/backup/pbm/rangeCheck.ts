@@ -12,8 +12,8 @@ import { type OplogFile, parseOplogFiles } from '../../../../backup/pbm/layout.t
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { PbmInventory } from '../../../../protocol/pbm/contract.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
-import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
+import type { PbmAccess } from './context.ts';
 
 const PROMPT: Millis = SECOND;
 const RETRY: Millis = 15 * SECOND;

@@ -8,9 +8,7 @@ import { chunkSizes, parseOplogFiles, SUFFIXES, sizesOf } from '../../../../back
 import { backupMetadata } from '../../../../backup/pbm/metadata.ts';
 import { isArchiveError } from '../../../../backup/storage/coldStorage.ts';
 import { DamagedFile } from '../../../../backup/storage/documents.ts';
-import type { StorageFiles } from '../../../../backup/storage/files.ts';
-import { inBatches } from '../../../../backup/storage/files.ts';
-import { readParsed } from '../../../../backup/storage/listing.ts';
+import { inBatches, readParsed, type StorageFiles } from '../../../../backup/storage/files.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { compareSeries, PBM_VERSION } from '../../../../model/index.ts';
 

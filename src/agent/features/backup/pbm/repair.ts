@@ -9,7 +9,7 @@ import {
   NotRestorable,
   type RestoreTarget,
 } from '../../../../backup/pbm/replay/inspect.ts';
-import type { DeferredWrite } from '../../../../backup/pbm/replay/oversized.ts';
+import type { DeferredWrite } from '../../../../backup/pbm/replay/limits.ts';
 import type { Fields } from '../../../../backup/rawDocument.ts';
 import { indexDefinition } from '../../../../backup/settings/indexes.ts';
 import { liveCollections, liveIndexes } from '../../../../backup/settings/liveCatalog.ts';

@@ -11,7 +11,7 @@ import {
   rangeQuery,
   shardKeyIndex,
 } from '../../../core/database/chunks.ts';
-import type { PbmAccess } from './access.ts';
+import type { PbmAccess } from './context.ts';
 
 const SESSIONS = 'config.system.sessions';
 const MAJORITY = { writeConcern: { w: 'majority' } } as const;

@@ -14,9 +14,9 @@ import { dropClient, type Endpoint, openClient } from '../../../core/database/mo
 import { systemUserPrefixOf } from '../../databaseSettings/record.ts';
 import { clusterEndpoint } from '../cluster.ts';
 import type { BackupMember, Convergence, Session } from '../method.ts';
-import { type PbmAccess, pbmAccess } from './access.ts';
 import { PbmCollections } from './collections.ts';
 import { ADOPTED_PBM_USER } from './commands.ts';
+import { type PbmAccess, pbmAccess } from './context.ts';
 import type { KeptConfig } from './keptConfig.ts';
 import { pbmBudget } from './memory.ts';
 import { PbmProcess } from './process.ts';

@@ -8,15 +8,7 @@ import type { StorageTarget } from '../../../../protocol/storage.ts';
 export function storageConfig(storage: StorageTarget, pbmVersion: string): object {
   if (storage.type === 'filesystem') return { type: 'filesystem', filesystem: { path: storage.path } };
   if (storage.type !== 's3') throw new Error(`PBM cannot use a storage of type ${storage.type}`);
-  const {
-    region,
-    endpointUrl,
-    forcePathStyle,
-    bucket,
-    prefix,
-    insecureSkipTLSVerify,
-    serverSideEncryption: sse,
-  } = storage;
+  const { region, endpointUrl, forcePathStyle, bucket, prefix, insecureSkipTLSVerify } = storage;
   const credentials = storage.credentials && {
     'access-key-id': storage.credentials.accessKeyId.reveal(),
     'secret-access-key': storage.credentials.secretAccessKey.reveal(),
@@ -29,6 +21,7 @@ export function storageConfig(storage: StorageTarget, pbmVersion: string): objec
     const style = forcePathStyle ? {} : { forcePathStyle };
     return { type: 'minio', minio: { ...common, ...style, endpoint, secure: scheme === 'https' } };
   }
+  const sse = storage.serverSideEncryption;
   const serverSideEncryption = sse && { sseAlgorithm: sse.algorithm, kmsKeyID: sse.kmsKeyId };
   // PBM adds these defaults before it compares a storage with the stored one.
   const defaults = { maxUploadParts: 10_000, storageClass: 'STANDARD' };

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { stateOf } from '../../../../backup/pbm/metadata.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { backupKinds } from '../../../../model/mongodb/pbm/support.ts';
+import type { JobResult } from '../queue/queue.ts';
 import { type TransferJob, transferArguments } from './cli.ts';
 import type { SentCommand } from './collections.ts';
 import {

@@ -1,11 +1,11 @@
 /** Runs a member's backup jobs one after the other. Each saves its steps, so that the next agent can resume it. */
 import { Redactor } from '../../../../backup/redact.ts';
 import { asBelayError } from '../../../../base/error.ts';
-import type { BackupJob, BackupJobReport } from '../../../../protocol/backups.ts';
+import { decode, reveal } from '../../../../channel/wire.ts';
+import { type BackupJob, type BackupJobReport, backupJob } from '../../../../protocol/backups.ts';
 import type { SnapshotProgress } from '../../../../protocol/snapshot.ts';
 import { JobRunner } from '../../../jobs/runner.ts';
-import type { JobStore } from '../../../jobs/store.ts';
-import { backupJournal, type JournalEntry } from './journal.ts';
+import { digestOf, type JobStore, jobStore } from '../../../jobs/store.ts';
 
 const REPORTED = 32;
 /** Restores are never forgotten. */
@@ -144,3 +144,29 @@ export class BackupQueue {
     };
   }
 }
+
+/** The record of a job. A method may add fields for the steps of its own jobs. */
+export interface JournalEntry {
+  readonly sequence: number;
+  readonly kind: BackupJob['kind'] | null;
+  readonly request: BackupJobReport;
+  /** Null once the request is final, because it can hold storage keys. */
+  readonly job: BackupJob | null;
+  /** Written before the job first acts, so it marks an interrupted one. The method decides on its value. */
+  readonly sentAfter?: string;
+  readonly cancel?: boolean;
+  /** The member of a snapshot has its maintenance lock. */
+  readonly mayLock?: boolean;
+}
+
+export const backupJournal = (directory: string): JobStore<JournalEntry> =>
+  jobStore<JournalEntry>(directory, {
+    idOf: ({ request }) => request.id,
+    fileName: (id) => digestOf(id, 32),
+    parse: (stored, path) => {
+      // Skipping the file could start a restore a second time.
+      if (stored === null) throw new Error(`${path} is damaged`);
+      return { ...stored, job: stored.job && decode(backupJob, stored.job, 'job') };
+    },
+    serialize: reveal,
+  });

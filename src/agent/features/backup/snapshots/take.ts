@@ -13,11 +13,10 @@ import {
   runRestic,
 } from '../../../../backup/snapshots/cli.ts';
 import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../../backup/snapshots/metadata.ts';
+import { WRONG_PASSWORD } from '../../../../backup/snapshots/method.ts';
 import { forget, hasFailed, repairRepository, runUnlocked } from '../../../../backup/snapshots/repository.ts';
-import { WRONG_PASSWORD } from '../../../../backup/snapshots/stored.ts';
 import { archivedText, sampleArchived } from '../../../../backup/storage/coldStorage.ts';
-import type { StorageFiles } from '../../../../backup/storage/files.ts';
-import { listFiles } from '../../../../backup/storage/listing.ts';
+import { listFiles, type StorageFiles } from '../../../../backup/storage/files.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import {
@@ -39,16 +38,20 @@ import {
 } from '../../../../protocol/snapshot.ts';
 import { abortable, bounded, systemClock } from '../../../../system/clock.ts';
 import { NoProgress, whileProgressing } from '../../../../system/progress.ts';
-import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
-import { removeRecordFile, writeRecordFile } from '../../databaseSettings/snapshot.ts';
+import {
+  readRecord,
+  removeRecordFile,
+  systemUserPrefixOf,
+  unlessRefused,
+  writeRecordFile,
+} from '../../databaseSettings/record.ts';
 import type { JobResult } from '../queue/queue.ts';
 import { CloneFailure } from './clone.ts';
 import { type SnapshotContext, type SnapshotMember, unlessCancelled } from './context.ts';
 import { exclusionOptions, markChanged } from './files.ts';
-import { startUnlockGuard } from './guardProcess.ts';
 import { needOf, primaryIn } from './lockWatch.ts';
 import { type Position, SnapshotServer, whileWriting } from './server.ts';
-import { type Locked, type LockOptions, underLock, unlock } from './underLock.ts';
+import { type Locked, type LockOptions, startUnlockGuard, underLock, unlock } from './underLock.ts';
 
 const POLL: Millis = 100;
 const RETRY: Millis = 500;

@@ -3,6 +3,7 @@ import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import type { IndexChange } from '../../../../model/kinds/rehearsal.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { readIndexes } from '../../monitor/indexUsage.ts';
+import type { LiveMember } from '../../profiler/members.ts';
 import { askOf, serverState } from '../../profiler/profiler.ts';
 
 const READ_LIMIT: Millis = 5 * SECOND;

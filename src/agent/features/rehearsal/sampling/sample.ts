@@ -6,6 +6,7 @@ import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Ask } from '../../../../driver/command.ts';
 import type { SamplingSummary } from '../../../../model/kinds/rehearsalReport.ts';
 import { type Lease, leaseOf, loggedAnyway, ownSettings, samplingFilter } from '../../profiler/lease.ts';
+import type { LiveMember } from '../../profiler/members.ts';
 import {
   askOf,
   hasSamples,

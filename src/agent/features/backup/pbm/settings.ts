@@ -1,16 +1,20 @@
-/** The settings record of a backup that PBM took, and the settings in its dump. */
+/** The settings of a backup that PBM took: its record, those in its dump, and their comparison with a restore. */
 import { BSON, type Document } from 'mongodb';
-import { readDumpIndex } from '../../../../backup/pbm/dump/dumpIndex.ts';
+import { splitNamespace } from '../../../../backup/oplog/operation.ts';
+import { readDumpIndex } from '../../../../backup/pbm/dump/dumps.ts';
 import { SUFFIXES } from '../../../../backup/pbm/layout.ts';
-import { readManifest, writeManifest } from '../../../../backup/pbm/manifest.ts';
+import { changeManifest, readManifest } from '../../../../backup/pbm/manifest.ts';
 import type { BackupMetadata } from '../../../../backup/pbm/metadata.ts';
+import { isSelected, NotRestorable, type RestoreTarget } from '../../../../backup/pbm/replay/inspect.ts';
 import type { SettingsChanges } from '../../../../backup/pbm/replay/settingsChanges.ts';
 import { CONCERNS_ID, clusterSettingsOf } from '../../../../backup/settings/cluster.ts';
+import { isCollectionKey, splitKey } from '../../../../backup/settings/contents.ts';
 import { documentsOf, MissingFile } from '../../../../backup/storage/documents.ts';
-import type { StorageFiles } from '../../../../backup/storage/files.ts';
-import { readParsed } from '../../../../backup/storage/listing.ts';
+import { readParsed, type StorageFiles } from '../../../../backup/storage/files.ts';
 import type { ClusterSettings } from '../../../../protocol/databaseSettings.ts';
-import { recordSchema, type SettingsRecord } from '../../databaseSettings/record.ts';
+import { compareWithRecord, recordSchema, type SettingsRecord } from '../../databaseSettings/record.ts';
+import type { JobContext } from './context.ts';
+import { repairShards } from './shardedRepair.ts';
 
 const EXACT = { relaxed: false };
 
@@ -96,10 +100,62 @@ export async function withholdWriteConcern(
   const name = key.slice(meta.name.length + 1);
   const spare = (manifest?.sizes[name] ?? 0) - Buffer.byteLength(text);
   await files.write(key, text + ' '.repeat(Math.max(0, spare)));
-  if (manifest !== null && spare < 0)
-    await writeManifest(files, meta.name, {
-      ...manifest,
-      sizes: { ...manifest.sizes, [name]: Buffer.byteLength(text) },
-    });
+  if (spare < 0)
+    await changeManifest(files, meta.name, ({ sizes }) =>
+      Object.assign(sizes, { [name]: Buffer.byteLength(text) }),
+    );
   return withheld;
+}
+
+/** The control plane sets these after the job, and then reads them back. */
+const SET_LATER = ['config.settings', 'config.clusterParameters'];
+
+interface RestoredSet {
+  /** The name of the replica set in the target. */
+  readonly name: string;
+  readonly changes: SettingsChanges;
+}
+
+/**
+ * Compares restored data with the record, and repairs a sharded cluster. Idempotent. `sets` is by the source's names. Returns
+ * the settings of the target time, unless the backup has no catalog.
+ */
+export async function completeRestore(
+  { access, progress }: JobContext,
+  target: RestoreTarget,
+  sets: ReadonlyMap<string, RestoredSet>,
+  disabledUsers: readonly string[] = [],
+): Promise<ClusterSettings | undefined> {
+  const { meta, namespaces = [] } = target;
+  const full = namespaces.length === 0;
+  const record = await access.withStorage((files) => readStoredRecord(files, meta.name));
+  const isDisabled = (scope: string, name: string): boolean =>
+    scope === 'admin.system.users' && disabledUsers.includes(name);
+  const includes = (key: string): boolean =>
+    isCollectionKey(key)
+      ? isSelected(target, ...splitKey(key))
+      : full && !SET_LATER.includes(splitKey(key)[0]) && !isDisabled(...splitKey(key));
+  progress('comparing the result with the settings record');
+  for (const [source, { name, changes }] of sets) {
+    const contents = record?.contents[source];
+    const difference =
+      contents &&
+      (await access.withPrimary(name, (client) =>
+        compareWithRecord(client, contents, changes.changed, includes),
+      ));
+    if (difference) throw new NotRestorable(difference);
+  }
+  const [first, ...shards] = setsOf(meta).map((source) => sets.get(source));
+  if (first === undefined) return undefined;
+  if (shards.length > 0) {
+    progress('deleting orphaned documents');
+    const selects = (namespace: string): boolean => isSelected(target, ...splitNamespace(namespace));
+    await repairShards(
+      access,
+      first.name,
+      shards.flatMap((shard) => shard?.name ?? []),
+      full ? undefined : selects,
+    );
+  }
+  return full ? access.withStorage((files) => settingsAfter(files, meta, record, first.changes)) : undefined;
 }
