@@ -9,5 +9,33 @@ export interface Clock {
   monotonic?(): Millis;
 }
 
-export const pause = (clock: Clock, duration: Millis): Promise<void> =>
-  new Promise((resolve) => clock.at(clock.now() + duration, resolve));
+/** Ends early, without an error, if the signal aborts. */
+export const pause = (clock: Clock, duration: Millis, signal?: AbortSignal): Promise<void> =>
+  new Promise((resolve) => {
+    const abort = (): void => {
+      cancel();
+      resolve();
+    };
+    signal?.addEventListener('abort', abort);
+    const cancel = clock.at(clock.now() + duration, () => {
+      signal?.removeEventListener('abort', abort);
+      resolve();
+    });
+  });
+
+export const monotonicNow = (clock: Clock): Millis => clock.monotonic?.() ?? clock.now();
+
+/** Calls `work` an `interval` after its last call has ended, until the returned function is called. */
+export function repeat(clock: Clock, interval: Millis, work: () => void | Promise<void>): () => void {
+  let stopped = false;
+  const run = async (): Promise<void> => {
+    const running = work();
+    if (running !== undefined) await running;
+    if (!stopped) cancel = clock.at(clock.now() + interval, run);
+  };
+  let cancel = clock.at(clock.now() + interval, run);
+  return () => {
+    stopped = true;
+    cancel();
+  };
+}

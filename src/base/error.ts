@@ -1,3 +1,5 @@
+import { formatCount } from './units.ts';
+
 /**
  * What a caller may do after a failure:
  * `later` the same call may work later · `never` it will not, something must change first ·
@@ -48,6 +50,12 @@ export const usage = (message: string, fix?: string): BelayError => permanent('U
 export const notFound = (message: string, fix?: string): BelayError => permanent('NotFound', message, fix);
 export const malformed = (message: string, fix?: string): BelayError => permanent('Malformed', message, fix);
 
+export const invalidInput = (subject: string, problems: readonly Problem[]): BelayError =>
+  new BelayError('Invalid', `${subject} has ${formatCount(problems.length, 'problem')}`, {
+    retry: 'never',
+    problems,
+  });
+
 export const hasCode = (error: unknown, code: string): error is BelayError =>
   error instanceof BelayError && error.code === code;
 
@@ -57,6 +65,17 @@ export const ignoring =
   (error: unknown): undefined => {
     if (!hasCode(error, code)) throw error;
   };
+
+/** Repeats `work` while it fails with this code, as after a write conflict. */
+export async function retryingOn<T>(code: string, attempts: number, work: () => Promise<T>): Promise<T> {
+  for (let left = attempts; ; left--) {
+    try {
+      return await work();
+    } catch (error) {
+      if (!hasCode(error, code) || left <= 1) throw error;
+    }
+  }
+}
 
 /** The given failure as a BelayError; anything unknown becomes `Internal` and may be tried later. */
 export function asBelayError(failure: unknown): BelayError {

@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
+import { within } from '../base/within.ts';
 import { Informer, needsReconcile } from './informer.ts';
 import { LeaseKeeper, type LeaseOptions } from './leases.ts';
 import { CLOSE_TIMEOUT } from './limits.ts';
@@ -44,23 +45,16 @@ export class Engine {
   readonly #running: number[] = [];
 
   constructor(options: EngineOptions) {
-    const { store, clock, log } = options;
     this.#options = options;
-    this.informer = new Informer({ store, clock, log, kinds: options.kinds });
+    this.informer = new Informer(options);
     this.leases = new LeaseKeeper({
-      store,
-      clock,
-      log,
-      holder: options.holder,
+      ...options,
       onGained: (partitions) => this.#gained(partitions),
       onLost: (partitions) => this.#lost(partitions),
       isBusy: (partition) => (this.#running[partition] ?? 0) > 0,
-      reachability: options.reachability,
-      onHeartbeat: options.onHeartbeat,
     });
     this.#queue = new WorkQueue({
-      clock,
-      ...(options.parallelism === undefined ? {} : { parallelism: options.parallelism }),
+      ...options,
       work: (key) => this.#work(key),
       onReconcile: (_, duration) => {
         this.metrics.passes++;
@@ -105,20 +99,9 @@ export class Engine {
   /** Waits up to CLOSE_TIMEOUT for running reconciles, then releases the leases. */
   async close(): Promise<void> {
     this.leases.stop();
-    await this.#withCloseTimeout(this.#queue.close());
+    await within(this.#options.clock, CLOSE_TIMEOUT, 'reconciles', this.#queue.close()).catch(() => {});
     await this.leases.close();
     await this.informer.close();
-  }
-
-  #withCloseTimeout(work: Promise<void>): Promise<void> {
-    const { clock } = this.#options;
-    return new Promise((resolve) => {
-      const cancel = clock.at(clock.now() + CLOSE_TIMEOUT, resolve);
-      void work.then(() => {
-        cancel();
-        resolve();
-      });
-    });
   }
 
   async #work(key: string): Promise<number | null> {
@@ -150,7 +133,7 @@ export class Engine {
 
   #lost(partitions: ReadonlySet<number>): void {
     const belongs = (uid: string): boolean => partitions.has(this.leases.partitionOf(uid));
-    for (const reconciler of this.#reconcilers.values()) reconciler.drop(belongs);
+    for (const reconciler of this.#reconcilers.values()) reconciler.drop?.(belongs);
   }
 
   #failed(key: string, failure: unknown, nextTryAt: number): void {

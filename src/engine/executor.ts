@@ -6,7 +6,7 @@
  */
 
 import { backoff } from '../base/backoff.ts';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, monotonicNow } from '../base/clock.ts';
 import { equalValues } from '../base/equal.ts';
 import { asBelayError, BelayError, permanent } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
@@ -195,7 +195,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
       const result = await this.#requeue(run, subject, observed, plan);
       const { object, state } = subject;
       if (plan.converged && plan.retryAt === undefined && inputs !== null)
-        run.cache.idle = { object, state, inputs, until: this.#monotonic() + RESYNC_PERIOD };
+        run.cache.idle = { object, state, inputs, until: monotonicNow(clock) + RESYNC_PERIOD };
       return result;
     }
     // The object may have changed while locks were acquired.
@@ -230,7 +230,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     if (until !== null && until > now) return until;
     const { idle } = cache;
     if (this.#gatekeeper.holds(run.uid).length > 0) return null;
-    if (idle === null || this.#monotonic() >= idle.until || idle.state !== cache.state) return null;
+    if (idle === null || monotonicNow(clock) >= idle.until || idle.state !== cache.state) return null;
     if (idle.object !== object && needsReconcile({ before: idle.object, after: object })) return null;
     cache.idle = { ...idle, object };
     const inputs = provider.cachedInputs?.(this.#subject(run)) ?? null;
@@ -259,16 +259,11 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
   /** The earliest wall-clock time to repeat a step. The delay itself is measured on the monotonic clock. */
   #notBefore({ cache }: Reconcile<State, Step>, step: Step): Millis {
     const until = Math.max(cache.open.notBefore(step), cache.settling.get(JSON.stringify(step)) ?? 0);
-    return this.#options.clock.now() + until - this.#monotonic();
-  }
-
-  #monotonic(): Millis {
-    const { clock } = this.#options;
-    return clock.monotonic?.() ?? clock.now();
+    return this.#options.clock.now() + until - monotonicNow(this.#options.clock);
   }
 
   #settle({ cache }: Reconcile<State, Step>, step: Step, delay: Millis = SETTLE): void {
-    const now = this.#monotonic();
+    const now = monotonicNow(this.#options.clock);
     for (const [known, until] of cache.settling) if (until <= now) cache.settling.delete(known);
     cache.settling.set(JSON.stringify(step), now + delay);
   }
@@ -498,7 +493,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     for (const { item, effect } of ended) {
       this.#settle(run, item.step);
       cache.refused.delete(JSON.stringify(item.step));
-      if (effect.outcome.kind === 'unknown') cache.open.unknown(item, this.#monotonic());
+      if (effect.outcome.kind === 'unknown') cache.open.unknown(item, monotonicNow(this.#options.clock));
       else cache.open.closed(item);
     }
     return forget;

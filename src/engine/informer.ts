@@ -1,9 +1,9 @@
-import type { Clock } from '../base/clock.ts';
+import { type Clock, pause } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { KnownKind } from '../base/objectTypes.ts';
 import { WATCH_RETRY } from './limits.ts';
-import type { ObjectEvent, ObjectKey, ObjectList, ObjectMetadata, Store, StoredObject } from './store.ts';
+import type { ObjectKey, ObjectList, ObjectMetadata, Store, StoredObject } from './store.ts';
 
 export interface ObjectChanged<Kind extends string = string> {
   readonly before: StoredObject<Kind> | null;
@@ -69,89 +69,62 @@ export class Informer {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Caches an object ahead of the watch. Older versions are ignored. */
-  upsert(object: StoredObject): void {
-    this.#put(object);
-  }
-
-  evict(object: StoredObject): void {
-    this.#remove(object);
-  }
-
   /** Lists every kind and returns the oldest list version, so that the watch misses nothing. */
   async #load(): Promise<string> {
     const seen = new Set<string>();
     let since: bigint | null = null;
     for (const kind of this.#options.kinds) {
-      let next: string | null = null;
+      let next: string | undefined;
       do {
-        const page: ObjectList = await this.#options.store.list({
-          kind,
-          limit: 500,
-          ...(next === null ? {} : { continue: next }),
-        });
+        const page: ObjectList = await this.#options.store.list({ kind, limit: 500, continue: next });
         for (const object of page.items) {
           seen.add(object.metadata.uid);
-          this.#put(object);
+          this.upsert(object);
         }
         const version = BigInt(page.resourceVersion);
         if (since === null || version < since) since = version;
-        next = page.continue;
-      } while (next !== null);
+        next = page.continue ?? undefined;
+      } while (next !== undefined);
     }
-    for (const [uid, object] of this.#byUid) if (!seen.has(uid)) this.#remove(object);
+    for (const [uid, object] of this.#byUid) if (!seen.has(uid)) this.evict(object);
     return String(since ?? 0n);
   }
 
   async #watch(from: string): Promise<void> {
-    const { store, kinds, log } = this.#options;
+    const { store, kinds, clock, log } = this.#options;
     const { signal } = this.#abort;
     let since: string | null = from;
     while (!signal.aborted) {
       try {
         since ??= await this.#load();
         for await (const event of store.watch({ kinds, since, signal })) {
-          this.#apply(event);
+          if (event.type === 'DELETED') this.evict(event.object);
+          else this.upsert(event.object);
           since = event.object.metadata.resourceVersion;
         }
-        if (!signal.aborted) await this.#pause();
+        if (!signal.aborted) await pause(clock, WATCH_RETRY, signal);
       } catch (failure) {
         if (signal.aborted) return;
         const error = asBelayError(failure);
         log.warn('watch failed', { code: error.code, error: error.message });
         since = null;
-        await this.#pause();
+        await pause(clock, WATCH_RETRY, signal);
       }
     }
   }
 
-  #pause(): Promise<void> {
-    const { clock } = this.#options;
-    return new Promise((resolve) => {
-      const cancel = clock.at(clock.now() + WATCH_RETRY, resolve);
-      this.#abort.signal.addEventListener('abort', () => {
-        cancel();
-        resolve();
-      });
-    });
-  }
-
-  #apply(event: ObjectEvent): void {
-    if (event.type === 'DELETED') this.#remove(event.object);
-    else this.#put(event.object);
-  }
-
-  #put(object: StoredObject): void {
+  /** Also caches an object ahead of the watch. Older versions are ignored. */
+  upsert(object: StoredObject): void {
     const { uid, resourceVersion } = object.metadata;
     const before = this.#byUid.get(uid) ?? null;
     if (before !== null && BigInt(before.metadata.resourceVersion) >= BigInt(resourceVersion)) return;
     this.#byUid.set(uid, object);
     this.#byKind.set(object.kind, (this.#byKind.get(object.kind) ?? new Map()).set(uid, object));
     this.#uids.set(keyText(keyOf(object)), uid);
-    this.#notify({ before, after: object });
+    for (const listener of this.#listeners) listener({ before, after: object });
   }
 
-  #remove(object: StoredObject): void {
+  evict(object: StoredObject): void {
     const { uid } = object.metadata;
     const before = this.#byUid.get(uid);
     if (before === undefined) return;
@@ -159,11 +132,7 @@ export class Informer {
     this.#byKind.get(before.kind)?.delete(uid);
     const text = keyText(keyOf(object));
     if (this.#uids.get(text) === uid) this.#uids.delete(text);
-    this.#notify({ before, after: null });
-  }
-
-  #notify(change: ObjectChanged): void {
-    for (const listener of this.#listeners) listener(change);
+    for (const listener of this.#listeners) listener({ before, after: null });
   }
 }
 

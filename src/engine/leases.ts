@@ -5,7 +5,7 @@
  * - Acquiring a lease, or renewing a lapsed one, requeues its partition.
  */
 
-import type { Clock } from '../base/clock.ts';
+import { type Clock, monotonicNow } from '../base/clock.ts';
 import { asBelayError, type BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { hash } from '../base/rng.ts';
@@ -94,14 +94,14 @@ export class LeaseKeeper {
   /** Null unless the object's lease is held. Check before every effect. */
   fence(uid: string): Fence | null {
     const held = this.#leases.get(this.partitionOf(uid));
-    const good = held !== undefined && !this.#stopped && this.#monotonic() < held.until;
+    const good = held !== undefined && !this.#stopped && monotonicNow(this.#options.clock) < held.until;
     return good ? held.fence : null;
   }
 
   /** For work that outlasts its effect. */
   holds({ lease, epoch }: Fence): boolean {
     const held = this.#leases.get(this.#names.indexOf(lease));
-    return held?.fence.epoch === epoch && this.#monotonic() < held.until;
+    return held?.fence.epoch === epoch && monotonicNow(this.#options.clock) < held.until;
   }
 
   /** Partitions held now. */
@@ -112,7 +112,7 @@ export class LeaseKeeper {
   /** For each partition, whether it is held now. */
   get partitions(): readonly boolean[] {
     return this.#names.map(
-      (_, partition) => this.#monotonic() < (this.#leases.get(partition)?.until ?? -Infinity),
+      (_, partition) => monotonicNow(this.#options.clock) < (this.#leases.get(partition)?.until ?? -Infinity),
     );
   }
 
@@ -135,11 +135,6 @@ export class LeaseKeeper {
     await this.#options.store.releaseLeases(this.#options.holder).catch(() => undefined);
   }
 
-  #monotonic(): Millis {
-    const { clock } = this.#options;
-    return clock.monotonic?.() ?? clock.now();
-  }
-
   async #renew(): Promise<void> {
     const { clock, log } = this.#options;
     try {
@@ -149,7 +144,7 @@ export class LeaseKeeper {
       const error = asBelayError(failure);
       log.warn('failed to renew leases', { code: error.code, error: error.message });
       this.failure = error;
-      const now = error.code === 'StoreRolledBack' ? Infinity : this.#monotonic();
+      const now = error.code === 'StoreRolledBack' ? Infinity : monotonicNow(this.#options.clock);
       this.#drop([...this.#leases].filter(([, held]) => held.until <= now).map(([partition]) => partition));
     }
     if (this.#closed) return;
@@ -161,7 +156,7 @@ export class LeaseKeeper {
 
   async #heartbeat(): Promise<void> {
     const { store, clock, holder, log, reachability } = this.#options;
-    const until = this.#monotonic() + LEASE_TTL - LEASE_MARGIN;
+    const until = monotonicNow(this.#options.clock) + LEASE_TTL - LEASE_MARGIN;
     const renew = [...this.#leases.values()].map(({ fence }) => fence.lease);
     const beat = ++this.#beats;
     const reply = await store.heartbeat(
@@ -245,7 +240,8 @@ export class LeaseKeeper {
     const gained = new Set<number>();
     for (const { name, epoch } of leases) {
       const partition = this.#names.indexOf(name);
-      if ((this.#leases.get(partition)?.until ?? -Infinity) <= this.#monotonic()) gained.add(partition);
+      if ((this.#leases.get(partition)?.until ?? -Infinity) <= monotonicNow(this.#options.clock))
+        gained.add(partition);
       this.#leases.set(partition, { fence: { lease: name, epoch }, until });
     }
     if (gained.size > 0) this.#options.onGained(gained);

@@ -6,7 +6,7 @@ const PAGE_SIZE = 500;
 export async function listAll<Kind extends string>(
   store: Pick<Store, 'list'>,
   kind: Kind,
-  filter: Pick<ListQuery, 'namespace' | 'labelSelector'> = {},
+  filter: Pick<ListQuery, 'namespace' | 'namespaces' | 'labelSelector'> = {},
 ): Promise<readonly StoredObject<Kind>[]> {
   const query = { ...filter, kind, limit: PAGE_SIZE };
   let page = await store.list(query);

@@ -136,5 +136,5 @@ export interface Reconciler {
   /** Returns the requeue time, or null for none. */
   reconcile(uid: string): Promise<Millis | null>;
   /** Drops the cached state of matching objects. */
-  drop(belongs: (uid: string) => boolean): void;
+  drop?(belongs: (uid: string) => boolean): void;
 }

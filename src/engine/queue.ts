@@ -60,28 +60,18 @@ export class WorkQueue {
   add(key: string): void {
     if (this.#closed) return;
     this.#schedule.cancel(key);
-    const entry = this.#entry(key);
+    const entry = this.#entries.get(key) ?? { key, phase: 'idle', again: false, slow: false, failures: 0 };
+    this.#entries.set(key, entry);
     if (entry.phase === 'running' || entry.phase === 'parked') entry.again = true;
     if (entry.phase !== 'idle') return;
     entry.phase = 'ready';
-    this.#lane(entry).push(entry);
+    this.#lanes[entry.slow ? 'slow' : 'fast'].push(entry);
     this.#dispatch();
   }
 
   /** Schedules a key, unless it is already scheduled earlier. */
   addAt(key: string, at: Millis): void {
     if (!this.#closed) this.#schedule.set(key, at);
-  }
-
-  /** Dequeues a key. A running reconcile continues. */
-  remove(key: string): void {
-    this.#schedule.cancel(key);
-    const entry = this.#entries.get(key);
-    if (entry === undefined) return;
-    entry.again = false;
-    if (entry.phase === 'ready') this.#take(this.#lane(entry), entry);
-    if (entry.phase === 'ready' || entry.phase === 'idle') this.#entries.delete(key);
-    this.#noticeIdle();
   }
 
   /** The number of running or queued keys. */
@@ -103,24 +93,6 @@ export class WorkQueue {
     this.#lanes.slow.length = 0;
     this.#noticeIdle();
     return this.idle();
-  }
-
-  #entry(key: string): Entry {
-    let entry = this.#entries.get(key);
-    if (entry === undefined) {
-      entry = { key, phase: 'idle', again: false, slow: false, failures: 0 };
-      this.#entries.set(key, entry);
-    }
-    return entry;
-  }
-
-  #lane(entry: Entry): Entry[] {
-    return entry.slow ? this.#lanes.slow : this.#lanes.fast;
-  }
-
-  #take(lane: Entry[], entry: Entry): void {
-    const index = lane.indexOf(entry);
-    if (index >= 0) lane.splice(index, 1);
   }
 
   #dispatch(): void {
@@ -149,8 +121,15 @@ export class WorkQueue {
     else this.#running++;
     const cancel = clock.at(startedAt + this.#options.slowAfter, () => this.#becameSlow(entry));
     this.#options.work(entry.key).then(
-      (at) => this.#ended(entry, cancel, startedAt, at),
-      (failure) => this.#failed(entry, cancel, startedAt, failure),
+      (at) => {
+        entry.failures = 0;
+        this.#requeue(entry, cancel, startedAt, at);
+      },
+      (failure) => {
+        const at = clock.now() + backoff(++entry.failures, RECONCILE_RETRY_FIRST, RECONCILE_RETRY_CAP);
+        this.#options.onFailure?.(entry.key, failure, at);
+        this.#requeue(entry, cancel, startedAt, at);
+      },
     );
   }
 
@@ -165,19 +144,6 @@ export class WorkQueue {
     this.#running--;
     this.#park(entry);
     this.#dispatch();
-  }
-
-  #failed(entry: Entry, cancel: () => void, startedAt: Millis, failure: unknown): void {
-    entry.failures++;
-    const wait = backoff(entry.failures, RECONCILE_RETRY_FIRST, RECONCILE_RETRY_CAP);
-    const at = this.#options.clock.now() + wait;
-    this.#options.onFailure?.(entry.key, failure, at);
-    this.#requeue(entry, cancel, startedAt, at);
-  }
-
-  #ended(entry: Entry, cancel: () => void, startedAt: Millis, at: Millis | null): void {
-    entry.failures = 0;
-    this.#requeue(entry, cancel, startedAt, at);
   }
 
   #requeue(entry: Entry, cancel: () => void, startedAt: Millis, at: Millis | null): void {

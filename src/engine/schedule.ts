@@ -1,6 +1,6 @@
 /** One timer for many keys: a heap with lazy deletion. */
 
-import type { Clock } from '../base/clock.ts';
+import { type Clock, monotonicNow } from '../base/clock.ts';
 import { Heap } from '../base/heap.ts';
 import type { Millis } from '../base/units.ts';
 
@@ -28,7 +28,7 @@ export class Schedule {
   }
 
   set(key: string, wallTime: Millis): void {
-    const at = this.#monotonic() + wallTime - this.#clock.now();
+    const at = monotonicNow(this.#clock) + wallTime - this.#clock.now();
     const known = this.#times.get(key);
     if (known !== undefined && known <= at) return;
     this.#times.set(key, at);
@@ -47,21 +47,17 @@ export class Schedule {
     this.#heap.clear();
   }
 
-  #monotonic(): Millis {
-    return this.#clock.monotonic?.() ?? this.#clock.now();
-  }
-
   #arm(): void {
     const { first } = this.#heap;
     if (first === undefined || (this.#timer !== null && this.#timer.at <= first.at)) return;
     this.#timer?.cancel();
-    const wait = Math.max(0, first.at - this.#monotonic());
+    const wait = Math.max(0, first.at - monotonicNow(this.#clock));
     this.#timer = { at: first.at, cancel: this.#clock.at(this.#clock.now() + wait, () => this.#fire()) };
   }
 
   #fire(): void {
     this.#timer = null;
-    const now = this.#monotonic();
+    const now = monotonicNow(this.#clock);
     for (let { first } = this.#heap; first !== undefined && first.at <= now; first = this.#heap.first) {
       this.#heap.shift();
       if (this.#times.get(first.key) !== first.at) continue;

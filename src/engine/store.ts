@@ -65,13 +65,13 @@ export interface ObjectChange {
 }
 export interface ListQuery<Kind extends string = string> {
   readonly kind: Kind;
-  readonly namespace?: string;
+  readonly namespace?: string | undefined;
   /** Restricts the result to these namespaces. */
   readonly namespaces?: readonly string[] | undefined;
   /** Kubernetes' equality and set syntax: `a=b,c!=d,e in (x,y),!f`. */
-  readonly labelSelector?: string;
-  readonly limit?: number;
-  readonly continue?: string;
+  readonly labelSelector?: string | undefined;
+  readonly limit?: number | undefined;
+  readonly continue?: string | undefined;
 }
 export interface ObjectList<Kind extends string = string> {
   readonly items: readonly StoredObject<Kind>[];
@@ -165,6 +165,10 @@ export interface NewEvent {
   readonly message: string;
   readonly at: Millis;
 }
+export function eventOn({ kind, metadata }: StoredObject): Pick<NewEvent, 'namespace' | 'regarding'> {
+  return { namespace: metadata.namespace, regarding: { kind, name: metadata.name, uid: metadata.uid } };
+}
+
 /** Equal events (object, type, reason, message) are one row with a count. */
 export interface StoredEvent extends NewEvent {
   readonly id: string;
@@ -246,8 +250,8 @@ export interface Store {
   /** Streams changes after `since` in order. Throws `Gone` if that version has been compacted. */
   watch(query: {
     readonly kinds?: readonly string[];
-    readonly namespace?: string;
-    readonly since?: string;
+    readonly namespace?: string | undefined;
+    readonly since?: string | undefined;
     readonly signal: AbortSignal;
   }): AsyncIterable<ObjectEvent>;
 

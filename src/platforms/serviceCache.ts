@@ -1,4 +1,4 @@
-import type { Clock } from '../base/clock.ts';
+import { type Clock, monotonicNow } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { MINUTE, type Millis, SECOND } from '../base/units.ts';
@@ -51,7 +51,7 @@ export class ServiceCache {
 
   #get(host: string, fresh: boolean): Entry | Promise<Entry> {
     const cached = this.#entries.get(host);
-    if (!fresh && cached !== undefined && this.#monotonic() < cached.until) return cached;
+    if (!fresh && cached !== undefined && monotonicNow(this.#clock) < cached.until) return cached;
     const request = fresh ? undefined : this.#inFlight.get(host);
     return request ?? this.#refresh(host);
   }
@@ -69,21 +69,17 @@ export class ServiceCache {
     return request;
   }
 
-  #monotonic(): Millis {
-    return this.#clock.monotonic?.() ?? this.#clock.now();
-  }
-
   async #fetch(host: string): Promise<Entry> {
     const request = this.#agents.services(host).catch(() => null);
     try {
       const items = await within(this.#clock, OBSERVATION_LIMIT, `services of ${host}`, request);
       // The authenticated host name overrides the one in the response.
       if (items !== null)
-        return { items: items.map((item) => ({ ...item, host })), until: this.#monotonic() + TTL };
+        return { items: items.map((item) => ({ ...item, host })), until: monotonicNow(this.#clock) + TTL };
     } catch (failure) {
       const error = asBelayError(failure);
       this.#log.warn('failed to list services', { host, code: error.code, error: error.message });
     }
-    return { items: null, until: this.#monotonic() + FAILURE_TTL };
+    return { items: null, until: monotonicNow(this.#clock) + FAILURE_TTL };
   }
 }
