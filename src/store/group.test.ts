@@ -6,7 +6,7 @@ import { ManualClock } from '../../test/support/store/clock.ts';
 import type { NewObject, Store } from '../engine/store.ts';
 import type { Dialect, Tx } from './dialect.ts';
 import { STORE_LIMITS } from './limits.ts';
-import { SqlStore } from './sql-store.ts';
+import { openSqlStore } from './sql-store.ts';
 import { openSqlite } from './sqlite.ts';
 
 let folder: string;
@@ -17,7 +17,7 @@ beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'belay-group-'));
   const clock = new ManualClock();
   dialect = await openSqlite(join(folder, 'belay.db'), { clock });
-  store = await SqlStore.open(dialect, clock, STORE_LIMITS);
+  store = await openSqlStore(dialect, clock, STORE_LIMITS);
 });
 afterEach(async () => {
   await store.close();

@@ -17,9 +17,9 @@ export interface StoreOptions {
  * `InvalidStoreUrl`, `StoreNewer`, `StoreDamaged` (never), `StoreLocked`, `StoreFull`, `StoreUnavailable` (later).
  */
 export async function openStore(url: string, options: StoreOptions): Promise<Store & MetricStore> {
-  const { SqlStore } = await import('./sql-store.ts');
+  const { openSqlStore } = await import('./sql-store.ts');
   const limits = { ...STORE_LIMITS, ...options.limits };
-  return await SqlStore.open(await dialectOf(url, options.clock), options.clock, limits);
+  return await openSqlStore(await dialectOf(url, options.clock), options.clock, limits);
 }
 
 export async function dialectOf(url: string, clock: Clock): Promise<Dialect> {

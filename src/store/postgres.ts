@@ -1,4 +1,12 @@
-import { CompiledQuery, type DatabaseConnection, Kysely, PostgresDialect, PostgresDriver, sql } from 'kysely';
+import {
+  CompiledQuery,
+  type DatabaseConnection,
+  Kysely,
+  PostgresDialect,
+  type PostgresDialectConfig,
+  PostgresDriver,
+  sql,
+} from 'kysely';
 import pg from 'pg';
 import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
@@ -34,17 +42,16 @@ const INT8_OID = 20;
  */
 export async function openPostgres(url: string, options: { readonly clock: Clock }): Promise<Dialect> {
   const { target, pool } = await connect(parseUrl(url));
+  const onCreateConnection = (connection: DatabaseConnection): Promise<void> =>
+    setUp(connection, target.schema);
   const heartbeats = new Kysely<Tables>({
-    dialect: new PostgresDialect({
-      pool: async () => openPool(target, 1),
-      onCreateConnection: (connection) => setUp(connection, target.schema),
-    }),
+    dialect: new PostgresDialect({ pool: async () => openPool(target, 1), onCreateConnection }),
   });
   const now = sql<number>`floor(extract(epoch from clock_timestamp()) * 1000)::bigint`.as('now');
   return {
     name: 'postgres',
     where: target.where,
-    db: new Kysely<Tables>({ dialect: new WriteLockDialect(pool, target.schema) }),
+    db: new Kysely<Tables>({ dialect: writeLockDialect({ pool, onCreateConnection }) }),
     server: {
       db: heartbeats,
       now: async () => (await heartbeats.selectNoFrom(now).executeTakeFirstOrThrow()).now,
@@ -94,12 +101,8 @@ interface Target {
 }
 
 function parseUrl(text: string): readonly Target[] {
-  let url: URL;
-  try {
-    url = new URL(text);
-  } catch {
-    throw invalidStoreUrl('it is not a URL');
-  }
+  const url = URL.parse(text);
+  if (url === null) throw invalidStoreUrl('it is not a URL');
   const schema = url.searchParams.get('schema') ?? DEFAULT_SCHEMA;
   if (!/^[a-z_][a-z0-9_]{0,62}$/.test(schema)) throw invalidStoreUrl('the schema must be a lower-case name');
   url.searchParams.delete('schema');
@@ -134,25 +137,9 @@ async function makeSchema(pool: pg.Pool, schema: string): Promise<void> {
   }
 }
 
-/** kysely's dialect with two differences: sessions are set up, and a transaction holds the write lock from its start. */
-class WriteLockDialect extends PostgresDialect {
-  readonly #pool: pg.Pool;
-  readonly #schema: string;
-
-  constructor(pool: pg.Pool, schema: string) {
-    super({ pool });
-    this.#pool = pool;
-    this.#schema = schema;
-  }
-
-  override createDriver(): PostgresDriver {
-    const schema = this.#schema;
-    return new WriteLockDriver({
-      pool: this.#pool,
-      onCreateConnection: (connection) => setUp(connection, schema),
-    });
-  }
-}
+/** kysely's dialect, except that a transaction holds the write lock from its start. */
+const writeLockDialect = (config: PostgresDialectConfig): PostgresDialect =>
+  Object.assign(new PostgresDialect(config), { createDriver: () => new WriteLockDriver(config) });
 
 async function setUp(connection: DatabaseConnection, schema: string): Promise<void> {
   const settings = `select set_config('search_path', $1, false), set_config('statement_timeout', $2, false),

@@ -29,10 +29,8 @@ export type Outcome =
 
 /** A draft with its number. */
 export const numbered = (draft: Draft, version: number): StoredObject => ({
-  kind: draft.kind,
+  ...draft,
   metadata: { ...draft.metadata, resourceVersion: String(version) },
-  spec: draft.spec,
-  status: draft.status,
 });
 
 /** The object that `create` makes. */

@@ -132,19 +132,9 @@ async function addOutcome(write: Write, outcome: JournalOutcome): Promise<void> 
 
 async function trimCluster({ tx, limits }: Write, uid: string): Promise<void> {
   const finished = tx.selectFrom('journal').where('cluster_uid', '=', uid).where('outcome', 'is not', null);
-  const extra = await finished
-    .select('seq')
-    .orderBy('seq', 'desc')
-    .limit(1)
-    .offset(limits.journalPerCluster + limits.slack)
-    .executeTakeFirst();
-  if (extra === undefined) return;
-  const oldest = await finished
-    .select('seq')
-    .orderBy('seq', 'desc')
-    .limit(1)
-    .offset(limits.journalPerCluster)
-    .executeTakeFirstOrThrow();
+  const newest = finished.select('seq').orderBy('seq', 'desc').limit(1);
+  if ((await newest.offset(limits.journalPerCluster + limits.slack).executeTakeFirst()) === undefined) return;
+  const oldest = await newest.offset(limits.journalPerCluster).executeTakeFirstOrThrow();
   await tx
     .deleteFrom('journal')
     .where('cluster_uid', '=', uid)
@@ -215,24 +205,13 @@ const decodeJournal = (row: JournalRow): JournalEntry => ({
 
 /** Counts an event that is known, else adds it and holds the limit of its object. */
 export async function addEvents(write: Write, events: readonly NewEvent[]): Promise<void> {
+  const { eventMessageChars } = write.limits;
   const subjects = new Set<string>();
   for (const event of events) {
-    const known = normalEvent(event, write.limits.eventMessageChars);
+    const { id, namespace, regarding, type, reason, message, at } = normalEvent(event, eventMessageChars);
     const subject = subjectOf(event);
     subjects.add(subject);
-    const { id, namespace, type, reason, message, at } = known;
-    const row = {
-      id,
-      subject,
-      namespace,
-      ...known.regarding,
-      type,
-      reason,
-      message,
-      at,
-      first_at: at,
-      count: 1,
-    };
+    const row = { id, subject, namespace, ...regarding, type, reason, message, at, first_at: at, count: 1 };
     await write.tx
       .insertInto('events')
       .values(row)
@@ -242,12 +221,7 @@ export async function addEvents(write: Write, events: readonly NewEvent[]): Prom
           earlier: sql<string>`substr(
             cast(case when events.at < excluded.at then events.at else excluded.at end as text) || ' ' || events.earlier,
             1, ${sql.lit(EARLIER_CHARS)})`,
-          at: eb
-            .case()
-            .when('events.at', '>', at)
-            .then(eb.ref('events.at'))
-            .else(eb.ref('excluded.at'))
-            .end(),
+          at: sql<number>`case when events.at > excluded.at then events.at else excluded.at end`,
         })),
       )
       .execute();

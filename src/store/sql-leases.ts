@@ -13,6 +13,7 @@ import type { Db, Tx } from './dialect.ts';
 import { leaseLost, storeRolledBack } from './errors.ts';
 import { rowByKey } from './lookup.ts';
 import { decideLeases, FREE, fenceBroken } from './rules.ts';
+import type { Tables } from './schema.ts';
 import { chunks, type Write } from './write.ts';
 
 const leaseRow = rowByKey('leases', 'name');
@@ -36,12 +37,7 @@ export async function acquireLeases(
     rows.push(...found.map(decodeLease));
   }
   const held = decideLeases(rows, names, ask);
-  const values = held.map(({ name, holder, epoch, expiresAt }) => ({
-    name,
-    holder,
-    epoch,
-    expires_at: expiresAt,
-  }));
+  const values = held.map(({ expiresAt, ...lease }) => ({ ...lease, expires_at: expiresAt }));
   const acquired = new Set<string>();
   for (const some of chunks(values)) {
     const insert = write.tx.insertInto('leases').values([...some]);
@@ -91,11 +87,9 @@ export async function advanceLeases(write: Write, epoch: number): Promise<void> 
   write.count(numUpdatedRows);
 }
 
-const decodeLease = (row: { name: string; holder: string; epoch: number; expires_at: number }): Lease => ({
-  name: row.name,
-  holder: row.holder,
-  epoch: row.epoch,
-  expiresAt: row.expires_at,
+const decodeLease = ({ expires_at, ...lease }: Tables['leases']): Lease => ({
+  ...lease,
+  expiresAt: expires_at,
 });
 
 export const readLastBeat = async (db: Db | Tx, holder: string): Promise<number> =>

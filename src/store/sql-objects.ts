@@ -13,12 +13,11 @@ import type {
 import { translateReleased } from '../model/released/texts.ts';
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, conflict, describeKey, notFound } from './errors.ts';
-import { encodeJson } from './json.ts';
 import { rowByKey } from './lookup.ts';
 import { decodePosition, encodePosition } from './paging.ts';
 import { applyChange, type Draft, draftOf, numbered, type Outcome } from './rules.ts';
 import type { ObjectsTable } from './schema.ts';
-import { type Matcher, parseSelector } from './selector.ts';
+import { parseSelector } from './selector.ts';
 import { deleteBlocksOf } from './sql-metrics.ts';
 import type { ChangeFilter, ChangeSlice } from './watch.ts';
 import type { Write } from './write.ts';
@@ -43,7 +42,7 @@ export async function listObjects(db: Db, query: ListQuery, chunk: number): Prom
   for (;;) {
     const rows = await readChunk(db, query, after, chunk);
     for (const row of rows) {
-      if (!matchesRow(matches, row)) continue;
+      if (!matches(JSON.parse(row.labels))) continue;
       if (items.length >= limit) return page(items, version, true);
       items.push(decodeObject(row));
     }
@@ -61,9 +60,6 @@ function page(items: readonly StoredObject[], version: number, more: boolean): O
       : null;
   return { items, continue: next, resourceVersion: String(version) };
 }
-
-const matchesRow = (matches: Matcher, row: ObjectsTable): boolean =>
-  matches(JSON.parse(row.labels) as Record<string, string>);
 
 async function readChunk(
   db: Db,
@@ -127,33 +123,15 @@ export async function settle(
 async function save(write: Write, type: ObjectEvent['type'], draft: Draft): Promise<StoredObject> {
   const version = await write.nextVersion();
   const object = numbered(draft, version);
-  const { kind, namespace, name } = { kind: object.kind, ...object.metadata };
-  if (type === 'ADDED') await write.tx.insertInto('objects').values(encodeObject(object, version)).execute();
-  else {
-    const at = { kind, namespace, name };
-    // Setting a key column makes SQLite rewrite its index entries, even if the value is unchanged.
-    const row = {
-      ...encodeObject(object, version),
-      kind: undefined,
-      namespace: undefined,
-      name: undefined,
-      uid: undefined,
-    };
-    const { tx } = write;
-    if (type === 'DELETED')
-      await tx
-        .deleteFrom('objects')
-        .where((eb) => eb.and(at))
-        .execute();
-    else
-      await tx
-        .updateTable('objects')
-        .set(row)
-        .where((eb) => eb.and(at))
-        .execute();
-  }
+  const { tx } = write;
+  const row = encodeObject(object, version);
+  // Setting a key column makes SQLite rewrite its index entries, even if the value is unchanged.
+  const { kind, namespace, name: _, uid, ...changing } = row;
+  if (type === 'ADDED') await tx.insertInto('objects').values(row).execute();
+  else if (type === 'DELETED') await tx.deleteFrom('objects').where('uid', '=', uid).execute();
+  else await tx.updateTable('objects').set(changing).where('uid', '=', uid).execute();
   const text = JSON.stringify(object);
-  await write.tx.insertInto('changes').values({ version, type, kind, namespace, object: text }).execute();
+  await tx.insertInto('changes').values({ version, type, kind, namespace, object: text }).execute();
   write.count(2);
   return object;
 }
@@ -192,7 +170,7 @@ function decodeChange(type: string | null, json: string | null): ObjectEvent {
 
 function encodeObject(object: StoredObject, version: number): ObjectsTable {
   const { metadata } = object;
-  const json = (value: unknown): string => encodeJson(value, object.kind, Number.POSITIVE_INFINITY);
+  const json = (value: unknown): string => JSON.stringify(value ?? null);
   return {
     kind: object.kind,
     namespace: metadata.namespace,

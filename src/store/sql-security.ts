@@ -12,10 +12,8 @@ import type { Write } from './write.ts';
 
 const sealedRow = rowByKey('sealed', 'name');
 
-export async function readSealed(db: Db | Tx, name: string): Promise<SealedRow | null> {
-  const row = await sealedRow(db, name);
-  return row ?? null;
-}
+export const readSealed = async (db: Db | Tx, name: string): Promise<SealedRow | null> =>
+  (await sealedRow(db, name)) ?? null;
 
 /** By name. */
 export async function listSealedRows(db: Db, prefix: string): Promise<readonly SealedRow[]> {
@@ -126,6 +124,10 @@ export async function markTokenUsed(write: Write, id: string, now: number): Prom
     .where((eb) => eb.or([eb('expires_at', 'is', null), eb('expires_at', '>', Math.trunc(now))]))
     .executeTakeFirst();
   return write.count(numUpdatedRows) === 1;
+}
+
+export async function deleteTokenRow(write: Write, id: string): Promise<void> {
+  write.count((await write.tx.deleteFrom('tokens').where('id', '=', id).executeTakeFirst()).numDeletedRows);
 }
 
 const decodeToken = (row: TokensTable): TokenRow => ({

@@ -15,7 +15,7 @@ import type { Tx } from './dialect.ts';
 import { STORE_LIMITS } from './limits.ts';
 import { MIGRATIONS, migrate } from './migrations.ts';
 import { openStore } from './open.ts';
-import { SqlStore } from './sql-store.ts';
+import { openSqlStore } from './sql-store.ts';
 import { openSqlite } from './sqlite.ts';
 
 const temporary = (): string => mkdtempSync(join(tmpdir(), 'belay-store-'));
@@ -147,7 +147,7 @@ describe('SQLite alone', () => {
 
   test('a full disk refuses the write as a whole, and work goes on once there is space', async () => {
     const dialect = await openSqlite(file, { clock, maxPages: 60 });
-    const store = await SqlStore.open(dialect, clock, STORE_LIMITS);
+    const store = await openSqlStore(dialect, clock, STORE_LIMITS);
     opened.push(store);
     let made = 0;
     let failure = { code: 'no failure' };
@@ -182,7 +182,7 @@ describe('SQLite alone', () => {
     other.exec('begin immediate');
     const failure = await failureOf(
       openSqlite(file, { clock, lockPatience: 0 }).then((dialect) =>
-        SqlStore.open(dialect, clock, STORE_LIMITS),
+        openSqlStore(dialect, clock, STORE_LIMITS),
       ),
     );
     expect(failure).toMatchObject({ code: 'StoreLocked', retry: 'later' });
@@ -191,7 +191,7 @@ describe('SQLite alone', () => {
 
   test('many writers at once let the loop turn, and closing waits for them', async () => {
     const dialect = await openSqlite(file, { clock, turn: 0 });
-    const store = await SqlStore.open(dialect, clock, STORE_LIMITS);
+    const store = await openSqlStore(dialect, clock, STORE_LIMITS);
     let turns = 0;
     let busy = true;
     const count = (): void => {
@@ -209,7 +209,7 @@ describe('SQLite alone', () => {
   test('a long list gives others their turn', async () => {
     const store = await open();
     const limits = { ...STORE_LIMITS, listChunk: 5 };
-    const chunked = await SqlStore.open(await openSqlite(file, { clock }), clock, limits);
+    const chunked = await openSqlStore(await openSqlite(file, { clock }), clock, limits);
     opened.push(chunked);
     for (let i = 0; i < 30; i++) await store.create(object(`c${i}`));
     let turns = 0;

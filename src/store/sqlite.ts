@@ -13,7 +13,7 @@ import {
   SqliteQueryCompiler,
   sql,
 } from 'kysely';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, repeat } from '../base/clock.ts';
 import { BelayError, permanent } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { Dialect } from './dialect.ts';
@@ -111,15 +111,12 @@ function prepareFile(path: string): void {
 function pollForeignCommits(database: Database, clock: Clock, wake: () => void): () => Promise<void> {
   const version = (): unknown => database.pragma('data_version', { simple: true });
   let seen = version();
-  let cancel = (): void => undefined;
-  const look = (): void => {
+  const stop = repeat(clock, FOREIGN_POLL, () => {
     const now = version();
     if (now !== seen) wake();
     seen = now;
-    cancel = clock.at(clock.now() + FOREIGN_POLL, look);
-  };
-  cancel = clock.at(clock.now() + FOREIGN_POLL, look);
-  return async () => cancel();
+  });
+  return async () => stop();
 }
 
 /** Leaves the queueing for the one connection to `SqliteDriver`. kysely's mutex wakes every waiter on each release. */
@@ -160,16 +157,16 @@ class SqliteDriver implements Driver {
   }
 
   async beginTransaction(): Promise<void> {
-    await this.#run('begin immediate');
+    await this.#connection.executeQuery(CompiledQuery.raw('begin immediate'));
   }
 
   async commitTransaction(): Promise<void> {
-    await this.#run('commit');
+    await this.#connection.executeQuery(CompiledQuery.raw('commit'));
   }
 
   async rollbackTransaction(): Promise<void> {
     // A failed statement (a full disk) may have rolled back already.
-    if (this.#database.inTransaction) await this.#run('rollback');
+    if (this.#database.inTransaction) await this.#connection.executeQuery(CompiledQuery.raw('rollback'));
   }
 
   async releaseConnection(): Promise<void> {
@@ -180,10 +177,6 @@ class SqliteDriver implements Driver {
 
   async destroy(): Promise<void> {
     this.#database.close();
-  }
-
-  async #run(text: string): Promise<void> {
-    await this.#connection.executeQuery(CompiledQuery.raw(text));
   }
 }
 

@@ -6,7 +6,7 @@ import type { Feed } from './feed.ts';
 /** Which changes a watcher wants. */
 export interface ChangeFilter {
   readonly kinds?: readonly string[];
-  readonly namespace?: string;
+  readonly namespace?: string | undefined;
 }
 
 /** Changes after a number, read in one snapshot with the bounds of what exists. */
@@ -28,7 +28,7 @@ export type ReadChanges = (after: number, filter: ChangeFilter, limit: number) =
 export function watchChanges(
   read: ReadChanges,
   feed: Feed,
-  query: ChangeFilter & { readonly since?: string; readonly signal: AbortSignal },
+  query: ChangeFilter & { readonly since?: string | undefined; readonly signal: AbortSignal },
   limit: number,
 ): AsyncIterable<ObjectEvent> {
   // Read now and not at the first `next()`: what is written between the two must be seen.

@@ -57,26 +57,18 @@ async function trimChanges({ tx, limits }: Write): Promise<void> {
 }
 
 async function trimEvents({ tx, limits }: Write): Promise<void> {
-  const oldest = await tx
-    .selectFrom('events')
-    .select('at')
-    .orderBy('at', 'desc')
-    .limit(1)
-    .offset(limits.events)
-    .executeTakeFirst();
-  if (oldest !== undefined) await tx.deleteFrom('events').where('at', '<=', oldest.at).execute();
+  const dropped = tx.selectFrom('events').select('at').orderBy('at', 'desc').limit(1).offset(limits.events);
+  await tx.deleteFrom('events').where('at', '<=', dropped).execute();
 }
 
 async function trimJournal({ tx, limits }: Write): Promise<void> {
-  const oldest = await tx
+  const dropped = tx
     .selectFrom('journal')
     .select('seq')
     .orderBy('seq', 'desc')
     .limit(1)
-    .offset(limits.journal)
-    .executeTakeFirst();
-  if (oldest === undefined) return;
-  await tx.deleteFrom('journal').where('seq', '<=', oldest.seq).where('outcome', 'is not', null).execute();
+    .offset(limits.journal);
+  await tx.deleteFrom('journal').where('seq', '<=', dropped).where('outcome', 'is not', null).execute();
 }
 
 /** Splits rows so that no statement passes a database's limit of parameters. */
