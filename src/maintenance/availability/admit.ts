@@ -7,10 +7,10 @@ import type { LockRequest } from '../../base/lock.ts';
 import type { Millis } from '../../base/units.ts';
 import { translateReleased } from '../../model/released/texts.ts';
 import type { LockManager } from './lockManager.ts';
-import type { LockResult } from './requests.ts';
+import type { LockResult, RequestInput } from './requests.ts';
 import { resolve } from './resolve.ts';
 import { refuse } from './rules/context.ts';
-import { type Entry, INTERNAL_PREFIX, type Permission, type Refusal } from './types.ts';
+import { type Action, type Entry, INTERNAL_PREFIX, type Permission, type Refusal } from './types.ts';
 
 const MAKER = Symbol('maintenance service');
 
@@ -84,11 +84,13 @@ export const isSameRequest = (entry: Entry, request: LockRequest): boolean =>
   entry.stallsWrites === request.stallsWrites &&
   entry.pending.every(({ action }) => action.scope.kind === 'node' && action.scope.node === request.node);
 
-const requestOf = (
-  request: LockRequest,
-  uid: string,
-  dry: boolean,
-): Parameters<LockManager['request']>[0] => ({
+const lockOf = ({ node, duration }: LockRequest): Action => ({
+  type: 'lock',
+  scope: { kind: 'node', node },
+  duration,
+});
+
+const requestOf = (request: LockRequest, uid: string, dry: boolean): RequestInput => ({
   uid,
   owner: ENGINE_OWNER,
   description: `${request.holder}: ${request.why}`,
@@ -97,12 +99,7 @@ const requestOf = (
   priority: request.priority,
   ...(request.stallsWrites && { stallsWrites: true }),
   partial: true,
-  actions: [
-    {
-      action: { type: 'lock', scope: { kind: 'node', node: request.node }, duration: request.duration },
-      at: [0, 0],
-    },
-  ],
+  actions: [{ action: lockOf(request), at: [0, 0] }],
   schedule: true,
   dry,
 });
@@ -115,11 +112,7 @@ function admissionOf(manager: LockManager, request: LockRequest, result: LockRes
 }
 
 function unknownMember(manager: LockManager, request: LockRequest): Refusal {
-  const target = resolve(manager.fleet, {
-    type: 'lock',
-    scope: { kind: 'node', node: request.node },
-    duration: null,
-  });
+  const target = resolve(manager.fleet, lockOf(request));
   if (target.kind === 'none') return target.refusal;
   return refuse('DISALLOW_TEMP', 'Locked', `${request.node} cannot be locked now`);
 }

@@ -39,18 +39,15 @@ export class UndoLog {
 }
 
 /** Counts the tentatively locked VDisks of each storage group. */
-function count(context: CheckContext, item: Item, by: number): void {
-  const { fleet, taken } = context;
-  const add = (v: number): void => {
-    taken.add(fleet.vdiskGroup[v] as number, by);
-  };
-  if (item.kind === 'vdisk') {
-    add(item.index);
-    return;
-  }
-  if (item.kind === 'device' || item.kind === 'cordon' || item.kind === 'host') return;
-  const [from, to] = item.kind === 'node' ? fleet.vdisksOf(item.index) : fleet.vdisksOfDisk(item.index);
-  for (let v = from; v < to; v++) add(v);
+function count({ fleet, taken }: CheckContext, { kind, index }: Item, by: number): void {
+  if (kind === 'device' || kind === 'cordon' || kind === 'host') return;
+  const [from, to] =
+    kind === 'node'
+      ? fleet.vdisksOf(index)
+      : kind === 'disk'
+        ? fleet.vdisksOfDisk(index)
+        : [index, index + 1];
+  for (let v = from; v < to; v++) taken.add(fleet.vdiskGroup[v] as number, by);
 }
 
 /** Null if the action may be granted; its locks are then in the log. A refusal leaves none, except for a step-down. */
@@ -175,8 +172,5 @@ function takeVdisk(context: CheckContext, log: UndoLog, v: number, ref: LockRef)
   return refusal;
 }
 
-const diskName = (context: CheckContext, d: number): string => {
-  const n = context.fleet.diskNode[d] as number;
-  const at = d - (context.fleet.diskStart[n] as number);
-  return `disk ${context.fleet.nodes[n]?.disks[at]?.id} of ${context.fleet.nodes[n]?.name}`;
-};
+const diskName = ({ fleet }: CheckContext, d: number): string =>
+  `disk ${fleet.diskId(d)} of ${fleet.nodes[fleet.diskNode[d] as number]?.name}`;

@@ -16,23 +16,23 @@ export class EntryIndex {
   /** Entry ids by lock id. */
   readonly #permissions = new Map<string, string>();
   readonly #changed = new Set<string>();
-  #nextPermission = 1;
-  #nextRequest = 1;
+  nextPermission = 1;
+  nextRequest = 1;
 
   /** Removes all entries and sets the id sequences. */
   reset({ nextPermission, nextRequest }: Pick<LockState, 'nextPermission' | 'nextRequest'>): void {
     this.#entries.clear();
     this.#byUid.clear();
     this.#permissions.clear();
-    this.#nextPermission = nextPermission;
-    this.#nextRequest = nextRequest;
+    this.nextPermission = nextPermission;
+    this.nextRequest = nextRequest;
   }
 
   lockState(): Pick<LockState, 'entries' | 'nextPermission' | 'nextRequest'> {
     return {
       entries: [...this.#entries.values()],
-      nextPermission: this.#nextPermission,
-      nextRequest: this.#nextRequest,
+      nextPermission: this.nextPermission,
+      nextRequest: this.nextRequest,
     };
   }
 
@@ -53,14 +53,6 @@ export class EntryIndex {
     return this.#entries.values();
   }
 
-  get nextRequest(): number {
-    return this.#nextRequest;
-  }
-
-  get nextPermission(): number {
-    return this.#nextPermission;
-  }
-
   put(entry: Entry): Put {
     const { id, uid, held, pending } = entry;
     const before = this.#entries.get(id);
@@ -70,7 +62,7 @@ export class EntryIndex {
     for (const p of released) this.#permissions.delete(p.id);
     for (const p of held) {
       this.#permissions.set(p.id, id);
-      this.#nextPermission = Math.max(this.#nextPermission, numberOf(p.id) + 1);
+      this.nextPermission = Math.max(this.nextPermission, numberOf(p.id) + 1);
     }
     const stays = pending.length > 0 || held.length > 0;
     if (!stays) {
@@ -80,7 +72,7 @@ export class EntryIndex {
     }
     this.#entries.set(id, entry);
     if (uid !== null) this.#byUid.set(uid, id);
-    if (before === undefined) this.#nextRequest = Math.max(this.#nextRequest, numberOf(id) + 1);
+    if (before === undefined) this.nextRequest = Math.max(this.nextRequest, numberOf(id) + 1);
     return { before, released, stays };
   }
 

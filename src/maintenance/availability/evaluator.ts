@@ -10,7 +10,7 @@ import { DEFAULT_DURATION, DEFAULT_RETRY } from './limits.ts';
 import { Locks } from './locks.ts';
 import { Outages } from './outages.ts';
 import { isFinal } from './reasons.ts';
-import { inOrder } from './requests.ts';
+import { inOrder, type LockResult } from './requests.ts';
 import { resolve } from './resolve.ts';
 import { withAffectedDatabases } from './rules/affected.ts';
 import { type CheckContext, refuse } from './rules/context.ts';
@@ -49,16 +49,9 @@ export type RequestedAction = Pick<Pending, 'action' | 'at'>;
 /** An action that may be granted, with its effective duration. */
 export type Grantable = RequestedAction & { readonly duration: Millis };
 
-export interface Evaluation {
-  readonly code: Code;
+export interface Evaluation extends Omit<LockResult, 'granted' | 'entry'> {
   /** In evaluation order. */
   readonly granted: readonly Grantable[];
-  /** In request order. */
-  readonly pending: readonly Pending[];
-  /** The first refusal. */
-  readonly refusal: Refusal | null;
-  /** When to retry; null if an action may be granted. */
-  readonly retryAt: Millis | null;
 }
 
 /** Settings of the installation. */

@@ -1,6 +1,6 @@
 import type { Fleet } from './fleet.ts';
 import { resolve } from './resolve.ts';
-import { refuse } from './rules/context.ts';
+import { refuse, wrongRequest } from './rules/context.ts';
 import type { Action, LockState, Refusal } from './types.ts';
 
 /** The hosts whose VDisks are being evicted, each by one request. */
@@ -35,19 +35,11 @@ export class Evictions {
     const target = requested === undefined ? null : resolve(fleet, requested.action);
     if (target?.kind === 'emptyHost' && actions.length === 1) return null;
     if (target?.kind !== 'nodes' || actions.length !== 1)
-      return refuse(
-        'WRONG_REQUEST',
-        'WrongRequest',
-        'only one restart, shutdown or reboot can evict virtual disks',
-      );
+      return wrongRequest('only one restart, shutdown or reboot can evict virtual disks');
     const host = fleet.nodes[target.nodes[0] as number]?.host ?? '';
     const holder = this.#byHost.get(host);
     if (holder !== undefined && holder !== entry)
-      return refuse(
-        'WRONG_REQUEST',
-        'WrongRequest',
-        `host ${host} is already being evicted by request ${holder}`,
-      );
+      return wrongRequest(`host ${host} is already being evicted by request ${holder}`);
     if (!dry) this.#byHost.set(host, entry);
     const left = target.nodes.reduce((sum, n) => {
       const [from, to] = fleet.vdisksOf(n);

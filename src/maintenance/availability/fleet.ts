@@ -231,6 +231,12 @@ export class Fleet {
   vdiskOk(v: number): boolean {
     return this.#vdiskOk[v] === 1;
   }
+  /** The disk's id on its node. */
+  diskId(d: number): number | undefined {
+    const n = this.diskNode[d] as number;
+    return this.nodes[n]?.disks[d - (this.diskStart[n] as number)]?.id;
+  }
+
   /** The VDisks of a storage group. */
   membersOf(g: number): Int32Array {
     return this.groupMembers.subarray(this.groupStart[g] as number, this.groupStart[g + 1] as number);
@@ -271,27 +277,12 @@ export class Fleet {
     return this.nodeLocked(n) || this.#locks.device.has(n) || this.#locks.cordon.has(n);
   }
 
-  /** Updates the counters after a component's first lock or last release. */
-  #recount(item: Item): void {
-    switch (item.kind) {
-      case 'node':
-        this.#recountNode(item.index);
-        return;
-      case 'device':
-      case 'cordon':
-        this.#table.recount(item.index);
-        return;
-      case 'disk': {
-        const [from, to] = this.vdisksOfDisk(item.index);
-        for (let v = from; v < to; v++) this.#refreshVdisk(v);
-        return;
-      }
-      case 'vdisk':
-        this.#refreshVdisk(item.index);
-        return;
-      // A host without nodes affects no counter.
-      case 'host':
-    }
+  /** Updates the counters after a component's first lock or last release. A host without nodes affects none. */
+  #recount({ kind, index }: Item): void {
+    if (kind === 'node') this.#recountNode(index);
+    else if (kind === 'device' || kind === 'cordon') this.#table.recount(index);
+    else if (kind === 'disk') this.#refreshVdisks(this.vdisksOfDisk(index));
+    else if (kind === 'vdisk') this.#refreshVdisks([index, index + 1]);
   }
 
   // ── health ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -308,8 +299,7 @@ export class Fleet {
 
   #recountNode(n: number): void {
     this.#table.recount(n);
-    const [from, to] = this.vdisksOf(n);
-    for (let v = from; v < to; v++) this.#refreshVdisk(v);
+    this.#refreshVdisks(this.vdisksOf(n));
     this.#countRing(n);
   }
 
@@ -329,10 +319,11 @@ export class Fleet {
     return ok ? VDISK.ok : VDISK.down;
   }
 
-  #refreshVdisk(v: number): void {
-    const was = this.vdiskStatus[v] as number;
-    const now = this.#vdiskNow(v);
-    if (was !== now) this.#countVdisk(v, was, now);
+  #refreshVdisks([from, to]: readonly [number, number]): void {
+    for (let v = from; v < to; v++) {
+      const [was, now] = [this.vdiskStatus[v] as number, this.#vdiskNow(v)];
+      if (was !== now) this.#countVdisk(v, was, now);
+    }
   }
 
   #countVdisk(v: number, was: number, now: number): void {

@@ -16,7 +16,7 @@ export {
 export { BELAY_BEHAVIOUR, type Compat, YDB_BEHAVIOUR } from './compat.ts';
 export { confirmedPart } from './confirmed.ts';
 export * from './documents.ts';
-export { Fleet } from './fleet.ts';
+export { Fleet, type Item } from './fleet.ts';
 export * from './fleetSpec.ts';
 export * from './limits.ts';
 export { LockManager, type LockManagerOptions } from './lockManager.ts';
@@ -26,6 +26,7 @@ export { memberIds } from './memberIds.ts';
 export { forceHelps } from './reasons.ts';
 export { numberOf, type RequestInput } from './requests.ts';
 export { itemsOf, resolve } from './resolve.ts';
+export { namesText } from './rules/context.ts';
 export { refreshDeadline } from './staleness.ts';
 export { canStepDown, type RequestedStepDown } from './stepDown.ts';
 export * from './tasks.ts';

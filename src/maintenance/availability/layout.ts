@@ -59,25 +59,17 @@ export interface DiskLayout {
 }
 
 export function layoutDisks(nodes: readonly NodeSpec[]): DiskLayout {
-  const disks = nodes.reduce((sum, n) => sum + n.disks.length, 0);
-  const diskStart = new Int32Array(nodes.length + 1);
-  const diskNode = new Int32Array(disks);
-  const diskOk = new Uint8Array(disks);
-  const byId = new Map<string, number>();
-  const byPath = new Map<string, number>();
-  let d = 0;
-  nodes.forEach((node, n) => {
-    diskStart[n] = d;
-    for (const disk of node.disks) {
-      diskNode[d] = n;
-      diskOk[d] = disk.ok ? 1 : 0;
-      byId.set(`${n}/${disk.id}`, d);
-      if (disk.path !== undefined) byPath.set(`${node.host}\n${disk.path}`, d);
-      d++;
-    }
-  });
-  diskStart[nodes.length] = d;
-  return { diskStart, diskNode, diskOk, byId, byPath };
+  const disks = nodes.flatMap(({ host, disks }, n) => disks.map((disk) => ({ ...disk, host, n })));
+  const diskNode = Int32Array.from(disks, ({ n }) => n);
+  return {
+    diskStart: startsOf(diskNode, nodes.length),
+    diskNode,
+    diskOk: Uint8Array.from(disks, ({ ok }) => Number(ok)),
+    byId: new Map(disks.map(({ n, id }, d) => [`${n}/${id}`, d])),
+    byPath: new Map(
+      disks.flatMap(({ host, path }, d) => (path === undefined ? [] : [[`${host}\n${path}`, d]])),
+    ),
+  };
 }
 
 // ── virtual disks and their groups ─────────────────────────────────────────────────────────────────────────────────
@@ -103,51 +95,34 @@ export function layoutGroups(
   byKey: ReadonlyMap<string, number>,
   disks: DiskLayout,
 ): GroupLayout {
-  const rows = groups.flatMap((group, g) =>
-    group.vdisks.map((v) => {
+  const rows = groups.flatMap((group, g) => {
+    // Each group's fail realms are renumbered from 0.
+    const realms = [...new Set(group.vdisks.map((v) => v.realm))];
+    return group.vdisks.map((v) => {
       const n = byKey.get(v.node) ?? 0;
-      return { g, n, disk: disks.byId.get(`${n}/${v.disk}`) ?? 0, realm: v.realm, ok: v.ok };
-    }),
-  );
+      return { g, n, disk: disks.byId.get(`${n}/${v.disk}`) ?? 0, realm: realms.indexOf(v.realm), ok: v.ok };
+    });
+  });
   rows.sort((a, b) => a.disk - b.disk || a.g - b.g);
   const vdiskGroup = Int32Array.from(rows, (r) => r.g);
   const vdiskDisk = Int32Array.from(rows, (r) => r.disk);
-  const vdiskNode = Int32Array.from(rows, (r) => r.n);
   const groupMembers = Int32Array.from(rows.keys()).sort(
     (a, b) => (vdiskGroup[a] as number) - (vdiskGroup[b] as number),
   );
-  const groupStart = startsOf(
-    Int32Array.from(groupMembers, (v) => vdiskGroup[v] as number),
-    groups.length,
-  );
-  const realms = realmNumbers(rows, groups.length);
   return {
     vdiskGroup,
     vdiskDisk,
-    vdiskNode,
-    vdiskRealm: realms.of,
+    vdiskNode: Int32Array.from(rows, (r) => r.n),
+    vdiskRealm: Int32Array.from(rows, (r) => r.realm),
     vdiskOk: Uint8Array.from(rows, (r) => (r.ok ? 1 : 0)),
     vdiskStart: startsOf(vdiskDisk, disks.diskNode.length),
-    groupStart,
+    groupStart: startsOf(vdiskGroup, groups.length),
     groupMembers,
-    groupShared: sharedGroups(groups.length, groupStart, groupMembers, vdiskNode),
-    realms: realms.count,
+    groupShared: Uint8Array.from(groups, ({ vdisks }) =>
+      Number(new Set(vdisks.map((v) => v.node)).size < vdisks.length),
+    ),
+    realms: rows.reduce((most, r) => Math.max(most, r.realm + 1), 1),
   };
-}
-
-function sharedGroups(
-  groups: number,
-  groupStart: Int32Array,
-  groupMembers: Int32Array,
-  vdiskNode: Int32Array,
-): Uint8Array {
-  const shared = new Uint8Array(groups);
-  for (let g = 0; g < groups; g++) {
-    const members = groupMembers.subarray(groupStart[g] as number, groupStart[g + 1] as number);
-    const nodes = new Set(Array.from(members, (v) => vdiskNode[v] as number));
-    if (nodes.size < members.length) shared[g] = 1;
-  }
-  return shared;
 }
 
 // ── rings ──────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -166,9 +141,7 @@ export function layoutRings(
     rings: storage.rings.map((keys, r): Ring => {
       const members = keys.map((key) => byKey.get(key) ?? 0);
       for (const n of members) ofNode[n] = [s, r];
-      const starts = members.map((n) => nodes[n]?.startedAt ?? Number.NEGATIVE_INFINITY);
-      const lastStart = Math.max(...starts, Number.NEGATIVE_INFINITY);
-      return { nodes: members, disabled: storage.disabled.includes(r), bad: 0, lastStart };
+      return { nodes: members, disabled: storage.disabled.includes(r), bad: 0, lastStart: -Infinity };
     }),
   }));
   return { storages, ofNode };
@@ -214,27 +187,10 @@ function withPlaceholders(spec: FleetSpec): readonly NodeSpec[] {
   return [...known, ...placeholders];
 }
 
-/** The start of each bucket in a sorted list of bucket numbers, followed by the total. */
-function startsOf(sorted: Int32Array, buckets: number): Int32Array {
+/** The start of each bucket once the bucket numbers are sorted, followed by the total. */
+function startsOf(numbers: Int32Array, buckets: number): Int32Array {
   const starts = new Int32Array(buckets + 1);
-  for (const b of sorted) starts[b + 1] = (starts[b + 1] as number) + 1;
+  for (const b of numbers) starts[b + 1] = (starts[b + 1] as number) + 1;
   for (let b = 0; b < buckets; b++) starts[b + 1] = (starts[b + 1] as number) + (starts[b] as number);
   return starts;
-}
-
-/** Renumbers each group's fail realms from 0. */
-function realmNumbers(
-  rows: readonly { readonly g: number; readonly realm: number }[],
-  groups: number,
-): { readonly count: number; readonly of: Int32Array } {
-  const known: Map<number, number>[] = Array.from({ length: groups }, () => new Map());
-  let count = 1;
-  const of = Int32Array.from(rows, ({ g, realm }) => {
-    const group = known[g] as Map<number, number>;
-    const number = group.get(realm) ?? group.size;
-    group.set(realm, number);
-    count = Math.max(count, group.size);
-    return number;
-  });
-  return { count, of };
 }

@@ -21,7 +21,7 @@ import {
   slug,
 } from './requests.ts';
 import { itemsOf, resolve } from './resolve.ts';
-import { lockedRefusal, refuse } from './rules/context.ts';
+import { lockedRefusal, wrongRequest } from './rules/context.ts';
 import { staleAt, withGracePeriod, withRefresh } from './staleness.ts';
 import { type RequestedStepDown, stepDownRequestsOf } from './stepDown.ts';
 import { type Announcement, EMPTY_LOCK_STATE, type Entry, type LockState, type Permission } from './types.ts';
@@ -36,13 +36,11 @@ export interface LockManagerOptions {
   readonly priorities?: boolean;
 }
 
-interface Draft extends Omit<Entry, 'pending' | 'held'> {
-  readonly held: readonly Permission[];
-}
+type Draft = Omit<Entry, 'pending'>;
 
 export class LockManager {
   readonly expired = new ExpiredLocks();
-  #fleet: Fleet;
+  fleet: Fleet;
   #options: Required<LockManagerOptions>;
   readonly #index = new EntryIndex();
   readonly #outages = new Outages();
@@ -61,24 +59,20 @@ export class LockManager {
       priorities: true,
       ...options,
     };
-    this.#fleet = fleet;
+    this.fleet = fleet;
     this.#locks = new Locks(fleet, this.#options.compat);
     this.#evaluator = new Evaluator(fleet, this.#locks, this.#outages, this.#options);
     this.#load(lockState);
   }
 
   #load(lockState: LockState): void {
-    this.#outages.load(lockState.announcements);
+    this.#outages.all = lockState.announcements;
     this.#evictions.load(lockState.evicting);
     this.expired.all = lockState.expired ?? [];
     this.#index.reset(lockState);
     this.#earliest = Number.POSITIVE_INFINITY;
     for (const entry of lockState.entries) this.#put(entry);
     this.#index.takeChanges();
-  }
-
-  get fleet(): Fleet {
-    return this.#fleet;
   }
 
   /** The state to persist; the constructor and `restore` accept it. */
@@ -96,7 +90,7 @@ export class LockManager {
     const changed = this.takeChanges();
     const lockState = this.lockState();
     this.#locks.clear();
-    this.#fleet = fleet;
+    this.fleet = fleet;
     this.#locks = new Locks(fleet, this.#options.compat);
     this.#evaluator = new Evaluator(fleet, this.#locks, this.#outages, this.#options);
     this.#load(lockState);
@@ -150,12 +144,12 @@ export class LockManager {
   request(input: RequestInput, now: Millis): LockResult {
     this.expire(now);
     const wrong = priorityProblem(input.priority ?? 0, this.#options.priorities);
-    if (wrong !== null) return refused(refuse('WRONG_REQUEST', 'WrongRequest', wrong), null);
+    if (wrong !== null) return refused(wrongRequest(wrong));
     const draft = this.#draft(input, now);
     const dry = input.dry === true;
     const evicting =
-      input.evict === true ? this.#evictions.take(this.#fleet, draft.id, input.actions, dry) : null;
-    if (evicting !== null && evicting.code !== 'DISALLOW_TEMP') return refused(evicting, null);
+      input.evict === true ? this.#evictions.take(this.fleet, draft.id, input.actions, dry) : null;
+    if (evicting !== null && evicting.code !== 'DISALLOW_TEMP') return refused(evicting);
     if (evicting !== null) {
       const pending = input.actions.map((requested) => ({ ...requested, refusal: evicting }));
       if (!dry) this.#put({ ...draft, pending, held: [] });
@@ -163,31 +157,30 @@ export class LockManager {
     }
     const actions = this.#evaluator.sorted(input.actions);
     const result = this.#evaluate(draft, actions, draft.maxInFlight === 0 ? null : draft.maxInFlight, now);
-    return dry ? this.#withoutIds(result) : this.#apply(draft, result, input.schedule);
+    return dry ? withoutIds(result) : this.#apply(draft, result, input.schedule);
   }
 
   /** Retries an entry's pending actions. `WRONG_REQUEST` if it does not exist. */
   check(id: string, now: Millis, options: { readonly dry?: boolean } = {}): LockResult {
     this.expire(now);
     const entry = this.#index.get(id);
-    if (entry === undefined)
-      return refused(refuse('WRONG_REQUEST', 'WrongRequest', `request ${id} does not exist`), null);
+    if (entry === undefined) return refused(wrongRequest(`request ${id} does not exist`));
     const { pending, ...draft } = { ...entry, refreshedAt: now };
     if (this.#options.disabled) {
       if (options.dry !== true) this.touch(id, now);
-      return { ...refused(disabledRefusal(), null), entry, pending: entry.pending };
+      return { ...refused(disabledRefusal()), entry, pending: entry.pending };
     }
     if (pending.length === 0) {
       if (options.dry !== true) this.#put({ ...draft, pending: [] });
       return { code: 'ALLOW', granted: [], pending: [], refusal: null, retryAt: null, entry };
     }
     if (entry.evict) {
-      const evicting = this.#evictions.take(this.#fleet, id, pending, options.dry === true);
+      const evicting = this.#evictions.take(this.fleet, id, pending, options.dry === true);
       if (evicting !== null) return { ...refused(evicting, now + DEFAULT_RETRY), pending, entry };
     }
     const cap = entry.maxInFlight === 0 ? null : Math.max(0, entry.maxInFlight - entry.held.length);
     const result = this.#evaluate(draft, pending, cap, now);
-    return options.dry === true ? this.#withoutIds(result) : this.#apply(draft, result, true);
+    return options.dry === true ? withoutIds(result) : this.#apply(draft, result, true);
   }
 
   /** Records a refresh without evaluating the entry, so that it is not stale. */
@@ -225,7 +218,7 @@ export class LockManager {
 
   /** Evaluates the actions and assigns lock ids, without storing anything. */
   #evaluate(draft: Draft, actions: readonly RequestedAction[], cap: number | null, now: Millis): LockResult {
-    if (this.#options.disabled) return refused(disabledRefusal(), null);
+    if (this.#options.disabled) return refused(disabledRefusal());
     const evaluation = this.#evaluator.evaluate(draft, actions, cap, now);
     if (draft.mode !== 'force') this.beforeGrant?.(evaluation.granted);
     const granted = evaluation.granted.map((requested, i) => this.#permission(draft, requested, now, i));
@@ -246,10 +239,6 @@ export class LockManager {
       at: requested.at,
       ...(requested.action.type === 'drain' ? { progress: 0 } : {}),
     };
-  }
-
-  #withoutIds(result: LockResult): LockResult {
-    return { ...result, granted: result.granted.map((p) => ({ ...p, id: '' })), entry: null };
   }
 
   /** Stores the result's locks and pending actions. */
@@ -329,16 +318,13 @@ export class LockManager {
     this.expire(now);
     const entry = this.#index.get(id);
     if (entry === undefined || entry.pending.length === 0)
-      return refused(
-        refuse('WRONG_REQUEST', 'WrongRequest', `request ${id} has no actions to approve`),
-        null,
-      );
+      return refused(wrongRequest(`request ${id} has no actions to approve`));
     for (const { action } of entry.pending) {
-      const target = resolve(this.#fleet, action);
-      if (target.kind === 'none') return refused(target.refusal, null);
-      for (const item of itemsOf(this.#fleet, target)) {
-        const held = this.#fleet.refs(item).find((ref) => ref.kind === 'held');
-        if (held !== undefined) return refused(lockedRefusal(`${item.kind} of ${id}`, held), null);
+      const target = resolve(this.fleet, action);
+      if (target.kind === 'none') return refused(target.refusal);
+      for (const item of itemsOf(this.fleet, target)) {
+        const held = this.fleet.refs(item).find((ref) => ref.kind === 'held');
+        if (held !== undefined) return refused(lockedRefusal(`${item.kind} of ${id}`, held));
       }
     }
     const granted = entry.pending.map((requested, i) => {
@@ -356,7 +342,7 @@ export class LockManager {
   }
 
   #settleMembers(entry: Entry, permission: Permission, from: Millis): void {
-    const outage = settling(this.#fleet, entryName(entry), permission, from);
+    const outage = settling(this.fleet, entryName(entry), permission, from);
     if (outage !== null) this.announce(outage);
   }
 
@@ -442,3 +428,8 @@ export class LockManager {
     if (entry.stale !== true) this.#locks.queue(entry);
   }
 }
+
+const withoutIds = (result: LockResult): LockResult => ({
+  ...result,
+  granted: result.granted.map((p) => ({ ...p, id: '' })),
+});

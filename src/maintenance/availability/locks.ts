@@ -73,9 +73,7 @@ export class Locks {
   // ── pending actions ───────────────────────────────────────────────────────────────────────────────────────────────
 
   queue(entry: Entry): void {
-    const at = this.#waiting.get(entry.priority);
-    if (at === undefined) this.#waiting.set(entry.priority, new Map([[entry.id, entry]]));
-    else at.set(entry.id, entry);
+    this.#waiting.set(entry.priority, (this.#waiting.get(entry.priority) ?? new Map()).set(entry.id, entry));
     if (entry.priority < this.#priority) this.#stale.set(entry.id, entry);
   }
 

@@ -8,36 +8,28 @@ const endOf = ({ from }: Announcement, { duration }: Action): Millis => from + (
 
 /** Announced outages and the settling times after maintenance. They count as locks, but are never refused. */
 export class Outages {
-  #all: readonly Announcement[] = [];
-
-  load(all: readonly Announcement[]): void {
-    this.#all = all;
-  }
-
-  get all(): readonly Announcement[] {
-    return this.#all;
-  }
+  all: readonly Announcement[] = [];
 
   /** The end of the first outage; infinite if there is none. */
   get nextEnd(): Millis {
-    return this.#all.reduce(
+    return this.all.reduce(
       (min, a) => a.actions.reduce((m, action) => Math.min(m, endOf(a, action) + 1), min),
       Number.POSITIVE_INFINITY,
     );
   }
 
   add(announcement: Announcement): void {
-    this.#all = [...this.#all, announcement];
+    this.all = [...this.all, announcement];
   }
 
   /** Removes the outages that have ended. */
   expire(now: Millis): void {
-    this.#all = this.#all.filter((a) => a.actions.some((action) => endOf(a, action) >= now));
+    this.all = this.all.filter((a) => a.actions.some((action) => endOf(a, action) >= now));
   }
 
   /** The outages that overlap the interval, as locks. */
   during(fleet: Fleet, from: Millis, to: Millis): readonly (readonly [Item, LockRef])[] {
-    return this.#all.flatMap((a) =>
+    return this.all.flatMap((a) =>
       a.actions.flatMap((action) => {
         const until = endOf(a, action);
         if (a.from > to || until <= from) return [];

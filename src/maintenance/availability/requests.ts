@@ -63,7 +63,7 @@ export const disabledRefusal = (): Refusal =>
     'maintenance is switched off: no new locks are granted until it is switched on',
   );
 
-export const refused = (refusal: Refusal, retryAt: Millis | null): LockResult => ({
+export const refused = (refusal: Refusal, retryAt: Millis | null = null): LockResult => ({
   code: refusal.code,
   granted: [],
   pending: [],

@@ -54,17 +54,11 @@ function resolveDisks(fleet: Fleet, refs: readonly DiskRef[]): Target {
       vdisks.push(v);
       continue;
     }
-    const n = ref.kind === 'id' ? fleet.node(ref.node) : undefined;
-    const d =
+    const [d, name] =
       ref.kind === 'path'
-        ? fleet.diskAtPath(ref.host, ref.path)
-        : n === undefined
-          ? undefined
-          : fleet.disk(n, ref.disk);
-    if (d === undefined)
-      return noDisk(
-        ref.kind === 'path' ? `disk ${ref.path} on ${ref.host}` : `disk ${ref.disk} on ${ref.node}`,
-      );
+        ? [fleet.diskAtPath(ref.host, ref.path), `${ref.path} on ${ref.host}`]
+        : [fleet.disk(fleet.node(ref.node) ?? -1, ref.disk), `${ref.disk} on ${ref.node}`];
+    if (d === undefined) return noDisk(`disk ${name}`);
     disks.push(d);
   }
   return { kind: 'disks', disks, vdisks };

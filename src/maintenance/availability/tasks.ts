@@ -1,7 +1,7 @@
 /** The task operations behind REST, gRPC and the CLI. */
 import type { Millis } from '../../base/units.ts';
 import { isInternal } from './admit.ts';
-import { BELAY_BEHAVIOUR, YDB_BEHAVIOUR } from './compat.ts';
+import { BELAY_BEHAVIOUR, compatOf, YDB_BEHAVIOUR } from './compat.ts';
 import type { LockManager } from './lockManager.ts';
 import { type LockResult, numberOf } from './requests.ts';
 import { refuse } from './rules/context.ts';
@@ -51,6 +51,9 @@ const failed = (status: TaskStatus, uid: string, issue: string, cause?: FailureC
   entry: null,
 });
 
+const taskNotFound = (uid: string): TaskReply =>
+  failed('BAD_REQUEST', uid, `Task not found: ${uid}`, 'NotFound');
+
 /** Creates and evaluates a task. A rejected task is not stored. */
 export function createTask(
   manager: LockManager,
@@ -97,7 +100,7 @@ function userTask(manager: LockManager, uid: string): Entry | undefined {
 export function refreshTask(manager: LockManager, uid: string, now: Millis): TaskReply {
   manager.expire(now);
   const entry = userTask(manager, uid);
-  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`, 'NotFound');
+  if (entry === undefined) return taskNotFound(uid);
   const result = manager.check(entry.id, now);
   const status = STATUS[result.code];
   // Actions stay pending even if their components have been removed, so only this status is an error.
@@ -154,11 +157,9 @@ function currentPending(
 /** The uids of all tasks, or of one owner's, oldest first. */
 export function listTasks(manager: LockManager, owner: string, now: Millis): readonly string[] {
   manager.expire(now);
-  const uids: string[] = [];
-  for (const entry of manager.entries()) {
-    if (entry.uid !== null && (owner === '' || entry.owner === owner)) uids.push(entry.uid);
-  }
-  return uids;
+  return [...manager.entries()].flatMap((entry) =>
+    owner === '' || entry.owner === owner ? (entry.uid ?? []) : [],
+  );
 }
 
 /** Deletes the task and releases its locks. */
@@ -171,7 +172,7 @@ export function dropTask(
   manager.expire(now);
   manager.expired.removeTask(uid);
   const entry = userTask(manager, uid);
-  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`, 'NotFound');
+  if (entry === undefined) return taskNotFound(uid);
   const undone = entry.held.some((p) => p.action.type !== 'lock');
   if (undone && options.tabletsReachable === false)
     return failed(
@@ -259,7 +260,7 @@ export function extendActions(
 export function withdrawPending(manager: LockManager, uid: string, now: Millis): TaskReply {
   manager.expire(now);
   const entry = userTask(manager, uid);
-  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`, 'NotFound');
+  if (entry === undefined) return taskNotFound(uid);
   manager.reject(entry.id);
   return manager.task(uid) === undefined
     ? { ...failed('SUCCESS', uid, ''), issues: [] }
@@ -292,7 +293,7 @@ function replyOf(manager: LockManager, uid: string, result: LockResult, now: Mil
 
 function viewOf(manager: LockManager, uid: string): TaskReply {
   const entry = manager.task(uid);
-  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`, 'NotFound');
+  if (entry === undefined) return taskNotFound(uid);
   const views = [...byId(entry.held).map(performedView), ...pendingViews(entry)];
   return base(entry, grouped(views, entry.partial));
 }
@@ -355,13 +356,11 @@ const performedView = (p: Permission): ActionView => ({
 });
 
 /** An unevaluated action is reported as waiting for its own task. */
-function pendingViews({
-  pending,
-  partial,
-  maxInFlight,
-  compat,
-}: Pick<Entry, 'pending' | 'partial' | 'maxInFlight' | 'compat'>): readonly ActionView[] {
-  const silent = (compat === true ? YDB_BEHAVIOUR : BELAY_BEHAVIOUR).capUnexplained;
+function pendingViews(
+  entry: Pick<Entry, 'pending' | 'partial' | 'maxInFlight' | 'compat'>,
+): readonly ActionView[] {
+  const { pending, partial, maxInFlight } = entry;
+  const silent = compatOf(entry, BELAY_BEHAVIOUR).capUnexplained;
   return pending.map((p) => {
     const view = pendingView(p);
     if (p.refusal !== null || silent) return view;

@@ -6,6 +6,7 @@ import type {
   FleetSpec,
   GroupSpec,
   LimitSetSpec,
+  NodeLimit,
   NodeSpec,
   NodeState,
   StateStorageSpec,
@@ -185,15 +186,9 @@ function isHealthy<S extends string>(
 }
 
 /** Each pile of a bridged cluster has rings and limits of its own. */
-function piles(nodes: readonly NodeDocument[]): readonly (readonly [string, readonly NodeDocument[]])[] {
-  const by = new Map<string, NodeDocument[]>();
-  for (const node of nodes) {
-    const pile = by.get(node.pile ?? '');
-    if (pile === undefined) by.set(node.pile ?? '', [node]);
-    else pile.push(node);
-  }
-  return [...by];
-}
+const piles = (nodes: readonly NodeDocument[]): readonly (readonly [string, readonly NodeDocument[]])[] => [
+  ...Map.groupBy(nodes, (node) => node.pile ?? ''),
+];
 
 function storagesOf(name: string, spec: Spec, key: (id: number) => string): readonly StateStorageSpec[] {
   const { stateStorage } = spec;
@@ -220,7 +215,7 @@ function limitsOf(name: string, spec: Spec, key: (id: number) => string): readon
     kind: LimitSetSpec['kind'],
     of: string,
     nodes: readonly number[],
-    numbers: { readonly nodes: number; readonly percent: number },
+    numbers: NodeLimit,
   ): LimitSetSpec => ({
     kind,
     name: of,

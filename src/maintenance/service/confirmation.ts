@@ -4,8 +4,9 @@
  * is made again with the result. Observing happens between decisions, so a silent host delays no other request.
  */
 
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, monotonicNow } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
+import { runPool } from '../../engine/pool.ts';
 import type { FreshHealth } from '../../mongodb/plan/core/freshHealth.ts';
 import { type Action, confirmedPart, type Fleet, type FleetSpec, resolve } from '../availability/index.ts';
 import type { LiveFleet } from './fleet.ts';
@@ -34,7 +35,9 @@ export class Confirmation {
     if (this.#source.observe === undefined) return;
     const databases = granted.flatMap(({ action }) => databasesOf(fleet, action));
     const missing =
-      this.#now() > this.#expiresAt ? databases : databases.filter((name) => !this.#health.has(name));
+      monotonicNow(this.#clock) > this.#expiresAt
+        ? databases
+        : databases.filter((name) => !this.#health.has(name));
     for (const name of missing) this.#health.set(name, null);
     if (missing.length > 0) throw new Unconfirmed();
   }
@@ -47,12 +50,10 @@ export class Confirmation {
       this.#expiresAt = Number.POSITIVE_INFINITY;
       return;
     }
-    const drain = async (): Promise<void> => {
-      for (let name = queue.pop(); name !== undefined; name = queue.pop())
-        this.#health.set(name, (await this.#source.observe?.(name)) ?? null);
-    };
-    await Promise.all(queue.slice(0, OBSERVED_AT_ONCE).map(drain));
-    this.#expiresAt = this.#now() + CONFIRMATION_AGE;
+    await runPool(queue, OBSERVED_AT_ONCE, async (name) => {
+      this.#health.set(name, (await this.#source.observe?.(name)) ?? null);
+    });
+    this.#expiresAt = monotonicNow(this.#clock) + CONFIRMATION_AGE;
   }
 
   /** The observed databases, by part name. */
@@ -64,10 +65,6 @@ export class Confirmation {
       if (part !== undefined) parts.set(name, confirmedPart(part, health ?? new Map()));
     }
     return parts;
-  }
-
-  #now(): Millis {
-    return this.#clock.monotonic?.() ?? this.#clock.now();
   }
 }
 

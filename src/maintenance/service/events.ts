@@ -1,12 +1,10 @@
 /** Events of maintenance tasks. */
+
 import type { Millis } from '../../base/units.ts';
 import type { NewEvent } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
-import type { Action, Entry, Permission } from '../availability/index.ts';
+import { type Action, type Entry, namesText, type Permission } from '../availability/index.ts';
 import { type StoredTaskRef, TASK_KIND } from './taskStore.ts';
-
-/** The maximum number of names in a message. */
-const SHOWN = 5;
 
 const nameOf = ({ scope }: Action): string => {
   if (scope.kind === 'host') return `host ${scope.host}`;
@@ -22,10 +20,8 @@ const nameOf = ({ scope }: Action): string => {
     .join(', ');
 };
 
-const listText = (held: readonly Pick<Permission, 'action'>[]): string => {
-  const names = held.slice(0, SHOWN).map((p) => nameOf(p.action));
-  return held.length > SHOWN ? `${names.join(', ')} and ${held.length - SHOWN} more` : names.join(', ');
-};
+const listText = (held: readonly Pick<Permission, 'action'>[]): string =>
+  namesText(held.map((p) => nameOf(p.action)));
 
 /** The event for disabling or enabling new locks. */
 export function switchEvent(off: boolean, by: string, at: Millis): NewEvent {
@@ -62,14 +58,11 @@ export function eventsOf(
   const expired = ended.filter((p) => p.deadline !== null && p.deadline <= now);
   const done = ended.filter((p) => !expired.includes(p));
   const force = entry.mode === 'force';
-  const event = (type: NewEvent['type'], reason: string, message: string): NewEvent => ({
-    namespace: place.key.namespace,
-    regarding: { kind: place.key.kind, name: place.key.name, uid: place.uid },
-    type,
-    reason,
-    message,
-    at: now,
-  });
+  const { namespace, kind, name } = place.key;
+  const events: NewEvent[] = [];
+  const add = (type: NewEvent['type'], reason: string, message: string): void => {
+    events.push({ namespace, regarding: { kind, name, uid: place.uid }, type, reason, message, at: now });
+  };
   const becameStale = after?.stale === true && before?.stale !== true;
   const waited = before?.pending ?? [];
   const ends = granted.length === 0 && expired.length === 0;
@@ -77,39 +70,17 @@ export function eventsOf(
   const who = by === '' ? '' : ` by ${by}`;
   const whose = by === '' || by === entry.owner ? '' : ` (owner ${entry.owner})`;
   const because = entry.description === '' ? '' : ` (${entry.description})`;
-  return [
-    ...(granted.length === 0
-      ? []
-      : [
-          event(
-            force ? 'Warning' : 'Normal',
-            force ? 'MaintenanceForced' : 'MaintenanceGranted',
-            `${entry.owner} acquired ${listText(granted)} in mode ${entry.mode}${because}`,
-          ),
-        ]),
-    ...(done.length === 0
-      ? []
-      : [event('Normal', 'MaintenanceCompleted', `released${who}: ${listText(done)}${whose}`)]),
-    ...(dropped.length === 0
-      ? []
-      : [
-          event(
-            'Normal',
-            'MaintenanceDropped',
-            `pending actions dropped${who}: ${listText(dropped)}${whose}`,
-          ),
-        ]),
-    ...(expired.length === 0
-      ? []
-      : [event('Warning', 'MaintenanceExpired', `locks expired: ${listText(expired)}`)]),
-    ...(becameStale
-      ? [
-          event(
-            'Warning',
-            'MaintenanceForgotten',
-            `not refreshed in time: the pending actions of ${entry.owner} do not block other tasks until the next refresh`,
-          ),
-        ]
-      : []),
-  ];
+  if (granted.length > 0) {
+    const message = `${entry.owner} acquired ${listText(granted)} in mode ${entry.mode}${because}`;
+    add(force ? 'Warning' : 'Normal', force ? 'MaintenanceForced' : 'MaintenanceGranted', message);
+  }
+  if (done.length > 0) add('Normal', 'MaintenanceCompleted', `released${who}: ${listText(done)}${whose}`);
+  if (dropped.length > 0)
+    add('Normal', 'MaintenanceDropped', `pending actions dropped${who}: ${listText(dropped)}${whose}`);
+  if (expired.length > 0) add('Warning', 'MaintenanceExpired', `locks expired: ${listText(expired)}`);
+  if (becameStale) {
+    const message = `not refreshed in time: the pending actions of ${entry.owner} do not block other tasks until the next refresh`;
+    add('Warning', 'MaintenanceForgotten', message);
+  }
+  return events;
 }

@@ -3,10 +3,9 @@
  * decisions.
  */
 
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, pause } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import type { Store, StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
 import { ADOPT_DELAY, SWEEP_RETRY } from './limits.ts';
 import { TASK_KIND } from './taskStore.ts';
 
@@ -51,11 +50,7 @@ export class TaskFeed {
     let from: string | undefined = since;
     while (!signal.aborted) {
       try {
-        for await (const { type, object } of store.watch({
-          kinds: [TASK_KIND],
-          ...(from === undefined ? {} : { since: from }),
-          signal,
-        })) {
+        for await (const { type, object } of store.watch({ kinds: [TASK_KIND], since: from, signal })) {
           from = object.metadata.resourceVersion;
           if (!isKind(object, TASK_KIND)) continue;
           if (type === 'DELETED') await this.#listener.gone(object);
@@ -67,10 +62,7 @@ export class TaskFeed {
         log.warn('maintenance task watch failed', { failure: String(failure) });
         from = undefined;
         this.#listener.missed();
-        await new Promise<void>((resolve) => {
-          clock.at(clock.now() + SWEEP_RETRY, resolve);
-          signal.addEventListener('abort', () => resolve(), { once: true });
-        });
+        await pause(clock, SWEEP_RETRY, signal);
       }
     }
   }

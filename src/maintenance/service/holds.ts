@@ -8,7 +8,6 @@ import {
   isInternal,
   isSameRequest,
   type LockManager,
-  releaseMember,
 } from '../availability/index.ts';
 import { PENDING_REQUEST_REFRESH, PENDING_REQUEST_TTL } from './limits.ts';
 
@@ -21,10 +20,6 @@ export function acquireHold(manager: LockManager, request: LockRequest, now: Mil
     if (tried.kind === 'refused') return tried;
   }
   return admitMember(manager, request, now);
-}
-
-export function releaseHolds(manager: LockManager, ids: readonly string[]): void {
-  for (const id of ids) releaseMember(manager, id);
 }
 
 export function holdIds(manager: LockManager, prefix: string): readonly string[] {

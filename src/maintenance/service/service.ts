@@ -25,7 +25,6 @@ import {
   extendActions,
   Fleet,
   getTask,
-  isInternal,
   LockManager,
   type LockManagerOptions,
   type LockState,
@@ -33,6 +32,7 @@ import {
   type NodeLimit,
   type RequestedStepDown,
   refreshTask,
+  releaseMember,
   STEP_DOWN_TIME,
   specDocument,
   type TaskOptions,
@@ -47,26 +47,20 @@ import { Confirmation, Unconfirmed } from './confirmation.ts';
 import { eventsOf, switchEvent } from './events.ts';
 import { TaskFeed } from './feed.ts';
 import { LiveFleet } from './fleet.ts';
-import { acquireHold, holdIds, nextSweep, releaseHolds, sweep } from './holds.ts';
+import { acquireHold, holdIds, nextSweep, sweep } from './holds.ts';
 import { ATTEMPTS, SWEEP_RETRY } from './limits.ts';
 import type { FleetSource, Holder } from './ports.ts';
 import { isSteppingDown, recheckAfterStepDown, waitsForStepDown } from './stepDowns.ts';
-import { hostHolders, nodeHolder, taskWaitingForBackup } from './taskHolders.ts';
-import {
-  type StoredTaskRef,
-  type Switched,
-  TASK_KIND,
-  type TaskDocument,
-  TaskStore,
-  taskKey,
-  taskRefOf,
-} from './taskStore.ts';
+import { type StoredTaskRef, type Switched, TASK_KIND, TaskStore, taskKey, taskRefOf } from './taskStore.ts';
 import {
   type HostView,
+  hostHolders,
   hostViews,
   type NodeView,
+  nodeHolder,
   nodeViews,
   type TopologyHolder,
+  taskWaitingForBackup,
   topologyHolders,
   topologyOfTask,
 } from './views.ts';
@@ -108,9 +102,8 @@ export class MaintenanceService {
     this.#taskStore = new TaskStore(options.store);
     this.#live = new LiveFleet(options.source, options.fleetLimit);
     this.#manager = new LockManager(new Fleet({ nodes: [] }), undefined, options.manager);
-    const { store, clock, log } = options;
     this.#feed = new TaskFeed(
-      { store, clock, log, signal: this.#abort.signal },
+      { ...options, signal: this.#abort.signal },
       {
         adopt: (object) => this.adopt(object),
         gone: (object) => this.#gone(object),
@@ -168,7 +161,7 @@ export class MaintenanceService {
         const reply = createTask(manager, spec, now, options);
         if (reply.entry === null) return reply;
         // The object is created without a status first. The first control plane to commit evaluates it, exactly once.
-        place ??= await this.#createObject(
+        place ??= await this.#taskStore.place(
           name,
           specDocument(spec, topology, name, options.compat === YDB_BEHAVIOUR),
         );
@@ -182,7 +175,7 @@ export class MaintenanceService {
         if (reply.entry === null && place !== null) await this.#taskStore.remove(taskKey(name));
         // An unevaluated task has this uid, left by an earlier attempt whose reply was lost.
         const taken =
-          reply.entry === null && place === null && (await this.#taskStore.undecided(uid)) !== null;
+          reply.entry === null && place === null && (await this.#taskStore.find(uid, 'undecided')) !== null;
         return taken ? { ...reply, ...alreadyExists(uid) } : reply;
       });
     } finally {
@@ -190,20 +183,10 @@ export class MaintenanceService {
     }
   }
 
-  async #createObject(name: string, spec: TaskDocument): Promise<StoredTaskRef | null> {
-    try {
-      return await this.#taskStore.place(name, spec);
-    } catch (failure) {
-      if (hasCode(failure, 'AlreadyExists')) return null;
-      throw failure;
-    }
-  }
-
   refresh(uid: string): Promise<TaskReply> {
     return this.#transact((manager, now) => {
       const entry = manager.task(uid);
-      const keeps = entry !== undefined && waitsForStepDown(entry) && isSteppingDown(manager, entry, now);
-      if (keeps) {
+      if (entry !== undefined && isSteppingDown(manager, entry, now)) {
         manager.touch(entry.id, now);
         return { ...getTask(manager, uid, now), retryAfter: now + STEP_DOWN_TIME };
       }
@@ -215,8 +198,7 @@ export class MaintenanceService {
     return this.#transact(
       (manager, now) => {
         const entry = manager.task(uid);
-        const steppingDown =
-          entry !== undefined && waitsForStepDown(entry) && isSteppingDown(manager, entry, now);
+        const steppingDown = entry !== undefined && isSteppingDown(manager, entry, now);
         return steppingDown ? getTask(manager, uid, now) : currentTask(manager, uid, now);
       },
       { readOnly: true },
@@ -226,8 +208,8 @@ export class MaintenanceService {
   /** An unknown task may be a rejected document, or an unevaluated one whose creation was interrupted. */
   async #orUndecided(uid: string, reply: TaskReply): Promise<TaskReply> {
     if (reply.entry !== null) return reply;
-    const object = await this.#taskStore.undecided(uid);
-    const refused = object === null ? await this.#taskStore.refused(uid) : null;
+    const object = await this.#taskStore.find(uid, 'undecided');
+    const refused = object === null ? await this.#taskStore.find(uid, 'refused') : null;
     if (refused !== null) {
       const why = refused.status?.message ?? '';
       return { ...reply, issues: [`Maintenance task ${uid} was refused: ${why}`], cause: undefined };
@@ -247,7 +229,8 @@ export class MaintenanceService {
   async drop(uid: string, options: TaskOptions = {}, by = ''): Promise<TaskReply> {
     const reply = await this.#transact((manager, now) => dropTask(manager, uid, now, options), { by });
     if (reply.status === 'SUCCESS') return reply;
-    const object = (await this.#taskStore.undecided(uid)) ?? (await this.#taskStore.refused(uid));
+    const object =
+      (await this.#taskStore.find(uid, 'undecided')) ?? (await this.#taskStore.find(uid, 'refused'));
     if (object === null) return reply;
     await this.#taskStore.remove(taskKey(object.metadata.name));
     return { ...reply, status: 'SUCCESS', issues: [], cause: undefined };
@@ -255,10 +238,7 @@ export class MaintenanceService {
 
   /** Unlike `get`, does not evaluate an undecided document. */
   find(uid: string): Promise<Entry | null> {
-    return this.#transact((manager, now) => {
-      manager.expire(now);
-      return manager.task(uid) ?? null;
-    });
+    return this.#view((manager) => manager.task(uid) ?? null);
   }
 
   /** The request that repeats an ended task's expired actions; null if there are none. */
@@ -335,7 +315,9 @@ export class MaintenanceService {
 
   /** Releases the locks or drops the pending requests. */
   release(...ids: readonly string[]): Promise<void> {
-    return this.#transact((manager) => releaseHolds(manager, ids));
+    return this.#transact((manager) => {
+      for (const id of ids) releaseMember(manager, id);
+    });
   }
 
   /** The ids of the engine's locks and pending requests with this prefix. Cached, so possibly stale. */
@@ -352,25 +334,16 @@ export class MaintenanceService {
 
   /** The nodes with their lock holders, optionally of one topology or database. */
   nodes(cluster?: string): Promise<readonly NodeView[]> {
-    return this.#transact((manager, now) => {
-      manager.expire(now);
-      return nodeViews(manager, this.#live.nodes(), cluster);
-    });
+    return this.#view((manager) => nodeViews(manager, this.#live.nodes(), cluster));
   }
 
   hosts(): Promise<readonly HostView[]> {
-    return this.#transact((manager, now) => {
-      manager.expire(now);
-      return hostViews(manager, this.#live.nodes(), now);
-    });
+    return this.#view((manager, now) => hostViews(manager, this.#live.nodes(), now));
   }
 
   /** One holder for each lock in the topology. */
   topologyHolders(topology: string): Promise<readonly TopologyHolder[]> {
-    return this.#transact((manager, now) => {
-      manager.expire(now);
-      return topologyHolders(manager, topology);
-    });
+    return this.#view((manager) => topologyHolders(manager, topology));
   }
 
   /** The user's task that has locked the node. Cached, so possibly stale. */
@@ -393,12 +366,15 @@ export class MaintenanceService {
     return new Map(hostHolders(this.#manager, this.#options.clock.now()));
   }
 
-  /** The part of the fleet with this name, `topology/NAME` or a database's `mongodb/NAMESPACE/NAME`. */
-  part(name: string): ReturnType<LiveFleet['part']> {
-    return this.#options.source.parts(this.#options.clock.now()).get(name);
-  }
-
   // ── transactions ───────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Reads the state after its expired locks have been released. */
+  #view<T>(read: Work<T>): Promise<T> {
+    return this.#transact((manager, now) => {
+      manager.expire(now);
+      return read(manager, now);
+    });
+  }
 
   /** `readOnly`: the work grants nothing, so it may answer from the statuses alone. */
   async #transact<T>(work: Work<T>, { by = '', readOnly = false } = {}): Promise<T> {
@@ -487,16 +463,8 @@ export class MaintenanceService {
       changed.push({ place, entry });
       events.push(...eventsOf(place, before.get(id) ?? null, entry, now, by));
     }
-    const holds = [...this.#manager.entries()].filter(isInternal);
     if (switches) events.push(switchEvent(this.#disabled, this.#switched?.by ?? '', now));
-    await this.#taskStore.commit(
-      this.#manager.lockState(),
-      holds,
-      changed,
-      events,
-      this.#disabled,
-      this.#switched,
-    );
+    await this.#taskStore.commit(this.#manager.lockState(), changed, events, this.#disabled, this.#switched);
     for (const { place, entry } of changed) {
       if (entry !== null) continue;
       // The commit released the locks, so a delayed deletion is harmless.

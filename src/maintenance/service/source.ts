@@ -13,9 +13,6 @@ import type { FleetSource } from './ports.ts';
 /** The kinds that the informer must cache. */
 export const FLEET_KINDS = ['MongoDB', 'Host', 'Topology'] as const;
 
-export const partName = (kind: string, namespace: string, name: string): string =>
-  kind === 'MongoDB' ? `mongodb/${namespace}/${name}` : `${kind.toLowerCase()}/${name}`;
-
 type FleetObject = StoredObject<(typeof FLEET_KINDS)[number]>;
 
 const isFleetObject = (object: StoredObject | null): object is FleetObject =>
@@ -154,5 +151,5 @@ export class InformerFleet implements FleetSource {
   }
 }
 
-const nameOf = ({ kind, metadata }: StoredObject): string =>
-  partName(kind, metadata.namespace, metadata.name);
+const nameOf = ({ kind, metadata: { namespace, name } }: StoredObject): string =>
+  kind === 'MongoDB' ? `mongodb/${namespace}/${name}` : `${kind.toLowerCase()}/${name}`;

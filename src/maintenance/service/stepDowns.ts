@@ -29,6 +29,7 @@ export function recheckAfterStepDown(manager: LockManager, entry: Entry, now: Mi
 
 /** The task is blocked by Belay's own lock, as is expected during the step-down that it requested. */
 export const isSteppingDown = (manager: LockManager, entry: Entry, now: Millis): boolean => {
+  if (!waitsForStepDown(entry)) return false;
   const tried = manager.check(entry.id, now, { dry: true });
   return tried.granted.length === 0 && tried.pending.some(({ refusal }) => isEngineLock(refusal));
 };

@@ -14,6 +14,7 @@ import {
   EMPTY_LOCK_STATE,
   type Entry,
   entryOf,
+  isInternal,
   type LockState,
   numberOf,
   statusDocument,
@@ -59,7 +60,6 @@ export interface Loaded {
   readonly lockState: LockState;
   readonly disabled: boolean;
   readonly switched: Switched | undefined;
-  readonly version: number;
   readonly places: ReadonlyMap<string, StoredTaskRef>;
   /** Documents that have not been evaluated. */
   readonly undecided: readonly StoredObject<'MaintenanceTask'>[];
@@ -109,27 +109,20 @@ export class TaskStore {
     entries.sort((a, b) => a.createdAt - b.createdAt || numberOf(a.id) - numberOf(b.id));
     const { nextPermission, nextRequest, announcements, evicting, expired, disabled, switched } = this.#head;
     const lockState = { entries, announcements, evicting, expired, nextPermission, nextRequest };
-    return { lockState, disabled, switched, version: this.#version, places, undecided, ended };
+    return { lockState, disabled, switched, places, undecided, ended };
   }
 
-  /** The unevaluated document with this task uid, or null. */
-  async undecided(uid: string): Promise<StoredObject<'MaintenanceTask'> | null> {
+  /** The document with this task uid that has not been evaluated, or that was rejected permanently. */
+  async find(uid: string, state: 'undecided' | 'refused'): Promise<StoredObject<'MaintenanceTask'> | null> {
     const isIt = ({ metadata, spec, status }: StoredObject<'MaintenanceTask'>): boolean =>
-      status === null && (spec.uid ?? metadata.name) === uid;
-    return (await listAll(this.#store, TASK_KIND)).find(isIt) ?? null;
-  }
-
-  /** The permanently rejected document with this task uid, or null. */
-  async refused(uid: string): Promise<StoredObject<'MaintenanceTask'> | null> {
-    const isIt = ({ metadata, spec, status }: StoredObject<'MaintenanceTask'>): boolean =>
-      status?.phase === 'Failed' && (spec.uid ?? metadata.name) === uid;
+      (spec.uid ?? metadata.name) === uid &&
+      (state === 'refused' ? status?.phase === 'Failed' : status === null);
     return (await listAll(this.#store, TASK_KIND)).find(isIt) ?? null;
   }
 
   /** Stores a decision. Throws `StateConflict`, writing nothing, if another decision came first. */
   async commit(
     lockState: LockState,
-    holds: readonly Entry[],
     changed: readonly { readonly place: StoredTaskRef; readonly entry: Entry | null }[],
     events: readonly NewEvent[],
     disabled: boolean,
@@ -142,7 +135,7 @@ export class TaskStore {
       decisions,
       nextPermission,
       nextRequest,
-      holds,
+      holds: lockState.entries.filter(isInternal),
       announcements,
       evicting,
       ...(expired.length === 0 ? {} : { expired }),
@@ -163,9 +156,10 @@ export class TaskStore {
     this.#version = stateVersion ?? 0;
   }
 
-  /** Creates a task's object. Throws `AlreadyExists`. */
-  async place(name: string, spec: TaskDocument): Promise<StoredTaskRef> {
-    return taskRefOf(await this.#store.create({ ...taskKey(name), spec }));
+  /** Creates a task's object. Null if the name is taken. */
+  async place(name: string, spec: TaskDocument): Promise<StoredTaskRef | null> {
+    const object = await this.#store.create({ ...taskKey(name), spec }).catch(ignoring('AlreadyExists'));
+    return object === undefined ? null : taskRefOf(object);
   }
 
   /** Deletes a task's object, if it exists. */

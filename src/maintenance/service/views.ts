@@ -1,38 +1,39 @@
-/** Views of nodes and hosts for display: state, lock holders, waiting tasks and warnings. */
+/** Views of nodes and hosts: state, lock holders, waiting tasks and warnings. */
 
 import { DAY, formatDuration, type Millis } from '../../base/units.ts';
-import type { TaskReply } from '../availability/index.ts';
 import {
   canStepDown,
+  ENGINE_OWNER,
   type Entry,
   entryName,
+  type Item,
+  isInternal,
   itemsOf,
   type LockManager,
   type NodeSpec,
   resolve,
+  type TaskReply,
 } from '../availability/index.ts';
 import type { LiveFleet } from './fleet.ts';
+import type { Holder } from './ports.ts';
 
 /** A task not refreshed for this long is probably abandoned. */
 const STALE: Millis = DAY;
 
-export interface Holder {
-  readonly task: string;
-  readonly owner: string;
+export interface LockHolder extends Holder {
   readonly permission: string;
-  readonly until: Millis | null;
 }
 
 export interface NodeView {
   readonly node: NodeSpec;
   /** `Maintenance`: locked and not up. An `Up` node may be locked too. */
   readonly state: 'Up' | 'Down' | 'Unknown' | 'Maintenance';
-  readonly holders: readonly Holder[];
+  readonly holders: readonly LockHolder[];
   /** The node is primary, and another member is electable. */
   readonly canStepDown: boolean;
 }
 
-export interface TopologyHolder extends Holder {
+export interface TopologyHolder extends LockHolder {
   readonly nodes: readonly NodeSpec[];
 }
 
@@ -40,7 +41,7 @@ export interface HostView {
   readonly host: string;
   readonly nodes: readonly NodeView[];
   readonly state: 'Up' | 'Down' | 'Partly' | 'Maintenance' | 'Empty';
-  readonly holders: readonly Holder[];
+  readonly holders: readonly LockHolder[];
   /** Tasks that wait for this host, or for its nodes or disks. */
   readonly waiting: readonly {
     /** The task name, or a description of the control plane's own work. */
@@ -55,18 +56,14 @@ export interface HostView {
 
 const STATES = { up: 'Up', down: 'Down', unknown: 'Unknown' } as const;
 
-export function nodeViews(
+export const nodeViews = (
   manager: LockManager,
-  nodes: Iterable<NodeSpec>,
+  nodes: readonly NodeSpec[],
   cluster?: string,
-): readonly NodeView[] {
-  const views: NodeView[] = [];
-  for (const node of nodes) {
-    if (node.host === '' || (cluster !== undefined && node.cluster !== cluster)) continue;
-    views.push(nodeView(manager, node));
-  }
-  return views;
-}
+): readonly NodeView[] =>
+  nodes
+    .filter((node) => node.host !== '' && node.cluster === (cluster ?? node.cluster))
+    .map((node) => nodeView(manager, node));
 
 function nodeView(manager: LockManager, node: NodeSpec): NodeView {
   const n = manager.fleet.node(node.key);
@@ -75,11 +72,8 @@ function nodeView(manager: LockManager, node: NodeSpec): NodeView {
   return { node, state, holders, canStepDown: n !== undefined && canStepDown(manager.fleet, n) };
 }
 
-function holdersOf(
-  manager: LockManager,
-  item: Parameters<LockManager['fleet']['refs']>[0],
-): readonly Holder[] {
-  return manager.fleet.refs(item).flatMap((ref): readonly Holder[] => {
+function holdersOf(manager: LockManager, item: Item): readonly LockHolder[] {
+  return manager.fleet.refs(item).flatMap((ref): readonly LockHolder[] => {
     if (ref.kind !== 'held') return [];
     const { owner, id, deadline } = ref.permission;
     return [{ task: ref.task, owner, permission: id, until: deadline }];
@@ -147,26 +141,17 @@ function hostView(
 }
 
 /** Warns about members of one replica set that share this host. */
-function coLocation(manager: LockManager, nodes: readonly NodeSpec[]): readonly string[] {
-  const bySet = new Map<string, string[]>();
-  for (const node of nodes) {
-    const n = manager.fleet.node(node.key);
-    const set = n === undefined ? undefined : manager.fleet.setOf(n)?.spec.key;
-    if (set === undefined) continue;
-    const names = bySet.get(set);
-    if (names === undefined) bySet.set(set, [node.name]);
-    else names.push(node.name);
-  }
-  return [...bySet]
-    .filter(([, names]) => names.length > 1)
-    .map(
-      ([set, names]) =>
-        `${names.join(' and ')} of ${set} share a host and would be unavailable at the same time`,
-    );
+function coLocation({ fleet }: LockManager, nodes: readonly NodeSpec[]): readonly string[] {
+  const bySet = Map.groupBy(nodes, ({ key }) => fleet.setOf(fleet.node(key) ?? -1)?.spec.key);
+  return [...bySet].flatMap(([set, members]) =>
+    set === undefined || members.length < 2
+      ? []
+      : `${members.map(({ name }) => name).join(' and ')} of ${set} share a host and would be unavailable at the same time`,
+  );
 }
 
 function stale(
-  holders: readonly Holder[],
+  holders: readonly LockHolder[],
   waiting: HostView['waiting'],
   byName: ReadonlyMap<string, Entry>,
   now: Millis,
@@ -214,14 +199,44 @@ function waitingByHost(manager: LockManager): ReadonlyMap<string, HostView['wait
 export function topologyOfTask(live: LiveFleet, reply: TaskReply): string | undefined {
   for (const { action } of reply.groups.flat()) {
     const { scope } = action;
-    const key =
-      scope.kind === 'node'
-        ? scope.node
-        : scope.kind === 'disks' && scope.disks[0]?.kind === 'id'
-          ? scope.disks[0].node
-          : null;
-    const node = key === null ? undefined : live.node(key);
+    const named = scope.kind === 'disks' ? scope.disks[0] : scope;
+    const node = named?.kind === 'node' || named?.kind === 'id' ? live.node(named.node) : undefined;
     if (node?.id !== undefined) return node.cluster;
   }
   return undefined;
+}
+
+/** The user's task that has locked the node, or null. */
+export function nodeHolder(manager: LockManager, key: string, now: Millis): Holder | null {
+  const n = manager.fleet.node(key);
+  if (n === undefined) return null;
+  for (const ref of manager.fleet.refs({ kind: 'node', index: n })) {
+    if (ref.kind !== 'held' || ref.permission.owner === ENGINE_OWNER) continue;
+    const { deadline, owner } = ref.permission;
+    if (deadline === null || deadline > now) return { task: ref.task, owner, until: deadline };
+  }
+  return null;
+}
+
+/** The hosts that users' tasks have locked as a whole. */
+export function* hostHolders(manager: LockManager, now: Millis): Iterable<readonly [string, Holder]> {
+  for (const entry of manager.entries()) {
+    if (isInternal(entry)) continue;
+    for (const { action, deadline, owner } of entry.held)
+      if (action.scope.kind === 'host' && (deadline ?? now + 1) > now)
+        yield [action.scope.host, { task: entryName(entry), owner, until: deadline }];
+  }
+}
+
+/** A task that a backup of one of these replica sets has delayed, and that its owner still refreshes. */
+export function taskWaitingForBackup(manager: LockManager, sets: readonly string[]): string | null {
+  for (const entry of manager.entries()) {
+    if (isInternal(entry) || entry.stale === true) continue;
+    const blockers = entry.pending.flatMap(({ refusal }) =>
+      refusal?.reason === 'BackupRunning' ? refusal.by : [],
+    );
+    if (blockers.some((blocker) => blocker.kind === 'replicaSet' && sets.includes(blocker.set)))
+      return entryName(entry);
+  }
+  return null;
 }

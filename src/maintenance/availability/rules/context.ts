@@ -41,12 +41,18 @@ export const refuse = (
   retryAt: Millis | null = null,
 ): Refusal => ({ code, reason, message, by, retryAt });
 
+export const wrongRequest = (message: string): Refusal => refuse('WRONG_REQUEST', 'WrongRequest', message);
+
+export const isHeldBy = ({ entry }: CheckContext, ref: LockRef): boolean =>
+  ref.kind === 'held' && ref.permission.entry === entry;
+
+/** The request holds the lock, or has taken it tentatively. */
+export const isOwnLock = (context: CheckContext, ref: LockRef): boolean =>
+  ref.kind === 'tentative' || isHeldBy(context, ref);
+
 /** Marks the refusal if one of the locks that caused it belongs to the same request. */
 export function withOwnLocks(context: CheckContext, locks: readonly LockRef[], refusal: Refusal): Refusal {
-  const own = locks.some(
-    (ref) => ref.kind === 'tentative' || (ref.kind === 'held' && ref.permission.entry === context.entry),
-  );
-  return own ? { ...refusal, ownLocks: true } : refusal;
+  return locks.some((ref) => isOwnLock(context, ref)) ? { ...refusal, ownLocks: true } : refusal;
 }
 
 export const nodeLocks = ({ fleet }: CheckContext, nodes: readonly number[]): LockRef[] =>
@@ -145,11 +151,7 @@ export function lockedRefusal(
   retryAt: Millis | null = freeAt(ref),
 ): Refusal {
   if (ref.kind === 'tentative' && twice)
-    return refuse(
-      'WRONG_REQUEST',
-      'WrongRequest',
-      `${name} is listed twice in this group; remove the duplicate`,
-    );
+    return wrongRequest(`${name} is listed twice in this group; remove the duplicate`);
   const message = `Cannot lock ${name}: node state: 'Locked': it is ${lockText(ref)}`;
   return refuse(code, reasonOf(ref), message, lockBlocker(name, ref), retryAt);
 }
@@ -171,13 +173,8 @@ export function freeAt(ref: LockRef): Millis | null {
 
 /** When the last of the locks ends; null if unknown. */
 export function allFreeAt(refs: readonly LockRef[]): Millis | null {
-  let latest: Millis | null = Number.NEGATIVE_INFINITY;
-  for (const ref of refs) {
-    const at = freeAt(ref);
-    if (at === null) return null;
-    latest = Math.max(latest, at);
-  }
-  return latest === Number.NEGATIVE_INFINITY ? null : latest;
+  const times = refs.map(freeAt);
+  return times.length > 0 && times.every((at) => at !== null) ? times.reduce((a, b) => Math.max(a, b)) : null;
 }
 
 /** Names an unavailable node with its state and lock. */
@@ -199,10 +196,4 @@ export function faultAndLockText(fault: string | null, ref: LockRef | undefined)
 
 /** The request holds the node, or was granted it earlier in this evaluation. */
 export const holdsNode = (context: CheckContext, index: number): boolean =>
-  context.fleet
-    .refs({ kind: 'node', index })
-    .some((ref) =>
-      ref.kind === 'held'
-        ? ref.permission.entry === context.entry
-        : ref.kind === 'tentative' && ref.evaluation === context.number,
-    );
+  context.fleet.refs({ kind: 'node', index }).some((ref) => isOwnLock(context, ref));

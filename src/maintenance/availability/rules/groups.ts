@@ -9,6 +9,7 @@ import {
   type CheckContext,
   faultAndLockText,
   firstLock,
+  isHeldBy,
   lockedRefusal,
   namesText,
   refuse,
@@ -87,9 +88,7 @@ function within(erasure: Erasure, mode: Mode, outs: readonly Out[]): boolean {
   if (mode === 'force') return true;
   if (mode === 'strong') return outs.length <= 1;
   if (erasure !== 'mirror-3-dc') return outs.length <= PARITY[erasure];
-  const counts = new Map<number, number>();
-  for (const { realm } of outs) counts.set(realm, (counts.get(realm) ?? 0) + 1);
-  return realmsFit([...counts.values()]);
+  return realmsFit([...Map.groupBy(outs, ({ realm }) => realm).values()].map(({ length }) => length));
 }
 
 /** The group's unavailable VDisks, including `v`. Those that are down only with `v`'s own node or disk are omitted. */
@@ -128,13 +127,8 @@ function refsOf(context: CheckContext, u: number): ReturnType<CheckContext['flee
 }
 
 /** The request already holds a VDisk of the group. */
-function holds(context: CheckContext, g: number): boolean {
-  for (const u of context.fleet.membersOf(g)) {
-    for (const ref of refsOf(context, u))
-      if (ref.kind === 'held' && ref.permission.entry === context.entry) return true;
-  }
-  return false;
-}
+const holds = (context: CheckContext, g: number): boolean =>
+  context.fleet.membersOf(g).some((u) => refsOf(context, u).some((ref) => isHeldBy(context, ref)));
 
 const nodeName = ({ fleet }: CheckContext, v: number): string =>
   fleet.nodes[fleet.vdiskNode[v] as number]?.name ?? '';
@@ -142,11 +136,8 @@ const isShared = ({ fleet }: CheckContext, v: number): boolean =>
   fleet.groupShared[fleet.vdiskGroup[v] as number] === 1;
 
 /** The PDisk id, which distinguishes a node's VDisks of one group. */
-function diskId({ fleet }: CheckContext, v: number): number | undefined {
-  const n = fleet.vdiskNode[v] as number;
-  const at = (fleet.vdiskDisk[v] as number) - (fleet.diskStart[n] as number);
-  return fleet.nodes[n]?.disks[at]?.id;
-}
+const diskId = ({ fleet }: CheckContext, v: number): number | undefined =>
+  fleet.diskId(fleet.vdiskDisk[v] as number);
 
 function vdiskName(context: CheckContext, v: number): string {
   const group = context.fleet.groupNames[context.fleet.vdiskGroup[v] as number];
@@ -191,17 +182,12 @@ function tooMany(context: CheckContext, v: number, g: number, own: number): Refu
   const rule = `${mode} allows ${effectiveMode === 'weak' ? weakRule(erasure) : '1'}`;
   const message = `too many unavailable vdisks: ${outs.length} of ${fleet.membersOf(g).length} in group ${name} (${erasure}) would be unavailable, ${rule}; unavailable: ${namesText(names)}`;
   const by = [{ kind: 'group' as const, group: id, out: others.map((o) => nodeKey(context, o.vdisk)) }];
-  const refusal = refuse(
-    'DISALLOW_TEMP',
-    'TooManyUnavailableVDisks',
-    message,
-    by,
-    freeTime(context, v, others, effectiveMode),
-  );
+  const retryAt = freeTime(context, v, others, effectiveMode);
+  const locks = others.flatMap((o) => refsOf(context, o.vdisk));
   return withOwnLocks(
     context,
-    others.flatMap((o) => refsOf(context, o.vdisk)),
-    refusal,
+    locks,
+    refuse('DISALLOW_TEMP', 'TooManyUnavailableVDisks', message, by, retryAt),
   );
 }
 

@@ -161,14 +161,9 @@ function tooMany(context: CheckContext, set: LimitSet, problem: string, excess: 
 }
 
 /** When `count` of the nodes will have been released; null if unknown. */
-function backAt({ fleet }: CheckContext, out: readonly number[], count: number): Millis | null {
-  const times = out.flatMap((n) => {
-    if (fleet.state(n) !== 'up') return [];
-    const [node, device, cordon] = (['node', 'device', 'cordon'] as const).map((kind) =>
-      fleet.refs({ kind, index: n }),
-    );
-    return allFreeAt([...(node ?? []), ...(device ?? []), ...(cordon ?? [])]) ?? [];
-  });
+function backAt(context: CheckContext, out: readonly number[], count: number): Millis | null {
+  const up = out.filter((n) => context.fleet.state(n) === 'up');
+  const times = up.flatMap((n) => allFreeAt(nodeLocks(context, [n])) ?? []);
   return times.sort((a, b) => a - b)[count - 1] ?? null;
 }
 

@@ -2,7 +2,7 @@
  * Limits the unavailable rings of YDB State Storage. One unavailable or recently started replica affects its whole
  * ring.
  */
-import type { Millis } from '../../../base/units.ts';
+import { formatMoment, type Millis } from '../../../base/units.ts';
 import type { Ring, StateStorage } from '../layout.ts';
 import { RING_SETTLE } from '../limits.ts';
 import type { Blocker, Refusal } from '../types.ts';
@@ -19,6 +19,8 @@ import {
 } from './context.ts';
 
 type RingState = 'disabled' | 'restart' | 'settling' | 'ok';
+
+type RingCount = Readonly<Record<RingState, number>>;
 
 const stateOf = (ring: Ring, now: Millis): RingState => {
   if (ring.disabled) return 'disabled';
@@ -44,12 +46,7 @@ export function checkRing(context: CheckContext, n: number): Refusal | null {
   return tooManyOnOneHost(context, storage, n) ?? tooMany(context, storage, at[1], count);
 }
 
-function fitsWeak(
-  context: CheckContext,
-  storage: StateStorage,
-  count: { readonly disabled: number; readonly restart: number; readonly settling: number },
-  strong: boolean,
-): boolean {
+function fitsWeak(context: CheckContext, storage: StateStorage, count: RingCount, strong: boolean): boolean {
   const budget = Math.floor((storage.nToSelect - 1) / 2);
   if (count.restart + count.settling + count.disabled <= budget) return true;
   // With one or two rings to select the budget is 0: weak would refuse what strong allows.
@@ -77,12 +74,7 @@ function tooManyOnOneHost(context: CheckContext, storage: StateStorage, n: numbe
 const holdsRing = (context: CheckContext, storage: StateStorage): boolean =>
   storage.rings.some((ring) => ring.bad !== 0 && ring.nodes.some((node) => holdsNode(context, node)));
 
-function tooMany(
-  context: CheckContext,
-  storage: StateStorage,
-  own: number,
-  count: { readonly disabled: number; readonly restart: number; readonly settling: number },
-): Refusal {
+function tooMany(context: CheckContext, storage: StateStorage, own: number, count: RingCount): Refusal {
   const by: Blocker[] = [];
   const parts: string[] = [];
   const unavailable: number[] = [];
@@ -95,16 +87,11 @@ function tooMany(
     ends.push(until);
     const out = ring.nodes.filter((n) => context.fleet.state(n) !== 'up' || context.fleet.nodeLocked(n));
     unavailable.push(...out);
-    by.push({
-      kind: 'ring',
-      ring: r,
-      state,
-      nodes: ring.nodes.map((n) => context.fleet.nodes[n]?.key ?? ''),
-      until,
-    });
+    const nodes = ring.nodes.map((n) => context.fleet.nodes[n]?.key ?? '');
+    by.push({ kind: 'ring', ring: r, state, nodes, until });
     const text =
       state === 'settling'
-        ? `ring ${r}${of} restarted recently and counts as unavailable until ${new Date(ring.lastStart + RING_SETTLE).toISOString().slice(0, 19)}Z`
+        ? `ring ${r}${of} restarted recently and counts as unavailable until ${formatMoment(ring.lastStart + RING_SETTLE)}`
         : `ring ${r}${of}: ${namesText(out.map((n) => unavailableText(context.fleet, n)))}`;
     parts.push(text);
   });
@@ -128,14 +115,7 @@ function freeTime(ends: readonly (Millis | null)[], spared: number): Millis | nu
 }
 
 /** When the locks of a ring's replicas end; null: a replica is down, or a lock has no end. */
-function restartEnds(context: CheckContext, ring: Ring): Millis | null {
-  let latest = Number.NEGATIVE_INFINITY;
-  for (const n of ring.nodes) {
-    if (context.fleet.state(n) !== 'up') return null;
-    if (!context.fleet.nodeLocked(n)) continue;
-    const at = allFreeAt(context.fleet.refs({ kind: 'node', index: n }));
-    if (at === null) return null;
-    latest = Math.max(latest, at);
-  }
-  return latest === Number.NEGATIVE_INFINITY ? null : latest;
+function restartEnds({ fleet }: CheckContext, { nodes }: Ring): Millis | null {
+  if (nodes.some((n) => fleet.state(n) !== 'up')) return null;
+  return allFreeAt(nodes.flatMap((index) => fleet.refs({ kind: 'node', index })));
 }

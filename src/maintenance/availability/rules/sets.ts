@@ -16,6 +16,7 @@ import type { ReasonCode, Refusal } from '../types.ts';
 import {
   allFreeAt,
   type CheckContext,
+  holdsNode,
   namesText,
   nodeLocks,
   refuse,
@@ -175,13 +176,7 @@ function tooManyTogether(stop: Stop): Refusal | null {
 
 /** The request already holds a member of the replica set. */
 const holdsMember = (context: CheckContext, set: ReplicaSet): boolean =>
-  set.nodes.some((index) =>
-    context.fleet
-      .refs({ kind: 'node', index })
-      .some(
-        (ref) => ref.kind === 'tentative' || (ref.kind === 'held' && ref.permission.entry === context.entry),
-      ),
-  );
+  set.nodes.some((n) => holdsNode(context, n));
 
 /** Adds the unavailable members, and the time at which `mustReturn` voters (by default all members) have returned. */
 function refusalFor(
