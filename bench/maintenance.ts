@@ -5,8 +5,9 @@ import {
   type RequestInput,
 } from '../src/maintenance/availability/index.ts';
 import { MaintenanceService } from '../src/maintenance/service/index.ts';
+import type { Identity } from '../src/security/grants.ts';
 import { AvailabilityMode } from '../src/server/grpc/gen/maintenance_pb.js';
-import { type Caller, serveMaintenance } from '../src/server/grpc/index.ts';
+import { serveMaintenance } from '../src/server/grpc/server.ts';
 import { ManualClock } from '../test/support/engine/clock.ts';
 import { MaintenanceClient } from '../test/support/grpc/client.ts';
 import { asTopology, TOPOLOGY } from '../test/support/grpc/stage.ts';
@@ -118,7 +119,7 @@ async function throughGrpc(): Promise<BenchResult> {
   const source = new FakeFleet({ [TOPOLOGY]: asTopology(cluster()) });
   const maintenance = new MaintenanceService({ store, clock, log: quiet, source });
   await maintenance.open();
-  const authenticate = async (): Promise<Caller> => ({ name: 'bench', role: 'operator' });
+  const authenticate = async (): Promise<Identity> => ({ name: 'bench', role: 'operator' });
   const topologies = (): readonly string[] => [TOPOLOGY];
   const endpoint = await serveMaintenance({
     maintenance,

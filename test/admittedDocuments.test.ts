@@ -1,4 +1,5 @@
 /** Whatever admission accepts can be planned, rendered and given certificates. BELAY_SEEDS sets the number of documents. */
+
 import { X509Certificate } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
@@ -22,7 +23,7 @@ import { openCertificateAuthority } from '../src/security/ca.ts';
 import { planDocument } from '../src/server/features/preview/planning.ts';
 import { admit } from '../src/server/objects/admission.ts';
 import { applyDocument } from '../src/server/objects/objects.ts';
-import { sceneOf } from '../src/server/objects/operationDocuments.ts';
+import { sceneOf } from '../src/server/objects/scene.ts';
 import { singleCa } from './support/effects/singleCa.ts';
 import { inspectCertificate } from './support/inspectCertificate.ts';
 import { sample, VERSIONS } from './support/model/generate.ts';

@@ -44,7 +44,6 @@ import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { scheduledDrill } from '../src/server/features/drills/schedule.ts';
 import { admit } from '../src/server/objects/admission.ts';
-import { restoreTarget } from '../src/server/objects/restores.ts';
 import { backupEffect } from './support/plan/backups.ts';
 import { drillEffect, ENCRYPTED_BACKUP } from './support/plan/drills.ts';
 import { rehearsalEffect } from './support/plan/rehearsals.ts';
@@ -389,7 +388,7 @@ const SUBJECTS: readonly Subject[] = [
     kind: 'Restore',
     spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
     effect: (restore: StoredObject<'Restore'>) => [
-      restoreTarget(restore.metadata.namespace, restore.spec),
+      databaseKeyOf(restore),
       observeRestores({ get: () => null } as unknown as Informer, restore, [restore]),
     ],
   },

@@ -4,6 +4,7 @@ import type { BelayError } from '../base/error.ts';
 import type { OperationFacts } from '../protocol/facts.ts';
 import { ControlPlaneLink } from './clientLink.ts';
 import type { ConnectOptions } from './clientOptions.ts';
+import type { RenewedIdentity } from './protocol.ts';
 
 export interface AgentConnection {
   /** Schedules a report for a changed or removed member. Calls are coalesced. */
@@ -12,7 +13,7 @@ export interface AgentConnection {
   operationChanged(id: string, clusterUid: string | null, facts: OperationFacts): void;
   connected(): readonly string[];
   /** Requests a certificate from each control plane until one succeeds. */
-  renew(csrPem: string): Promise<{ readonly certificatePem: string; readonly caPem: string }>;
+  renew(csrPem: string): Promise<RenewedIdentity>;
   close(): void;
 }
 
@@ -35,10 +36,7 @@ export function connectAgent(options: ConnectOptions): AgentConnection {
   };
 }
 
-async function renewWithAny(
-  links: readonly ControlPlaneLink[],
-  csrPem: string,
-): Promise<{ readonly certificatePem: string; readonly caPem: string }> {
+async function renewWithAny(links: readonly ControlPlaneLink[], csrPem: string): Promise<RenewedIdentity> {
   let last: unknown;
   for (const link of links) {
     try {

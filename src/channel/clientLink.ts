@@ -2,6 +2,7 @@
 
 import { WebSocket } from 'ws';
 import { backoff } from '../base/backoff.ts';
+import { repeat } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import { object, text } from '../protocol/schema.ts';
@@ -27,6 +28,7 @@ import {
   type AgentMessage,
   decodeAsk,
   decodeMessage,
+  type RenewedIdentity,
   type ServerMessage,
 } from './protocol.ts';
 import { disconnected, Requests } from './requests.ts';
@@ -35,16 +37,15 @@ import { decode } from './wire.ts';
 
 export class ControlPlaneLink {
   readonly url: string;
+  ready = false;
   readonly #session: string;
   readonly #options: ConnectOptions;
   readonly #dirty = new Set<string>();
   #hostDirty = false;
   #ws: WebSocket | null = null;
   #requests: Requests | null = null;
-  #ready = false;
   #attempts = 0;
   #received = false;
-  #silent = 0;
   #closed = false;
   #rejected = false;
   #flushing = false;
@@ -56,10 +57,6 @@ export class ControlPlaneLink {
     this.url = url;
     this.#session = session;
     this.#options = options;
-  }
-
-  get ready(): boolean {
-    return this.#ready;
   }
 
   open(): void {
@@ -87,31 +84,30 @@ export class ControlPlaneLink {
   }
 
   memberChanged(serviceId: string): void {
-    if (!this.#ready) return;
+    if (!this.ready) return;
     this.#dirty.add(serviceId);
     this.#flushSoon(REPORT_DELAY);
   }
 
   hostChanged(): void {
-    if (!this.#ready) return;
+    if (!this.ready) return;
     this.#hostDirty = true;
     this.#flushSoon(REPORT_DELAY);
   }
 
   /** Dropped while disconnected: the next hello or reply carries the full state. */
   send(message: AgentMessage): void {
-    if (this.#ready) this.#write(message);
+    if (this.ready) this.#write(message);
   }
 
-  async renew(csrPem: string): Promise<{ readonly certificatePem: string; readonly caPem: string }> {
-    if (!this.#ready || !this.#requests) throw disconnected();
+  async renew(csrPem: string): Promise<RenewedIdentity> {
+    if (!this.ready || !this.#requests) throw disconnected();
     const answer = await this.#requests.ask(
       'renew',
       { csrPem },
       { timeoutMillis: LOOK_TIMEOUT, unanswered: 'later' },
     );
-    const { certificatePem, caPem } = decode(object({ certificatePem: text, caPem: text }), answer, 'renew');
-    return { certificatePem, caPem };
+    return decode(object({ certificatePem: text, caPem: text }), answer, 'renew');
   }
 
   close(): void {
@@ -128,7 +124,7 @@ export class ControlPlaneLink {
     const { state, fences } = this.#options;
     this.#dirty.clear();
     this.#hostDirty = false;
-    this.#ready = true;
+    this.ready = true;
     this.#write({
       t: 'hello',
       v: PROTOCOL_VERSION,
@@ -142,7 +138,7 @@ export class ControlPlaneLink {
 
   #lost(ws: WebSocket, code: number, reason: string): void {
     if (ws !== this.#ws || this.#closed) return;
-    if (this.#ready) this.#options.log.warn('control plane lost', { url: this.url, code, reason });
+    if (this.ready) this.#options.log.warn('control plane lost', { url: this.url, code, reason });
     this.#reset();
     const wait = this.#backoff(code);
     const { clock } = this.#options;
@@ -157,7 +153,7 @@ export class ControlPlaneLink {
   }
 
   #reset(): void {
-    this.#ready = false;
+    this.ready = false;
     this.#flushing = false;
     this.#cancelReconnect();
     this.#cancelWatch();
@@ -168,20 +164,14 @@ export class ControlPlaneLink {
 
   /** Pings only after a silent interval, and disconnects after `PINGS_MISSED` of them. */
   #watch(): void {
-    this.#silent = 0;
+    let silent = 0;
     this.#received = true;
-    const look = (): void => {
-      this.#silent = this.#received ? 0 : this.#silent + 1;
+    this.#cancelWatch = repeat(this.#options.clock, PING_INTERVAL, () => {
+      silent = this.#received ? 0 : silent + 1;
       this.#received = false;
-      if (this.#silent > PINGS_MISSED) this.#ws?.terminate();
-      else if (this.#silent > 0) this.#ws?.ping();
-      later();
-    };
-    const later = (): void => {
-      const { clock } = this.#options;
-      this.#cancelWatch = clock.at(clock.now() + PING_INTERVAL, look);
-    };
-    later();
+      if (silent > PINGS_MISSED) this.#ws?.terminate();
+      else if (silent > 0) this.#ws?.ping();
+    });
   }
 
   #alive(): void {
@@ -275,7 +265,7 @@ export class ControlPlaneLink {
 
   #flush(): void {
     this.#flushing = false;
-    if (!this.#ready || !this.#ws) return;
+    if (!this.ready || !this.#ws) return;
     if (this.#ws.bufferedAmount > BACKPRESSURE) {
       this.#flushSoon(BACKPRESSURE_RETRY);
       return;

@@ -1,5 +1,5 @@
 /** Host keys and signing requests. The library is rarely needed, so it is loaded lazily. */
-import { webcrypto } from 'node:crypto';
+import { KeyObject, webcrypto } from 'node:crypto';
 
 /** A new P-256 key (PKCS#8 PEM) and a signing request (PKCS#10 PEM) for it with the host's name as its subject. */
 export async function makeSigningRequest(
@@ -14,8 +14,6 @@ export async function makeSigningRequest(
     keys: keys as webcrypto.CryptoKeyPair,
     signingAlgorithm: algorithm,
   });
-  const pkcs8 = Buffer.from(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey)).toString('base64');
-  const lines = pkcs8.match(/.{1,64}/g) ?? [];
-  const keyPem = `-----BEGIN PRIVATE KEY-----\n${lines.join('\n')}\n-----END PRIVATE KEY-----\n`;
+  const keyPem = String(KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }));
   return { keyPem, csrPem: csr.toString('pem') };
 }

@@ -7,4 +7,4 @@ export { FenceGate } from './fence.ts';
 export { caFingerprint, createJoinHandler, type JoinResponse, joinHost } from './join.ts';
 export { RENEW_BELOW, RENEW_CHECK } from './limits.ts';
 export { decodeGoalConfig, encodeGoalConfig } from './protocol.ts';
-export { type AgentServer, createAgentServer } from './server.ts';
+export { AgentServer } from './server.ts';

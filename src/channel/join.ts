@@ -4,6 +4,7 @@
  */
 
 import { createHash, X509Certificate } from 'node:crypto';
+import { parseJson } from '../base/attempt.ts';
 import { asBelayError, BelayError, permanent, usage } from '../base/error.ts';
 import type { Secret } from '../base/secret.ts';
 import { requestText } from '../net/request.ts';
@@ -31,7 +32,7 @@ export interface JoinResponse {
 
 export interface JoinOptions {
   /** Consumes the token. Throws `TokenInvalid`, `TokenExpired` or `TokenUsed`. */
-  readonly redeem: (token: string, hostName: string) => Promise<void>;
+  readonly redeem: (token: string, hostName: string) => Promise<unknown>;
   /** Signs the host's key; called only after the token was redeemed. */
   readonly sign: (hostName: string, csrPem: string) => Promise<{ readonly certificatePem: string }>;
   readonly caPem: () => string;
@@ -105,12 +106,8 @@ export function caFingerprint(pem: string): string {
   return `sha256:${createHash('sha256').update(new X509Certificate(pem).raw).digest('hex')}`;
 }
 
-function normalise(fingerprint: string): string {
-  return `sha256:${fingerprint
-    .toLowerCase()
-    .replace(/^sha256:/, '')
-    .replaceAll(':', '')}`;
-}
+const normalise = (fingerprint: string): string =>
+  `sha256:${fingerprint.replace(/^sha256:|:/gi, '').toLowerCase()}`;
 
 interface CallOptions {
   readonly body?: unknown;
@@ -151,12 +148,7 @@ function parse(text: string): unknown {
 
 /** A 4xx status other than 429 is permanent. */
 function refusal(status: number, text: string): BelayError {
-  let problem: { code?: unknown; detail?: unknown; fix?: unknown } = {};
-  try {
-    problem = JSON.parse(text);
-  } catch {
-    // The status says enough.
-  }
+  const problem = (parseJson(text) ?? {}) as { code?: unknown; detail?: unknown; fix?: unknown };
   const code = typeof problem.code === 'string' ? problem.code : 'JoinRefused';
   const detail =
     typeof problem.detail === 'string' ? problem.detail : `the control plane returned HTTP ${status}`;

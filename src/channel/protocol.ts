@@ -7,6 +7,7 @@
  */
 
 import { z } from 'zod';
+import { parseJson } from '../base/attempt.ts';
 import { BelayError } from '../base/error.ts';
 import type { Fence } from '../engine/store.ts';
 import { externalCommand, inspectRequest } from '../protocol/external.ts';
@@ -96,6 +97,12 @@ const ask = union('method', {
 });
 export type AgentAsk = z.output<typeof ask>;
 
+/** The control plane's reply to `renew`. */
+export interface RenewedIdentity {
+  readonly certificatePem: string;
+  readonly caPem: string;
+}
+
 export const encodeGoalConfig = (value: MemberGoalConfig): Readonly<Record<string, unknown>> => reveal(value);
 
 /** Reads a member config from the agent's cache. */
@@ -118,23 +125,19 @@ export function decodeAsk(method: string, params: unknown): AgentAsk {
   return decode(ask, request, 'request');
 }
 
-export function encodeError(error: BelayError): WireError {
-  const { code, message, retry, fix } = error;
-  return fix === undefined ? { code, message, retry } : { code, message, retry, fix };
-}
+export const encodeError = ({ code, message, retry, fix }: BelayError): WireError => ({
+  code,
+  message,
+  retry,
+  ...(fix !== undefined && { fix }),
+});
 
-export function decodeError(error: WireError): BelayError {
-  const { code, message, retry, fix } = error;
-  return new BelayError(code, message, fix === undefined ? { retry } : { retry, fix });
-}
+export const decodeError = ({ code, message, ...options }: WireError): BelayError =>
+  new BelayError(code, message, options);
 
 /** Validates the envelope; the readers in facts.ts validate the facts in it. */
 export function decodeMessage(data: string): AgentMessage | ServerMessage {
-  let value: unknown;
-  try {
-    value = JSON.parse(data);
-  } catch {
-    throw protocolError('the message is not JSON');
-  }
+  const value = parseJson(data);
+  if (value === undefined) throw protocolError('the message is not JSON');
   return decode(message, value, 'message');
 }

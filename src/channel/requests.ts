@@ -66,10 +66,6 @@ export class Requests {
     else pending?.reject(decodeError(message.error));
   }
 
-  get open(): number {
-    return this.#pending.size;
-  }
-
   /** Fails all requests in flight. */
   close(): void {
     this.#closed = true;

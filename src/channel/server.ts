@@ -6,34 +6,14 @@ import type { Server } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { type WebSocket, WebSocketServer } from 'ws';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, repeat } from '../base/clock.ts';
 import { asBelayError, permanent } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
-import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
-import type { Fence } from '../engine/store.ts';
-import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../protocol/external.ts';
 import { externalMemberFacts } from '../protocol/external.ts';
-import type { MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
-import type {
-  CommandOutcome,
-  ConfigInputs,
-  MemberCommand,
-  MemberGoalConfig,
-} from '../protocol/goalConfig.ts';
-import type { MonitorQuery } from '../protocol/monitor.ts';
 import { list, secretText } from '../protocol/schema.ts';
-import type { StorageCommand, StorageResult } from '../protocol/storageCommands.ts';
-import { TUNNEL_POLL, type TunnelReply, type TunnelRequest, tunnelReply } from '../protocol/tunnel.ts';
-import type {
-  AgentChange,
-  Agents,
-  HostOperation,
-  HostReport,
-  MemberRef,
-  MemberReport,
-  Precondition,
-} from './agents.ts';
+import { TUNNEL_POLL, tunnelReply } from '../protocol/tunnel.ts';
+import type { AgentChange, Agents, HostReport, MemberRef, MemberReport } from './agents.ts';
 import {
   readMemberFacts,
   readOperationFacts,
@@ -53,9 +33,9 @@ import {
   RESPONSE_GRACE,
 } from './limits.ts';
 import { classifyHeartbeats } from './mongodErrors.ts';
-import { type AgentAsk, encodeAsk } from './protocol.ts';
-import { disconnected } from './requests.ts';
-import { AgentLink, type RenewedIdentity } from './serverLink.ts';
+import { type AgentAsk, encodeAsk, type RenewedIdentity } from './protocol.ts';
+import { type AskOptions, disconnected } from './requests.ts';
+import { AgentLink } from './serverLink.ts';
 import { type FullState, HostEntry } from './serverState.ts';
 import { decode } from './wire.ts';
 
@@ -63,9 +43,6 @@ import { decode } from './wire.ts';
 export interface PeerIdentity {
   readonly certificate: X509Certificate;
   readonly commonName: string;
-  /** `sha256:` and lower-case hex. */
-  readonly fingerprint: string;
-  readonly address: string;
   /** Expiry can hide other verification errors, so only the possession of the key is proven. */
   readonly expired?: boolean;
 }
@@ -85,28 +62,14 @@ export interface AgentServerOptions {
   readonly marks?: { issue(): string | null; check(host: string, mark: string): void };
 }
 
-export interface AgentServer extends Agents {
-  /** Answers WebSocket upgrades on this path of a server that asks for client certificates (`requestCert`). */
-  attachTo(server: Server, path?: string): void;
-  /** Resolves when the agent has renewed its certificate and trust bundle. */
-  renewIdentity(host: string): Promise<void>;
-  /** Verifies a host's open connections again and closes those whose certificate was revoked. */
-  reauthenticate(host: string): void;
-  /** Closes a host's connection and forgets it, after its Host object was deleted. */
-  forget(host: string): void;
-  close(): Promise<void>;
-}
-
-export function createAgentServer(options: AgentServerOptions): AgentServer {
-  return new ChannelServer(options);
-}
+type Request<Method extends keyof Agents> = NonNullable<Agents[Method]>;
 
 interface Authenticated {
   readonly host: string;
   readonly peer: PeerIdentity;
 }
 
-class ChannelServer implements AgentServer {
+export class AgentServer implements Agents {
   readonly #options: AgentServerOptions;
   readonly #sockets = new WebSocketServer({
     noServer: true,
@@ -119,18 +82,22 @@ class ChannelServer implements AgentServer {
   readonly #listeners = new Set<(change: AgentChange) => void>();
   readonly #detach: (() => void)[] = [];
   #hosts: readonly HostReport[] | null = null;
-  #pingGroup = 0;
-  #cancelTick: () => void = () => {};
+  readonly #stopPings: () => void;
   #closed = false;
 
   constructor(options: AgentServerOptions) {
     this.#options = options;
-    this.#tick();
+    let group = 0;
+    this.#stopPings = repeat(options.clock, PING_INTERVAL / PING_GROUPS, () => {
+      group = (group + 1) % PING_GROUPS;
+      for (const link of this.#links.keys()) if (link.pingGroup === group) link.ping();
+    });
   }
 
-  attachTo(server: Server, path = '/agent/v1'): void {
+  /** Answers the WebSocket upgrades of a server that asks for client certificates (`requestCert`). */
+  attachTo(server: Server): void {
     const upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
-      if (new URL(request.url ?? '/', 'https://host').pathname !== path) return;
+      if (new URL(request.url ?? '/', 'https://host').pathname !== '/agent/v1') return;
       void this.#upgrade(request, socket, head);
     };
     server.on('upgrade', upgrade);
@@ -161,127 +128,79 @@ class ChannelServer implements AgentServer {
 
   // ── requests ───────────────────────────────────────────────────────────────────────────────────────────────────
 
-  async publish(
-    ref: MemberRef,
-    config: MemberGoalConfig,
-    fence: Fence,
-    precondition: Precondition = {},
-  ): Promise<void> {
-    const { host, serviceId } = ref;
-    await this.#effect(host, {
-      method: 'publish',
-      serviceId,
-      snapshot: config,
-      fence,
-      proviso: precondition,
-    });
-  }
+  readonly publish: Request<'publish'> = async ({ host, serviceId }, snapshot, fence, proviso = {}) => {
+    await this.#effect(host, { method: 'publish', serviceId, snapshot, fence, proviso });
+  };
 
-  async run(
-    ref: MemberRef,
-    command: MemberCommand,
-    options: { readonly timeoutMillis: Millis; readonly stepId: string; readonly fence: Fence },
-  ): Promise<CommandOutcome> {
-    const ask: AgentAsk = { method: 'run', serviceId: ref.serviceId, command, ...options };
+  readonly run: Request<'run'> = async ({ host, serviceId }, command, options) => {
+    const ask: AgentAsk = { method: 'run', serviceId, command, ...options };
     try {
-      return readOutcome(await this.#effect(ref.host, ask, options.timeoutMillis + RESPONSE_GRACE));
+      return readOutcome(await this.#effect(host, ask, options.timeoutMillis + RESPONSE_GRACE));
     } catch (failure) {
       const error = asBelayError(failure);
       if (error.retry === 'unknown-outcome') return { kind: 'unknown', message: error.message };
       throw error;
     }
-  }
+  };
 
-  async startOperation(host: string, operation: HostOperation, fence: Fence): Promise<void> {
+  readonly startOperation: Request<'startOperation'> = async (host, operation, fence) => {
     await this.#effect(host, { method: 'startOperation', operation, fence });
-  }
+  };
 
-  async operation(host: string, operationId: string, fence?: Fence): Promise<OperationFacts> {
-    const ask = { method: 'operation', id: operationId } as const;
-    return readOperationFacts(await this.#look(host, fence === undefined ? ask : { ...ask, fence }));
-  }
+  readonly operation: Request<'operation'> = async (host, id, fence) =>
+    readOperationFacts(await this.#look(host, { method: 'operation', id, ...(fence && { fence }) }));
 
-  async preflight(host: string, inputs: ConfigInputs): Promise<OperationFacts> {
-    return readOperationFacts(await this.#look(host, { method: 'preflight', inputs }));
-  }
+  readonly preflight: Request<'preflight'> = async (host, inputs) =>
+    readOperationFacts(await this.#look(host, { method: 'preflight', inputs }));
 
-  async storage(
-    host: string,
-    command: StorageCommand,
-    options: { readonly timeoutMillis: Millis; readonly fence?: Fence },
-  ): Promise<StorageResult> {
-    const limits = { timeoutMillis: options.timeoutMillis + RESPONSE_GRACE, unanswered: 'later' } as const;
-    return readStorageResult(await this.#ask(host, { method: 'storage', command, ...options }, limits));
-  }
+  readonly storage: Request<'storage'> = async (host, command, options) => {
+    const ask: AgentAsk = { method: 'storage', command, ...options };
+    return readStorageResult(await this.#look(host, ask, options.timeoutMillis + RESPONSE_GRACE));
+  };
 
-  async inspectExternal(host: string, request: InspectRequest): Promise<readonly ExternalMemberFacts[]> {
-    const limits = { timeoutMillis: INSPECTION_TIMEOUT, unanswered: 'later' } as const;
-    const reply = await this.#ask(host, { method: 'inspectExternal', request }, limits);
+  readonly inspectExternal: Request<'inspectExternal'> = async (host, request) => {
+    const reply = await this.#look(host, { method: 'inspectExternal', request }, INSPECTION_TIMEOUT);
     return decode(list(externalMemberFacts), reply, 'result').map(classifyHeartbeats);
-  }
+  };
 
-  async runExternal(
-    host: string,
-    request: ExternalCommand,
-    options: { readonly timeoutMillis: Millis; readonly fence: Fence },
-  ): Promise<CommandOutcome> {
+  readonly runExternal: Request<'runExternal'> = async (host, request, options) => {
     const ask: AgentAsk = { method: 'runExternal', request, ...options };
     return readOutcome(await this.#effect(host, ask, options.timeoutMillis + RESPONSE_GRACE));
-  }
+  };
 
-  observe(ref: MemberRef): Promise<MemberFacts> {
-    return this.#look(ref.host, { method: 'observe', serviceId: ref.serviceId }).then(
-      readMemberFacts,
-      (failure) => {
-        // An older agent refuses the request. The refusal proves that it is connected and its reports have arrived.
-        const report = asBelayError(failure).code === 'ProtocolError' ? this.member(ref) : null;
-        if (report === null) throw failure;
-        return report.facts;
-      },
-    );
-  }
+  readonly observe: Request<'observe'> = (ref) =>
+    this.#look(ref.host, { method: 'observe', serviceId: ref.serviceId }).then(readMemberFacts, (failure) => {
+      // An older agent refuses the request. The refusal proves that it is connected and its reports have arrived.
+      const report = asBelayError(failure).code === 'ProtocolError' ? this.member(ref) : null;
+      if (report === null) throw failure;
+      return report.facts;
+    });
 
-  async services(host: string): Promise<readonly ServiceFacts[]> {
-    return readServices(await this.#look(host, { method: 'services' }));
-  }
+  readonly services: Request<'services'> = async (host) =>
+    readServices(await this.#look(host, { method: 'services' }));
 
-  monitor(host: string, query: MonitorQuery): Promise<unknown> {
-    return this.#look(host, { method: 'monitor', query });
-  }
+  readonly monitor: Request<'monitor'> = (host, query) => this.#look(host, { method: 'monitor', query });
 
-  async tunnel(host: string, request: TunnelRequest): Promise<TunnelReply> {
-    return decode(
-      tunnelReply,
-      await this.#effect(host, { method: 'tunnel', request }, 2 * TUNNEL_POLL),
-      'result',
-    );
-  }
+  readonly tunnel: Request<'tunnel'> = async (host, request) =>
+    decode(tunnelReply, await this.#effect(host, { method: 'tunnel', request }, 2 * TUNNEL_POLL), 'result');
 
-  async certificateFile(host: string, path: string): Promise<Secret<string>> {
-    return decode(secretText, await this.#look(host, { method: 'certificateFile', path }), 'file');
-  }
+  readonly certificateFile: Request<'certificateFile'> = async (host, path) =>
+    decode(secretText, await this.#look(host, { method: 'certificateFile', path }), 'file');
 
+  /** Resolves when the agent has renewed its certificate and trust bundle. */
   async renewIdentity(host: string): Promise<void> {
-    await this.#ask(
-      host,
-      { method: 'renewIdentity' },
-      { timeoutMillis: EFFECT_TIMEOUT, unanswered: 'later' },
-    );
+    await this.#look(host, { method: 'renewIdentity' }, EFFECT_TIMEOUT);
   }
 
   #effect(host: string, ask: AgentAsk, timeoutMillis: Millis = EFFECT_TIMEOUT): Promise<unknown> {
     return this.#ask(host, ask, { timeoutMillis, unanswered: 'unknown-outcome' });
   }
 
-  #look(host: string, ask: AgentAsk): Promise<unknown> {
-    return this.#ask(host, ask, { timeoutMillis: LOOK_TIMEOUT, unanswered: 'later' });
+  #look(host: string, ask: AgentAsk, timeoutMillis: Millis = LOOK_TIMEOUT): Promise<unknown> {
+    return this.#ask(host, ask, { timeoutMillis, unanswered: 'later' });
   }
 
-  #ask(
-    host: string,
-    ask: AgentAsk,
-    options: { readonly timeoutMillis: Millis; readonly unanswered: 'later' | 'unknown-outcome' },
-  ): Promise<unknown> {
+  #ask(host: string, ask: AgentAsk, options: AskOptions): Promise<unknown> {
     const link = this.#entries.get(host)?.link;
     if (!link) return Promise.reject(disconnected(host));
     const fence = 'fence' in ask ? ask.fence : undefined;
@@ -313,9 +232,8 @@ class ChannelServer implements AgentServer {
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) return null;
     const commonName = /^CN=(.+)$/m.exec(certificate.subject)?.[1] ?? '';
-    const fingerprint = `sha256:${certificate.fingerprint256.replaceAll(':', '').toLowerCase()}`;
     try {
-      const peer = { certificate, commonName, fingerprint, address: socket.remoteAddress ?? '', expired };
+      const peer = { certificate, commonName, expired };
       const host = await this.#hostOf(peer);
       return host === null ? null : { host, peer };
     } catch (failure) {
@@ -329,6 +247,7 @@ class ChannelServer implements AgentServer {
     return (peer.expired ? verifyExpired : verifyHost)?.(peer) ?? null;
   }
 
+  /** Verifies a host's open connections again and closes those whose certificate was revoked. */
   reauthenticate(host: string): void {
     for (const [link, client] of this.#links) if (client.host === host) void this.#verify(link, client);
   }
@@ -394,6 +313,7 @@ class ChannelServer implements AgentServer {
     this.#emit([{ kind: 'host', host }, ...entry.memberChanges()]);
   }
 
+  /** Closes a host's connection and forgets it, after its Host object was deleted. */
   forget(host: string): void {
     const entry = this.#entries.get(host);
     if (!entry) return;
@@ -418,18 +338,9 @@ class ChannelServer implements AgentServer {
     }
   }
 
-  #tick(): void {
-    const { clock } = this.#options;
-    this.#cancelTick = clock.at(clock.now() + PING_INTERVAL / PING_GROUPS, () => {
-      this.#pingGroup = (this.#pingGroup + 1) % PING_GROUPS;
-      for (const link of this.#links.keys()) if (link.pingGroup === this.#pingGroup) link.ping();
-      this.#tick();
-    });
-  }
-
   async close(): Promise<void> {
     this.#closed = true;
-    this.#cancelTick();
+    this.#stopPings();
     for (const detach of this.#detach) detach();
     for (const link of this.#links.keys()) link.end(CLOSE.shutdown, 'control plane shutting down');
     this.#links.clear();

@@ -9,15 +9,16 @@ import { object, text } from '../protocol/schema.ts';
 import type { AgentChange } from './agents.ts';
 import { readOperationFacts } from './facts.ts';
 import { CLOSE, PING_GROUPS, PINGS_MISSED, PROTOCOL_VERSION } from './limits.ts';
-import { type AgentMessage, decodeMessage, type Hello, type ServerMessage } from './protocol.ts';
+import {
+  type AgentMessage,
+  decodeMessage,
+  type Hello,
+  type RenewedIdentity,
+  type ServerMessage,
+} from './protocol.ts';
 import { type AskOptions, Requests } from './requests.ts';
 import { type FullState, type HostEntry, readHello } from './serverState.ts';
 import { decode, protocolError } from './wire.ts';
-
-export interface RenewedIdentity {
-  readonly certificatePem: string;
-  readonly caPem: string;
-}
 
 export interface LinkOptions {
   readonly host: string;

@@ -2,7 +2,7 @@
 import { equalValues } from '../base/equal.ts';
 import type { Millis } from '../base/units.ts';
 import type { HostFacts } from '../protocol/facts.ts';
-import type { AgentChange, HostReport, MemberReport } from './agents.ts';
+import type { AgentChange, MemberReport } from './agents.ts';
 import { type MemberItem, readHostFacts, readMemberItem } from './facts.ts';
 import type { AgentMessage, Hello } from './protocol.ts';
 import { protocolError } from './wire.ts';
@@ -25,49 +25,37 @@ export function readHello(message: Hello): FullState {
 
 /** An agent reports every change, so a member's `observedAt` is the host's last heartbeat. */
 export class HostEntry<Link> {
-  readonly #report: { facts: HostFacts; connected: boolean; seenAt: Millis };
-  #link: Link | null = null;
-  #session = '';
+  readonly report: { facts: HostFacts; connected: boolean; seenAt: Millis };
+  /** The active connection; null while disconnected. */
+  link: Link | null = null;
+  /** Identifies the agent process. */
+  session = '';
   readonly #members = new Map<string, MemberItem>();
 
   constructor(facts: HostFacts) {
-    this.#report = { facts, connected: false, seenAt: 0 };
-  }
-
-  get report(): HostReport {
-    return this.#report;
-  }
-
-  /** The active connection; null while disconnected. */
-  get link(): Link | null {
-    return this.#link;
-  }
-
-  /** Identifies the agent process. */
-  get session(): string {
-    return this.#session;
+    this.report = { facts, connected: false, seenAt: 0 };
   }
 
   alive(now: Millis): void {
-    this.#report.seenAt = now;
+    this.report.seenAt = now;
   }
 
   detach(): void {
-    this.#link = null;
-    this.#report.connected = false;
+    this.link = null;
+    this.report.connected = false;
   }
 
   member(serviceId: string): MemberReport | null {
     const item = this.#members.get(serviceId);
-    return item ? { facts: item.facts, observedAt: this.#report.seenAt } : null;
+    return item ? { facts: item.facts, observedAt: this.report.seenAt } : null;
   }
 
   /** Replaces the cached state. If the host was disconnected, all its members count as changed. */
   hello(state: FullState, link: Link, now: Millis): readonly AgentChange[] {
-    const wasDisconnected = this.#link === null;
-    this.#link = link;
-    this.#session = state.session;
-    Object.assign(this.#report, { facts: state.host, connected: true, seenAt: now });
+    const wasDisconnected = this.link === null;
+    this.link = link;
+    this.session = state.session;
+    Object.assign(this.report, { facts: state.host, connected: true, seenAt: now });
     const present = new Set(state.members.map((item) => item.facts.serviceId));
     const gone = this.#remove([...this.#members.keys()].filter((id) => !present.has(id)));
     const changed = this.#put(state.members);
@@ -79,9 +67,9 @@ export class HostEntry<Link> {
     const changes: AgentChange[] = [];
     if (message.host) {
       const facts = readHostFacts(message.host);
-      if (facts.name !== this.#report.facts.name)
+      if (facts.name !== this.report.facts.name)
         throw protocolError('host.name does not match the certificate');
-      this.#report.facts = facts;
+      this.report.facts = facts;
       changes.push({ kind: 'host', host: facts.name });
     }
     changes.push(...this.#remove(message.gone ?? []));
@@ -111,7 +99,7 @@ export class HostEntry<Link> {
   #changeOf(item: MemberItem): AgentChange {
     return {
       kind: 'member',
-      host: this.#report.facts.name,
+      host: this.report.facts.name,
       serviceId: item.facts.serviceId,
       clusterUid: item.clusterUid,
     };

@@ -5,7 +5,7 @@ import type { Readiness } from '../api/health.ts';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
-import { type AgentServer, createAgentServer } from '../channel/index.ts';
+import { AgentServer } from '../channel/index.ts';
 import { Engine } from '../engine/engine.ts';
 import { LEASE_TTL } from '../engine/limits.ts';
 import type { Store } from '../engine/store.ts';
@@ -73,8 +73,6 @@ export interface ControlPlaneOptions extends ListenOptions {
   readonly maintenanceLimit?: NodeLimit | undefined;
   /** On by default. */
   readonly metricHistory?: boolean | undefined;
-  /** The O attribute of certificate subjects. */
-  readonly organization?: string;
 }
 
 export interface ControlPlane {
@@ -122,14 +120,14 @@ async function compose(
   options: ControlPlaneOptions,
   undo: (() => Promise<void> | void)[],
 ): Promise<ControlPlane> {
-  const { log, organization = 'Belay' } = options;
+  const { log } = options;
   const clock = new StoreClock(options.clock ?? steadyClock(systemClock, log));
   const store = await openStore(options.storeUrl, { clock });
   undo.push(() => store.close());
   if (Math.abs(clock.skew) > LEASE_TTL)
     log.warn("the local clock differs from PostgreSQL's, which Belay follows", { skewMillis: clock.skew });
   const secrets = observable(await openSecrets(store, options.masterKey));
-  const ca = await openCertificateAuthority(secrets, clock, { organization });
+  const ca = await openCertificateAuthority(secrets, clock, { organization: 'Belay' });
   const installation = await store.initSetting('installation', randomUUID());
   const tokens = openTokens(store, clock);
   const folder = await claimFolder(options.dataDir, store, log);
@@ -174,7 +172,7 @@ async function compose(
     controlPlaneCa: ca,
     changed: (uid) => engine.wake('MongoDB', uid),
   });
-  const agents: AgentServer = createAgentServer({
+  const agents: AgentServer = new AgentServer({
     clock,
     log,
     name: installation,
@@ -189,39 +187,45 @@ async function compose(
   });
   undo.push(() => agents.close());
   const reachability = trackReachability(engine, agents, clock);
-  const listener = await listenForAgents(options, { store, ca, tokens, agents, clock, log });
+  const { informer } = engine;
+  const common = {
+    engine,
+    informer,
+    store,
+    secrets,
+    tokens,
+    ca,
+    databaseCas,
+    agents,
+    clock,
+    log,
+    installation,
+  };
+  const listener = await listenForAgents(options, common);
   undo.push(() => listener.close());
+
   const zerops =
     options.zerops &&
     (await (
       await import('./zerops.ts')
     ).openZerops(options.zerops, {
-      store,
-      tokens,
-      ca,
-      agents,
-      clock,
-      log,
-      informer: engine.informer,
+      ...common,
       agentUrls: listener.urls,
       dataDir: options.dataDir,
       holds: (fence) => engine.leases.holds(fence),
     }));
   undo.push(() => zerops?.close());
   const platforms = {
-    hosts: new HostsPlatform({ agents, informer: engine.informer, clock, log }),
-    kubernetes: new KubernetesPlatform({ agents, clock, log }),
+    hosts: new HostsPlatform(common),
+    kubernetes: new KubernetesPlatform(common),
     ...(zerops && { zerops }),
     ...options.platforms,
   };
-  const common = { engine, store, secrets, ca, databaseCas, agents, clock, log, installation };
   const watcher: Watcher = new Watcher({ ...common, holderOf: (node) => maintenance.holderOf(node) });
   undo.push(() => watcher.close());
   const fleet = new InformerFleet(engine.informer, agents, (database) => watcher.health(database));
   const maintenance: MaintenanceService = new MaintenanceService({
-    store,
-    clock,
-    log,
+    ...common,
     source: fleet,
     fleetLimit: options.maintenanceLimit,
   });
@@ -232,21 +236,11 @@ async function compose(
     localAccess: LOCAL_ACCESS,
     gate: maintenance,
     reconcileWatched: (database) => watcher.reconcile(database),
-    ...(options.maintenancePriority === undefined
-      ? {}
-      : { maintenancePriority: options.maintenancePriority }),
+    ...(options.maintenancePriority !== undefined && { maintenancePriority: options.maintenancePriority }),
   });
   secrets.onChange = (name) => provider.secretChanged(name);
   undo.push(() => provider.close());
-  const caRotation = new CaRotation({
-    ca,
-    databaseCas,
-    store,
-    agents,
-    clock,
-    log,
-    changed: () => provider.authorityChanged(),
-  });
+  const caRotation = new CaRotation({ ...common, changed: () => provider.authorityChanged() });
   undo.push(() => caRotation.close());
   engine.informer.onChange(({ before, after }) => {
     if (before?.kind === 'MongoDB' && after === null) databaseCas.forget(before.metadata.uid);
@@ -259,12 +253,12 @@ async function compose(
       log.debug('host state not removed', { host: name, error: asBelayError(failure).message }),
     );
   });
-  const stopResolving = resolveStoredVersions({ ...common, informer: engine.informer });
+  const stopResolving = resolveStoredVersions(common);
   undo.push(stopResolving);
   const stopping = new AbortController();
   engine.add(stateScheduler({ ...options, ...common, signal: stopping.signal }));
   engine.add(drillReconciler(common));
-  const metrics = new DatabaseMetrics({ informer: engine.informer, agents, clock, watcher });
+  const metrics = new DatabaseMetrics({ ...common, watcher });
   const { consoleUrl, incidentQuietPeriod: quietPeriod } = options;
   engine.add(new IncidentRecorder({ ...common, quietPeriod }));
   engine.add(
@@ -278,7 +272,7 @@ async function compose(
   undo.push(stopHistory);
   await maintenance.open();
   undo.push(() => maintenance.close());
-  const pods = new Pods({ ...common, maintenance, informer: engine.informer, agentUrls: listener.urls });
+  const pods = new Pods({ ...common, maintenance, agentUrls: listener.urls });
   undo.push(() => pods.close());
   // Reading reloads the locks, including those that the previous holder took and this one must release.
   engine.onLeasesGained(() => void maintenance.switchState().catch(() => undefined));
@@ -286,7 +280,6 @@ async function compose(
   await pods.disruptions.open();
   return {
     ...common,
-    tokens,
     pods,
     watcher,
     zerops,

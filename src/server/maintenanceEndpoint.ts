@@ -5,23 +5,21 @@ import { BELAY_BEHAVIOUR, YDB_BEHAVIOUR } from '../maintenance/availability/inde
 import { listenerCertificate } from './auth/listenerCertificate.ts';
 import { type CertificateFiles, suppliedCertificate } from './auth/suppliedCertificate.ts';
 import type { ControlPlane } from './controlplane.ts';
-import { type DefaultScope, type Endpoint, serveMaintenance } from './grpc/index.ts';
+import type { Address } from './core/address.ts';
+import type { ScopeDeps } from './grpc/callScope.ts';
+import type { MemberOptions } from './grpc/members.ts';
+import { type Endpoint, serveMaintenance } from './grpc/server.ts';
 
-export interface MaintenanceEndpointOptions {
-  readonly host: string;
-  readonly port: number;
+export interface MaintenanceEndpointOptions
+  extends Address,
+    Omit<MemberOptions, 'failureDomains'>,
+    Pick<ScopeDeps, 'topology' | 'scopes'> {
   readonly tls: boolean;
   readonly certificate?: CertificateFiles | undefined;
   /** Host names for the certificate. */
   readonly names: readonly string[];
   /** Match YDB CMS behaviour. */
   readonly compat: boolean;
-  /** Default topology. */
-  readonly topology?: string;
-  readonly scopes?: readonly DefaultScope[];
-  readonly stepDown?: boolean;
-  readonly legacyNames?: boolean;
-  readonly tenants?: boolean;
 }
 
 /** Serves it until closed. `PortTaken`, `CannotListen` (never). */
@@ -30,19 +28,18 @@ export async function openMaintenanceEndpoint(
   options: MaintenanceEndpointOptions,
 ): Promise<Endpoint> {
   const { maintenance, tokens, engine, log } = controlPlane;
-  const { host, port, topology, scopes = [], stepDown = false, tenants = false } = options;
+  const { tls, ...settings } = options;
   const supplied = options.certificate && (await suppliedCertificate(controlPlane, options.certificate));
-  const own = options.tls
+  const own = tls
     ? (supplied ??
       (await listenerCertificate(controlPlane, {
         commonName: 'belay-maintenance',
-        names: [host, ...options.names],
+        names: [options.host, ...options.names],
         clients: false,
       })))
     : null;
   const endpoint = await serveMaintenance({
-    host,
-    port,
+    ...settings,
     maintenance,
     log,
     authenticate: async (token) => (await tokens.identify(token, 'api')).identity,
@@ -52,14 +49,9 @@ export async function openMaintenanceEndpoint(
         .all('Topology')
         .map((o) => o.metadata.name)
         .sort(),
-    scopes,
-    stepDown,
-    tenants,
-    legacyNames: options.legacyNames === true,
     failureDomains: () =>
       new Map(engine.informer.all('Host').map((o) => [o.metadata.name, o.spec.failureDomains])),
     compat: options.compat ? YDB_BEHAVIOUR : BELAY_BEHAVIOUR,
-    ...(topology === undefined ? {} : { topology }),
     ...(own === null ? {} : { tls: { pem: new Secret(own.pem) } }),
   });
   const stop = own?.keep({
@@ -71,7 +63,7 @@ export async function openMaintenanceEndpoint(
       );
     },
   });
-  log.info('serving maintenance', { port: endpoint.port, tls: options.tls });
+  log.info('serving maintenance', { port: endpoint.port, tls });
   return {
     ...endpoint,
     close: async () => {

@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import type { JoinInvitation } from '../api/access.ts';
-import { isWildcard } from '../base/address.ts';
-import { BelayError, usage } from '../base/error.ts';
+import { hostPort, isWildcard } from '../base/address.ts';
+import { usage } from '../base/error.ts';
 import { atomicWriteFile } from '../security/files.ts';
 import { loadMasterKey } from '../security/master-key.ts';
 import type { MasterKey } from '../security/seal.ts';
@@ -21,7 +21,7 @@ import { createSignInLink } from './auth/signInLink.ts';
 import { type CertificateFiles, suppliedCertificate } from './auth/suppliedCertificate.ts';
 import { TrustBundle } from './auth/trustBundle.ts';
 import { type ControlPlane, type ControlPlaneOptions, openControlPlane } from './controlplane.ts';
-import type { Address } from './core/address.ts';
+import { type Address, listenError } from './core/address.ts';
 import { systemClock } from './core/clock.ts';
 import { HostMembers } from './core/hostMembers.ts';
 import type { SignInOptions } from './deps.ts';
@@ -30,7 +30,7 @@ import { makeMetrics } from './features/metrics/controlPlane.ts';
 import { DatabaseMetrics } from './features/metrics/databases.ts';
 import { declareDestinations } from './features/notifications/declared.ts';
 import type { ServerDeps } from './features/pods/pods.ts';
-import type { Endpoint } from './grpc/index.ts';
+import type { Endpoint } from './grpc/server.ts';
 import type { ServerFactory } from './http/app.ts';
 import type { MaintenanceEndpointOptions } from './maintenanceEndpoint.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
@@ -38,20 +38,18 @@ import { reconcileProjects } from './opsmanager/reconciler.ts';
 import { buildApi } from './routes.ts';
 
 export interface ServerOptions
-  extends Pick<
+  extends Omit<
     ControlPlaneOptions,
-    'dataDir' | 'log' | 'zerops' | 'maintenancePriority' | 'maintenanceLimit' | 'metricHistory'
+    'storeUrl' | 'masterKey' | 'agentUrls' | 'consoleUrl' | 'clock' | 'platforms'
   > {
   readonly storeUrl?: string;
   readonly listen: Address;
-  readonly agentListen: Address;
   /** URLs advertised to joining agents. */
   readonly publicUrls?: readonly string[];
   readonly masterKeyFile?: string;
   /** A directory with the first organisation and key of the Ops Manager API. */
   readonly opsManagerBootstrap?: string | undefined;
   readonly notificationsFile?: string | undefined;
-  readonly incidentQuietPeriod?: number | undefined;
   readonly metricsTokenFile?: string | undefined;
   /** Enables the gRPC maintenance endpoint. */
   readonly maintenance?: Omit<MaintenanceEndpointOptions, 'tls' | 'names'>;
@@ -89,7 +87,7 @@ export const isLoopback = (host: string): boolean => /^(localhost|::1|127(\.\d+)
 
 /** Closes the control plane again if the API cannot listen. */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
-  const { dataDir, listen, log } = options;
+  const { dataDir, listen } = options;
   for (const [what, at] of [
     ['the API', listen],
     ['maintenance', options.maintenance],
@@ -100,21 +98,13 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const storeUrl = options.storeUrl ?? storeUrlOf(dataDir);
   const masterKey = await findMasterKey(options, storeUrl);
-  const { maintenancePriority } = options;
   let consoleUrl = options.signIn?.consoleUrl;
   const controlPlane = await openControlPlane({
+    ...options,
     consoleUrl: () => consoleUrl,
-    incidentQuietPeriod: options.incidentQuietPeriod,
-    ...(maintenancePriority === undefined ? {} : { maintenancePriority }),
-    metricHistory: options.metricHistory,
-    maintenanceLimit: options.maintenanceLimit,
     storeUrl,
-    dataDir,
     masterKey,
-    log,
-    agentListen: options.agentListen,
-    zerops: options.zerops,
-    ...(options.publicUrls === undefined ? {} : { agentUrls: options.publicUrls }),
+    agentUrls: options.publicUrls,
   });
   const trust = new TrustBundle(controlPlane, dataDir);
   const cleanUp = new DisposableStack();
@@ -172,25 +162,14 @@ async function serve(
           return server;
         };
   const app = buildApi(deps, () => controlPlane.ca.caPem, factory);
-  try {
-    await app.listen({ host: listen.host, port: listen.port });
-  } catch (failure) {
-    const taken = (failure as NodeJS.ErrnoException).code === 'EADDRINUSE';
-    throw new BelayError(
-      taken ? 'PortTaken' : 'CannotListen',
-      `the API cannot listen on ${listen.host}:${listen.port}: ${(failure as Error).message}`,
-      {
-        retry: 'never',
-        fix: 'free the port, or set --listen HOST:PORT',
-        cause: failure,
-      },
-    );
-  }
+  await app.listen({ host: listen.host, port: listen.port }).catch((failure) => {
+    const fix = 'free the port, or set --listen HOST:PORT';
+    throw listenError(`the API cannot listen on ${listen.host}:${listen.port}`, fix, failure);
+  });
   const port = (app.server.address() as AddressInfo).port;
   // Clients cannot connect to a wildcard address.
   const reached = isWildcard(listen.host) ? 'localhost' : listen.host;
-  const host = reached.includes(':') ? `[${reached}]` : reached;
-  const url = `${own === null ? 'http' : 'https'}://${host}:${port}`;
+  const url = `${own === null ? 'http' : 'https'}://${hostPort(reached, port)}`;
   const endpoint = await maintenanceEndpoint(options, controlPlane).catch(async (failure) => {
     await app.close();
     throw failure;
@@ -248,28 +227,13 @@ function apiDeps(
   controlPlane: ControlPlane,
   trust: TrustBundle,
 ): Omit<ServerDeps, 'masterKey'> {
-  const { store, secrets, agents, clock, log, tokens, engine, provider, caRotation, maintenance } =
-    controlPlane;
+  const { store, agents, clock, tokens, engine, provider, watcher } = controlPlane;
   const members = new HostMembers(engine.informer);
-  const databaseMetrics = new DatabaseMetrics({
-    informer: engine.informer,
-    agents,
-    clock,
-    watcher: controlPlane.watcher,
-  });
+  const databaseMetrics = new DatabaseMetrics({ informer: engine.informer, agents, clock, watcher });
   const metrics = makeMetrics({ engine, agents, store, clock });
   return {
-    store,
-    secrets,
-    agents,
-    clock,
-    log,
-    tokens,
+    ...controlPlane,
     informer: engine.informer,
-    audit: controlPlane.audit,
-    maintenance,
-    caRotation,
-    pods: controlPlane.pods,
     zerops: options.zerops && {
       namespaces: options.zerops.namespaces ?? [],
       readProject: async () => controlPlane.zerops?.readProject(),
@@ -309,7 +273,6 @@ function apiDeps(
     ...(options.metricsTokenFile && { isMetricsToken: metricsTokenIn(options.metricsTokenFile) }),
     ...(options.metricHistory !== false && { history: store }),
     counted: metrics.counted,
-    readiness: () => controlPlane.readiness(),
     version: options.version,
   };
 }

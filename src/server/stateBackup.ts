@@ -131,9 +131,7 @@ export async function restoreState(
     const createdAt = await openBackup(file, temporary);
     const changes = await withStore(temporary, async (store) => {
       await openSecrets(store, target.masterKey);
-      await endSessions(store);
-      const paused = await pauseDatabases(store, Date.parse(createdAt));
-      return { ...paused, abandonedRestores: await dropOpenRestores(store) };
+      return distrustCopy(store, Date.parse(createdAt));
     });
     await withDialect(temporary, (dialect) => advanceCounters(dialect, Date.now()));
     await withDialect(temporary, (dialect) => startTimeline(dialect, Date.now()));
@@ -167,26 +165,23 @@ export async function adoptState(storeUrl: string, force: boolean): Promise<Omit
       );
     await store.initSetting(ROLLBACK_SETTING, 'belay state adopt has not finished');
     await withDialect(storeUrl, (dialect) => advanceCounters(dialect, Date.now()));
-    await endSessions(store);
     // The time of the copy is unknown.
-    const changes = await pauseDatabases(store, 0);
-    const abandonedRestores = await dropOpenRestores(store);
+    const changes = await distrustCopy(store, 0);
     await withDialect(storeUrl, (dialect) => startTimeline(dialect, Date.now()));
-    return { ...changes, abandonedRestores };
+    return changes;
   });
 }
 
-/** A session may have been signed out, or a link used, after the copy was made. */
-async function endSessions(store: Store): Promise<void> {
+/** Ends whatever may have changed since the copy was made. */
+async function distrustCopy(store: Store, copiedAt: Millis): Promise<Omit<Restored, 'createdAt'>> {
+  // A session may have been signed out, or a link used.
   for (const kind of ['session', 'link'] as const)
     for (const { id } of await store.listTokens(kind)) await store.deleteToken(id);
-}
-
-/** They may have run, and must not run again over newer data. The members show what became of them. */
-async function dropOpenRestores(store: Store): Promise<readonly string[]> {
+  const changes = await pauseDatabases(store, copiedAt);
+  // Restores may have run, and must not run again over newer data. The members show what became of them.
   const restores = (await listAll(store, 'Restore')).filter(isRestoreOpen);
   for (const restore of restores) await store.update(keyOf(restore), { delete: true, finalizers: [] });
-  return restores.map(nameOf);
+  return { ...changes, abandonedRestores: restores.map(nameOf) };
 }
 
 /** Copies and checks a backup, and returns its time. */

@@ -25,7 +25,6 @@ interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'masterKey' | 'clock'
 
 export const stateScheduler = (deps: Deps): Reconciler => ({
   kind: SCHEDULE_KIND,
-  drop: () => {},
   reconcile: (uid) => reconcile(deps, uid),
 });
 

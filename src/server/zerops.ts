@@ -2,12 +2,11 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { asBelayError, usage } from '../base/error.ts';
+import { ignoring, usage } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { HOUR } from '../base/units.ts';
 import type { Informer } from '../engine/informer.ts';
-import type { Store } from '../engine/store.ts';
-import { isKind } from '../engine/store.ts';
+import { isKind, type Store } from '../engine/store.ts';
 import { isDnsLabel, isDnsName } from '../model/schema/network.ts';
 import { knownStatus } from '../mongodb/plan/status/status.ts';
 import { isSecureUrl } from '../platforms/zerops/api.ts';
@@ -81,9 +80,7 @@ function enrollment({ store, tokens, ca, agentUrls: urls }: Deps): Enrollment {
     hasJoined: async (host) => (await store.get(keyOf(host))) !== null,
     revoke: async (host) => {
       for (const { id, role } of await tokens.list('join')) if (role === host) await store.deleteToken(id);
-      await store.update(keyOf(host), { delete: true }).catch((error: unknown) => {
-        if (asBelayError(error).code !== 'NotFound') throw error;
-      });
+      await store.update(keyOf(host), { delete: true }).catch(ignoring('NotFound'));
     },
   };
 }

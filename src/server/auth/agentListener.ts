@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
-import { isWildcard } from '../../base/address.ts';
+import { hostPort, isWildcard } from '../../base/address.ts';
 import type { Clock } from '../../base/clock.ts';
 import { asBelayError, type BelayError, notFound, permanent, usage } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
@@ -11,6 +11,7 @@ import { type AgentServer, createJoinHandler, type JoinResponse } from '../../ch
 import type { Store } from '../../engine/store.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 import type { Tokens } from '../../security/tokens.ts';
+import { type Address, listenError } from '../core/address.ts';
 import { enrollHost } from './hostKeys.ts';
 import { listenerCertificate } from './listenerCertificate.ts';
 
@@ -18,9 +19,9 @@ const JOIN_BODY_LIMIT = 64 * 1024;
 
 export interface ListenOptions {
   /** Where agents connect; port 0 takes a free one. */
-  readonly agentListen: { readonly host: string; readonly port: number };
+  readonly agentListen: Address;
   /** URLs advertised to joining agents; defaults to the listen address. */
-  readonly agentUrls?: readonly string[];
+  readonly agentUrls?: readonly string[] | undefined;
 }
 
 export interface AgentListener {
@@ -56,17 +57,20 @@ export async function listenForAgents(
   });
   let urls = options.agentUrls ?? [];
   const join = createJoinHandler({
-    redeem: async (token, name) => {
-      await tokens.useJoinToken(token, name);
-    },
+    redeem: (token, name) => tokens.useJoinToken(token, name),
     sign: async (name, csrPem) => ({ certificatePem: await enrollHost(parts, name, csrPem) }),
     caPem: () => ca.caPem,
     urls: () => urls,
   });
   server.on('request', (request, response) => void answer(request, response, ca.caPem, join));
-  await listen(server, host, port);
-  if (urls.length === 0)
-    urls = [`https://${isWildcard(host) ? hostname() : bracketed(host)}:${portOf(server)}`];
+  await new Promise<void>((resolve, reject) =>
+    server.once('error', reject).listen(port, host, resolve),
+  ).catch((failure) => {
+    const fix = 'Free the port, or set --agent-listen HOST:PORT.';
+    throw listenError(`cannot listen for agents on ${host}:${port}`, fix, failure);
+  });
+  const bound = (server.address() as AddressInfo).port;
+  if (urls.length === 0) urls = [`https://${hostPort(isWildcard(host) ? hostname() : host, bound)}`];
   agents.attachTo(server);
   const stop = own.keep(server);
   return {
@@ -85,25 +89,6 @@ export const namesOf = (urls: readonly string[]): readonly string[] =>
     const fix = 'use a URL such as https://control.example.com:7718';
     throw usage(`${url} is not a URL`, fix);
   });
-
-const bracketed = (host: string): string => (host.includes(':') ? `[${host}]` : host);
-const portOf = (server: Server): number => (server.address() as AddressInfo).port;
-
-function listen(server: Server, host: string, port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', (failure: NodeJS.ErrnoException) => {
-      const taken = failure.code === 'EADDRINUSE';
-      reject(
-        permanent(
-          taken ? 'PortTaken' : 'CannotListen',
-          `cannot listen for agents on ${host}:${port}: ${failure.message}`,
-          'Free the port, or set --agent-listen HOST:PORT.',
-        ),
-      );
-    });
-    server.listen(port, host, resolve);
-  });
-}
 
 function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => {

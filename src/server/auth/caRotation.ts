@@ -5,7 +5,7 @@
  */
 
 import type { CaStatus, SkippedDatabase } from '../../api/certificates.ts';
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, repeat } from '../../base/clock.ts';
 import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError, refused } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
@@ -54,8 +54,6 @@ export class CaRotation {
   /** Databases whose CA another control plane may have changed. */
   readonly #stale = new Set<string>();
   readonly #subscriptions: readonly (() => void)[];
-  #cancel: () => void = () => {};
-  #closed = false;
   #warnedAt: Millis = 0;
 
   constructor(deps: CaRotationDeps) {
@@ -71,23 +69,12 @@ export class CaRotation {
         changed: (name) => this.#stale.add(name.split('/')[1] ?? ''),
         ready: () => {},
       }),
+      repeat(deps.clock, POLL_INTERVAL, () => this.look()),
     ];
-    this.#schedule();
   }
 
   close(): void {
-    this.#closed = true;
-    this.#cancel();
     for (const unsubscribe of this.#subscriptions) unsubscribe();
-  }
-
-  #schedule(): void {
-    const { clock } = this.#deps;
-    if (this.#closed) return;
-    this.#cancel = clock.at(
-      clock.now() + POLL_INTERVAL,
-      () => void this.look().finally(() => this.#schedule()),
-    );
   }
 
   /** Takes the automatic steps of all rotations. A failure of one CA does not delay the others. */
@@ -194,15 +181,9 @@ export class CaRotation {
     const ca = await this.#caOf(database);
     const all = database === undefined ? await this.#databases() : [];
     const databases = database === undefined ? all.filter((one) => one.ca === ca) : [database];
-    const skipped = all
-      .filter((one) => one.ca !== ca || one.supplied)
-      .map(
-        ({ namespace, name, supplied }): SkippedDatabase => ({
-          namespace,
-          name,
-          reason: supplied ? 'SuppliedCA' : 'OwnCA',
-        }),
-      );
+    const skipped = all.flatMap(({ namespace, name, ca: own, supplied }): SkippedDatabase[] =>
+      own === ca && !supplied ? [] : [{ namespace, name, reason: supplied ? 'SuppliedCA' : 'OwnCA' }],
+    );
     const holders: CertificateHolder[] = [];
     for (const { uid, namespace } of databases) holders.push(...(await this.#members(uid, `${namespace}/`)));
     if (database === undefined) holders.push(...(await this.#hosts()));

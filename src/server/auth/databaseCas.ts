@@ -86,7 +86,6 @@ export class StoredDatabaseCas implements DatabaseCas {
     if (await this.#exists(name)) return this.#open(uid);
     if (marked) {
       throw new BelayError('SecretMissing', `the sealed secret ${name} is gone`, {
-        retry: 'later',
         fix: 'restore it from a backup of the store; clients would reject certificates from another CA',
       });
     }

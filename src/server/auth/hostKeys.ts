@@ -3,8 +3,8 @@
  * deleting the Host or joining again revokes every earlier certificate.
  */
 
-import { createHash, X509Certificate } from 'node:crypto';
-import { asBelayError, type BelayError, refused } from '../../base/error.ts';
+import { hash, X509Certificate } from 'node:crypto';
+import { type BelayError, ignoring, refused, retryingOn } from '../../base/error.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import type { NewObject, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
@@ -89,9 +89,7 @@ export async function enrollHost(
 ): Promise<string> {
   const certificatePem = await sign(ca, name, csrPem);
   const spec = { unschedulable: isDedicatedHost(name), failureDomains: {} };
-  await store.create({ ...hostKey(name), ...metadata, spec }).catch((failure: unknown) => {
-    if (asBelayError(failure).code !== 'AlreadyExists') throw failure;
-  });
+  await store.create({ ...hostKey(name), ...metadata, spec }).catch(ignoring('AlreadyExists'));
   const key = keyOf(new X509Certificate(certificatePem));
   if (!(await updateKeys(store, name, () => [key]))) throw revoked(name);
   return certificatePem;
@@ -143,21 +141,17 @@ async function updateKeys(
   const key = hostKey(name);
   const uid = (await store.get(key))?.metadata.uid;
   if (uid === undefined) return false;
-  for (let attempt = 1; ; attempt++) {
+  return retryingOn('StateConflict', WRITE_ATTEMPTS, async () => {
     const version = (await store.loadState(uid))?.version ?? 0;
     const host = await store.get(key);
     const agentKeys = host?.metadata.uid === uid ? change(host) : null;
     if (agentKeys === null) return false;
-    try {
-      await store.commit({
-        state: { uid, version, value: { keyUpdates: version + 1 } },
-        status: [{ key, uid, value: { agentKeys } }],
-      });
-      return true;
-    } catch (failure) {
-      if (asBelayError(failure).code !== 'StateConflict' || attempt === WRITE_ATTEMPTS) throw failure;
-    }
-  }
+    await store.commit({
+      state: { uid, version, value: { keyUpdates: version + 1 } },
+      status: [{ key, uid, value: { agentKeys } }],
+    });
+    return true;
+  });
 }
 
 async function sign(ca: CertificateAuthority, name: string, csrPem: string): Promise<string> {
@@ -184,9 +178,7 @@ const knownKeys = new WeakMap<X509Certificate, AgentKey>();
 
 function keyOf(certificate: X509Certificate): AgentKey {
   const key = knownKeys.get(certificate) ?? {
-    sha256: createHash('sha256')
-      .update(certificate.publicKey.export({ type: 'spki', format: 'der' }))
-      .digest('hex'),
+    sha256: hash('sha256', certificate.publicKey.export({ type: 'spki', format: 'der' })),
     issuedAt: new Date(certificate.validFromDate.getTime() + BACKDATE).toISOString(),
     notAfter: certificate.validToDate.toISOString(),
   };

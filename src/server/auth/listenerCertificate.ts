@@ -33,28 +33,22 @@ export async function listenerCertificate(
   const names = ['localhost', '127.0.0.1', '::1', hostname(), ...options.names].filter(
     (name) => !isWildcard(name),
   );
-  const issue = async (): Promise<string> => {
-    const { commonName } = options;
-    const request = {
-      commonName,
-      names: [...new Set(names)],
-      usages: ['server'],
-      validForMillis: LIFE,
-    } as const;
-    return (await ca.issue(request)).combinedPem.reveal();
-  };
+  const { commonName } = options;
+  const request = {
+    commonName,
+    names: [...new Set(names)],
+    usages: ['server'],
+    validForMillis: LIFE,
+  } as const;
+  const issue = async (): Promise<string> => (await ca.issue(request)).combinedPem.reveal();
   const pem = await issue();
   const keep: ListenerCertificate['keep'] = (server) => {
     let cancel = (): void => {};
     const renew = async (): Promise<void> => {
       try {
         const next = await issue();
-        server.setSecureContext({
-          key: next,
-          cert: next,
-          ...(options.clients ? { ca: ca.caPem } : {}),
-        });
-        log.info('renewed the certificate of a listener', { commonName: options.commonName });
+        server.setSecureContext({ key: next, cert: next, ...(options.clients ? { ca: ca.caPem } : {}) });
+        log.info('renewed the certificate of a listener', { commonName });
         cancel();
         arm(RENEW_AFTER);
       } catch (failure) {

@@ -46,7 +46,7 @@ export async function claimFolder(
 /** Throws `DataFolderInUse`. */
 export function refuseIfInUse(folder: string): void {
   const running = readInstance(join(folder, FILE));
-  if (running !== null && isAlive(running)) {
+  if (running !== null && startOf(running.pid) === running.startedAt) {
     throw permanent(
       'DataFolderInUse',
       `a control plane with process id ${running.pid} uses ${folder}`,
@@ -59,14 +59,8 @@ function readInstance(file: string): Instance | null {
   return attempt(() => JSON.parse(readFileSync(file, 'utf8')) as Instance, null);
 }
 
-const isAlive = (instance: Instance): boolean => startOf(instance.pid) === instance.startedAt;
-
 /** Field 22 of /proc/PID/stat, or null. Field 2 may contain spaces and parentheses. */
 function startOf(pid: number): string | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? null;
-  } catch {
-    return null;
-  }
+  const stat = attempt(() => readFileSync(`/proc/${pid}/stat`, 'utf8'), '');
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? null;
 }

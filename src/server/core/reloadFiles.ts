@@ -1,5 +1,5 @@
 /** Follows files that another program renews. */
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, repeat } from '../../base/clock.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
@@ -16,7 +16,7 @@ export function reloadFiles<T>(
 ): () => void {
   let reported = '';
   let stopped = false;
-  const reload = async (): Promise<void> => {
+  const stop = repeat(clock, RELOAD_EVERY, async () => {
     try {
       const content = await read();
       if (!stopped) await apply(content);
@@ -25,14 +25,10 @@ export function reloadFiles<T>(
       const { message } = asBelayError(failure);
       if (message !== reported) log.warn(warning, { reason: message });
       reported = message;
-    } finally {
-      if (!stopped) cancel = schedule();
     }
-  };
-  const schedule = (): (() => void) => clock.at(clock.now() + RELOAD_EVERY, () => void reload());
-  let cancel = schedule();
+  });
   return () => {
     stopped = true;
-    cancel();
+    stop();
   };
 }

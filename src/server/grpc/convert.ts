@@ -1,10 +1,10 @@
 /** Converts between YDB's protobuf messages and Belay's maintenance types. */
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { durationFromMs, durationMs, timestampFromMs } from '@bufbuild/protobuf/wkt';
+import { fieldNames } from '../../base/records.ts';
 import {
   type Action,
   type ActionView,
-  type DiskRef,
   type Mode,
   memberIds,
   type NodeSpec,
@@ -13,7 +13,6 @@ import {
   type Scope,
   type TaskReply,
   type TaskSpec,
-  type TaskStatus,
   ydbReason,
 } from '../../maintenance/availability/index.ts';
 import { LOCK_DURATION } from '../../model/index.ts';
@@ -31,7 +30,6 @@ import {
   type MaintenanceTaskOptionsSchema,
   type NodeSchema,
 } from './gen/maintenance_pb.js';
-import { StatusCode } from './gen/operation_pb.js';
 
 /** Maps the nodes of a scope to numeric ids. */
 export interface NodeIds {
@@ -41,21 +39,6 @@ export interface NodeIds {
   keyOf(id: number): string;
 }
 
-export const STATUS: Readonly<Record<TaskStatus | 'UNAUTHORIZED', StatusCode>> = {
-  SUCCESS: StatusCode.SUCCESS,
-  BAD_REQUEST: StatusCode.BAD_REQUEST,
-  UNSUPPORTED: StatusCode.UNSUPPORTED,
-  UNAVAILABLE: StatusCode.UNAVAILABLE,
-  INTERNAL_ERROR: StatusCode.INTERNAL_ERROR,
-  UNAUTHORIZED: StatusCode.UNAUTHORIZED,
-};
-
-const MODES: Readonly<Partial<Record<AvailabilityMode, Mode>>> = {
-  [AvailabilityMode.STRONG]: 'strong',
-  [AvailabilityMode.WEAK]: 'weak',
-  [AvailabilityMode.FORCE]: 'force',
-  [AvailabilityMode.SMART]: 'smart',
-};
 const MODE_NUMBERS: Readonly<Record<Mode, AvailabilityMode>> = {
   strong: AvailabilityMode.STRONG,
   weak: AvailabilityMode.WEAK,
@@ -74,7 +57,7 @@ export function taskOf(request: CreateMaintenanceTaskRequest, owner: string, num
     uid: options?.taskUid ?? '',
     owner,
     description: options?.description ?? '',
-    mode: MODES[options?.availabilityMode ?? AvailabilityMode.UNSPECIFIED] ?? null,
+    mode: fieldNames(MODE_NUMBERS).find((mode) => MODE_NUMBERS[mode] === options?.availabilityMode) ?? null,
     priority: options?.priority ?? 0,
     dryRun: options?.dryRun ?? false,
     maxInFlight: options?.maxInflightActions ?? 0,
@@ -113,15 +96,11 @@ function scopeOf(message: ActionScope | undefined, numbers: NodeIds): Scope {
     case 'pdisk': {
       const { pdisk } = scope.value;
       if (pdisk.case === 'pdiskId') {
-        const disk: DiskRef = {
-          kind: 'id',
-          node: numbers.keyOf(pdisk.value.nodeId),
-          disk: pdisk.value.pdiskId,
-        };
-        return { kind: 'disks', disks: [disk] };
+        const { nodeId, pdiskId } = pdisk.value;
+        return { kind: 'disks', disks: [{ kind: 'id', node: numbers.keyOf(nodeId), disk: pdiskId }] };
       }
       if (pdisk.case === 'pdiskLocation')
-        return { kind: 'disks', disks: [{ kind: 'path', ...locationOf(pdisk.value) }] };
+        return { kind: 'disks', disks: [{ kind: 'path', host: pdisk.value.host, path: pdisk.value.path }] };
       throw new BadAction('Unsupported scope: a pdisk needs an id or a location');
     }
     default:
@@ -129,15 +108,7 @@ function scopeOf(message: ActionScope | undefined, numbers: NodeIds): Scope {
   }
 }
 
-const locationOf = ({ host, path }: { readonly host: string; readonly path: string }) => ({ host, path });
-
 // ── responses ──────────────────────────────────────────────────────────────────────────────────────────────────
-
-const STATUSES: Readonly<Record<ActionView['status'], ActionState_ActionStatus>> = {
-  PENDING: ActionState_ActionStatus.PENDING,
-  PERFORMED: ActionState_ActionStatus.PERFORMED,
-  IN_PROGRESS: ActionState_ActionStatus.IN_PROGRESS,
-};
 
 const reasonNumber = (reason: ReasonCode | 'OK' | null): ActionState_ActionReason =>
   ActionState_ActionReason[ydbReason(reason) as keyof typeof ActionState_ActionReason];
@@ -153,7 +124,7 @@ function stateOf(
 ): MessageInitShape<typeof ActionStateSchema> {
   return {
     action: actionMessage(view.action, numbers),
-    status: STATUSES[view.status],
+    status: ActionState_ActionStatus[view.status],
     reason: reasonNumber(view.reason),
     details: view.details,
     ...(view.id === null ? {} : { actionUid: { taskUid, actionId: view.id } }),
@@ -223,12 +194,7 @@ export function nodeMessage(
     nodeId: id,
     host: node.host,
     port: node.port ?? 0,
-    location: {
-      ...(dataCenter === undefined ? {} : { dataCenter }),
-      ...(module === undefined ? {} : { module }),
-      ...(rack === undefined ? {} : { rack }),
-      ...(unit === undefined ? {} : { unit }),
-    },
+    location: { dataCenter, module, rack, unit },
     state: ITEM_STATES[state],
     type:
       node.tenant === undefined

@@ -1,9 +1,18 @@
 /** The gRPC server for all services that ydbops calls. */
-import { Server, ServerCredentials } from '@grpc/grpc-js';
-import { BelayError } from '../../base/error.ts';
+
+import {
+  create,
+  type DescMethod,
+  type DescService,
+  fromBinary,
+  type Message,
+  toBinary,
+} from '@bufbuild/protobuf';
+import { type MethodDefinition, Server, ServerCredentials, type ServiceDefinition } from '@grpc/grpc-js';
+import { hostPort } from '../../base/address.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MIB } from '../../base/units.ts';
-import { definitionOf } from './definition.ts';
+import { listenError } from '../core/address.ts';
 import { AuthService } from './gen/auth_v1_pb.js';
 import { CmsService } from './gen/cms_v1_pb.js';
 import { DiscoveryService } from './gen/discovery_v1_pb.js';
@@ -69,20 +78,12 @@ const stop = (server: Server): Promise<void> =>
   });
 
 function bind(server: Server, { host, port, tls }: EndpointOptions): Promise<number> {
-  const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+  const address = hostPort(host, port);
   return new Promise((resolve, reject) => {
     server.bindAsync(address, credentialsOf(tls), (failure, bound) => {
       if (failure === null) return resolve(bound);
-      const taken = /EADDRINUSE|address already in use/i.test(failure.message);
-      const message = `the maintenance endpoint cannot listen on ${address}: ${failure.message}`;
       const fix = 'choose another address with --maintenance-listen HOST:PORT';
-      reject(
-        new BelayError(taken ? 'PortTaken' : 'CannotListen', message, {
-          retry: 'never',
-          fix,
-          cause: failure,
-        }),
-      );
+      reject(listenError(`the maintenance endpoint cannot listen on ${address}`, fix, failure));
     });
   });
 }
@@ -92,3 +93,17 @@ function credentialsOf(tls: EndpointOptions['tls']): ServerCredentials {
   const pem = Buffer.from(tls.pem.reveal());
   return ServerCredentials.createSsl(null, [{ private_key: pem, cert_chain: pem }]);
 }
+
+/** All methods of a service, by their name in lower camel case. All are unary. */
+export const definitionOf = (service: DescService): ServiceDefinition =>
+  Object.fromEntries(service.methods.map((method) => [method.localName, methodOf(service, method)]));
+
+const methodOf = (service: DescService, method: DescMethod): MethodDefinition<Message, Message> => ({
+  path: `/${service.typeName}/${method.name}`,
+  requestStream: false,
+  responseStream: false,
+  requestSerialize: (value) => Buffer.from(toBinary(method.input, create(method.input, value))),
+  requestDeserialize: (bytes) => fromBinary(method.input, bytes),
+  responseSerialize: (value) => Buffer.from(toBinary(method.output, create(method.output, value))),
+  responseDeserialize: (bytes) => fromBinary(method.output, bytes),
+});

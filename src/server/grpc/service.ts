@@ -19,16 +19,7 @@ import { allows, type Identity, includesRole, type Role, requireRole } from '../
 import type { AuditEntry, AuditLog } from '../auth/auditLog.ts';
 import { visibleNodes } from '../auth/visibleNodes.ts';
 import { type CallScope, databaseOf, resolveScope, type ScopeDeps } from './callScope.ts';
-import {
-  BadAction,
-  groupsOf,
-  type NodeIds,
-  nodeMessage,
-  optionsOf,
-  STATUS,
-  taskOf,
-  timesOf,
-} from './convert.ts';
+import { BadAction, groupsOf, type NodeIds, nodeMessage, optionsOf, taskOf, timesOf } from './convert.ts';
 import { type LoginRequest, LoginResultSchema } from './gen/auth_pb.js';
 import { ListDatabasesResultSchema } from './gen/cms_pb.js';
 import { type WhoAmIRequest, WhoAmIResultSchema } from './gen/discovery_pb.js';
@@ -45,14 +36,12 @@ import {
   ManageActionResultSchema,
   type RefreshMaintenanceTaskRequest,
 } from './gen/maintenance_pb.js';
-import { type Operation, OperationSchema } from './gen/operation_pb.js';
+import { type Operation, OperationSchema, StatusCode } from './gen/operation_pb.js';
 import { type MemberOptions, memberTask, presenter } from './members.ts';
-
-export type Caller = Identity;
 
 export interface ServiceDeps extends ScopeDeps, MemberOptions {
   /** Throws `TokenUnknown`, `TokenExpired`. */
-  readonly authenticate: (token: string) => Promise<Caller>;
+  readonly authenticate: (token: string) => Promise<Identity>;
   readonly log: Log;
   readonly audit?: AuditLog;
   readonly compat?: Compat;
@@ -61,13 +50,7 @@ export interface ServiceDeps extends ScopeDeps, MemberOptions {
 }
 
 /** Reported in the operation status, not as a gRPC error. */
-class Refused extends Error {
-  readonly status: TaskStatus | 'UNAUTHORIZED';
-  constructor(status: TaskStatus | 'UNAUTHORIZED', message: string) {
-    super(message);
-    this.status = status;
-  }
-}
+class Unauthorized extends Error {}
 
 /** Errors carry a result too, because clients unpack it first. */
 interface Outcome {
@@ -80,7 +63,7 @@ interface Outcome {
 type Call<Request extends Message> = ServerUnaryCall<Request, { operation: Operation }>;
 /** The placeholder result of a failed call, which identifies the task. */
 type Fallback<Request> = (request: Request) => Any | null;
-type Handler<Request extends Message> = (call: Call<Request>, caller: Caller) => Promise<Outcome>;
+type Handler<Request extends Message> = (call: Call<Request>, caller: Identity) => Promise<Outcome>;
 
 const TICKET = 'x-ydb-auth-ticket';
 /** YDB's issue severity for errors. */
@@ -89,44 +72,35 @@ const ERROR_SEVERITY = 1;
 const packed = <Desc extends DescMessage>(schema: Desc, value: MessageInitShape<Desc>): Any =>
   anyPack(schema, create(schema, value));
 
-const outcome = (status: TaskStatus, issues: readonly string[], result: Any | null): Outcome => ({
-  status,
-  issues,
-  result,
-});
+const success = (result: Any): Outcome => ({ status: 'SUCCESS', issues: [], result });
 
 /** All calls of the maintenance service. */
 export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementation {
   const { compat = BELAY_BEHAVIOUR } = deps;
   const options = (): TaskOptions => ({ ...deps.tasks, compat });
-  const answer = (reply: TaskReply, numbers: NodeIds): Outcome =>
-    outcome(
-      reply.status,
-      reply.issues,
-      packed(MaintenanceTaskResultSchema, {
-        taskUid: reply.uid,
-        actionGroupStates: groupsOf(reply, numbers),
-        ...timesOf(reply),
-        ...(reply.retryAfter === null || reply.granted === true
-          ? {}
-          : { retryAfter: timestampFromMs(reply.retryAfter) }),
-      }),
-    );
+  const answer = (reply: TaskReply, numbers: NodeIds): Outcome => ({
+    ...reply,
+    result: packed(MaintenanceTaskResultSchema, {
+      taskUid: reply.uid,
+      actionGroupStates: groupsOf(reply, numbers),
+      ...timesOf(reply),
+      ...(reply.retryAfter === null || reply.granted === true
+        ? {}
+        : { retryAfter: timestampFromMs(reply.retryAfter) }),
+    }),
+  });
   const empty = (taskUid: string): Any => packed(MaintenanceTaskResultSchema, { taskUid });
   /** A task outside the call's scope is reported as not found. */
   const scopeOfTask = async (
     call: Parameters<typeof resolveScope>[1],
-    caller: Caller,
+    caller: Identity,
     uid: string,
   ): Promise<CallScope> => {
     const callScope = await resolveScope(deps, call, caller);
     const entry = await deps.maintenance.find(uid);
     const foreign = entry === null ? null : await callScope.foreign(actionsOf(entry));
     if (foreign === null) return callScope;
-    throw new Refused(
-      'BAD_REQUEST',
-      `Task not found: ${uid} is about ${foreign}, not about ${callScope.name}`,
-    );
+    throw new BadAction(`Task not found: ${uid} is about ${foreign}, not about ${callScope.name}`);
   };
   return {
     listClusterNodes: handler(
@@ -139,7 +113,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
         const nodes = (await views()).map((v) =>
           nodeMessage(present(v.node), v.state, numbers.idOf(v.node.key) ?? 0),
         );
-        return outcome('SUCCESS', [], packed(ListClusterNodesResultSchema, { nodes }));
+        return success(packed(ListClusterNodesResultSchema, { nodes }));
       },
     ),
     createMaintenanceTask: handler<CreateMaintenanceTaskRequest>(
@@ -149,16 +123,10 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       async (call, caller) => {
         const { numbers, foreign, name, views } = await resolveScope(deps, call, caller);
         const asked = taskOf(call.request, caller.name, numbers);
-        const task =
-          numbers.topology === undefined
-            ? memberTask(
-                asked,
-                (await views()).map(({ node }) => node),
-                deps,
-              )
-            : asked;
+        const members = numbers.topology === undefined ? (await views()).map(({ node }) => node) : null;
+        const task = members === null ? asked : memberTask(asked, members, deps);
         const other = await foreign(task.groups.flat());
-        if (other !== null) throw new Refused('BAD_REQUEST', `${other} is not in ${name}`);
+        if (other !== null) throw new BadAction(`${other} is not in ${name}`);
         const reply = await deps.maintenance.create(task, numbers.topology, options());
         return { ...answer(reply, numbers), changed: call.request.taskOptions?.dryRun ? [] : [reply.uid] };
       },
@@ -195,7 +163,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
           actionGroupStates: groupsOf(reply, numbers),
           ...timesOf(reply),
         });
-        return outcome(reply.status, reply.issues, result);
+        return { ...reply, result };
       },
     ),
     listMaintenanceTasks: handler<ListMaintenanceTasksRequest>(
@@ -209,7 +177,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
           const entry = await deps.maintenance.find(uid);
           if (entry !== null && (await foreign(actionsOf(entry))) === null) tasksUids.push(uid);
         }
-        return outcome('SUCCESS', [], packed(ListMaintenanceTasksResultSchema, { tasksUids }));
+        return success(packed(ListMaintenanceTasksResultSchema, { tasksUids }));
       },
     ),
     dropMaintenanceTask: handler<DropMaintenanceTaskRequest>(
@@ -219,7 +187,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       async (call, caller) => {
         await scopeOfTask(call, caller, call.request.taskUid);
         const reply = await deps.maintenance.drop(call.request.taskUid, options(), caller.name);
-        return { ...outcome(reply.status, reply.issues, null), changed: [call.request.taskUid] };
+        return { ...reply, result: null, changed: [call.request.taskUid] };
       },
     ),
     completeAction: handler<CompleteActionRequest>(
@@ -227,7 +195,7 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
       'operator',
       ({ actionUids }) =>
         packed(ManageActionResultSchema, {
-          actionStatuses: actionUids.map((actionUid) => ({ actionUid, status: STATUS.BAD_REQUEST })),
+          actionStatuses: actionUids.map((actionUid) => ({ actionUid, status: StatusCode.BAD_REQUEST })),
         }),
       async (call, caller) => {
         const { actionUids } = call.request;
@@ -240,13 +208,10 @@ export function maintenanceService(deps: ServiceDeps): UntypedServiceImplementat
         const reply = await deps.maintenance.complete(refs, caller.name);
         const actionStatuses = reply.actions.map(({ id, task, status }) => ({
           actionUid: { taskUid: task, actionId: id },
-          status: STATUS[status],
+          status: StatusCode[status],
         }));
         const changed = reply.actions.flatMap(({ task, status }) => (status === 'SUCCESS' ? [task] : []));
-        return {
-          ...outcome(reply.status, reply.issues, packed(ManageActionResultSchema, { actionStatuses })),
-          changed,
-        };
+        return { ...reply, result: packed(ManageActionResultSchema, { actionStatuses }), changed };
       },
     ),
   };
@@ -261,12 +226,9 @@ export const authService = (deps: ServiceDeps): UntypedServiceImplementation => 
       const { user, password } = call.request;
       const caller = await authenticated(deps, call, password.trim());
       if (user !== caller.name)
-        throw new Refused(
-          'UNAUTHORIZED',
-          `Invalid user or password: the password is the API token of that name`,
-        );
+        throw new Unauthorized(`Invalid user or password: the password is the API token of that name`);
       await deps.audit?.record(auditEntry(call, { type: 'sign-in' }));
-      return outcome('SUCCESS', [], packed(LoginResultSchema, { token: password.trim() }));
+      return success(packed(LoginResultSchema, { token: password.trim() }));
     },
   ),
 });
@@ -286,7 +248,7 @@ export const discoveryService = (deps: ServiceDeps): UntypedServiceImplementatio
         isViewerAllowed: true,
         isDatabaseAllowed: true,
       };
-      return outcome('SUCCESS', [], packed(WhoAmIResultSchema, me));
+      return success(packed(WhoAmIResultSchema, me));
     },
   ),
 });
@@ -307,7 +269,7 @@ export const cmsService = (deps: ServiceDeps): UntypedServiceImplementation => (
               node.id === undefined ? [`/${node.cluster}`] : [],
             )
           : (await views()).flatMap(({ node }) => present(node).tenant ?? []);
-      return outcome('SUCCESS', [], packed(ListDatabasesResultSchema, { paths: [...new Set(names)] }));
+      return success(packed(ListDatabasesResultSchema, { paths: [...new Set(names)] }));
     },
   ),
 });
@@ -317,7 +279,7 @@ const actionsOf = ({ held, pending }: Entry): readonly Action[] =>
 
 // ── one call ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const callers = new WeakMap<object, Caller>();
+const callers = new WeakMap<object, Identity>();
 
 function auditEntry(call: Call<Message>, entry: Pick<AuditEntry, 'type' | 'target' | 'detail'>): AuditEntry {
   const caller = callers.get(call);
@@ -356,12 +318,11 @@ function handler<Request extends Message>(
 ): (call: Call<Request>, done: sendUnaryData<{ operation: Operation }>) => void {
   return unary<Request>(deps, fallback, async (call) => {
     const [ticket] = call.metadata.get(TICKET);
-    if (ticket === undefined) throw new Refused('UNAUTHORIZED', `Access denied: no token in ${TICKET}`);
+    if (ticket === undefined) throw new Unauthorized(`Access denied: no token in ${TICKET}`);
     const caller = await authenticated(deps, call, String(ticket));
     if (role === 'any') return work(call, caller);
     if (!includesRole(caller.role, role))
-      throw new Refused(
-        'UNAUTHORIZED',
+      throw new Unauthorized(
         `Access denied: '${caller.name}' has role ${caller.role}, but ${role} is required`,
       );
     requireRole(caller, role, null, 'maintenance tasks lock hosts that namespaces share');
@@ -371,14 +332,14 @@ function handler<Request extends Message>(
   });
 }
 
-async function authenticated(deps: ServiceDeps, call: Call<Message>, token: string): Promise<Caller> {
+async function authenticated(deps: ServiceDeps, call: Call<Message>, token: string): Promise<Identity> {
   try {
     const caller = await deps.authenticate(token.replace(/^Bearer /i, ''));
     callers.set(call, caller);
     return caller;
   } catch (failure) {
     const { code, message } = asBelayError(failure);
-    if (code.startsWith('Token')) throw new Refused('UNAUTHORIZED', `Access denied: ${message}`);
+    if (code.startsWith('Token')) throw new Unauthorized(`Access denied: ${message}`);
     throw failure;
   }
 }
@@ -390,10 +351,11 @@ function unary<Request extends Message>(
 ): (call: Call<Request>, done: sendUnaryData<{ operation: Operation }>) => void {
   return (call, done) => {
     work(call).then(
-      ({ status, issues, result }) => done(null, { operation: operationOf(STATUS[status], issues, result) }),
+      ({ status, issues, result }) =>
+        done(null, { operation: operationOf(StatusCode[status], issues, result) }),
       async (failure) => {
         const operation = failedOperation(deps, failure, fallback(call.request));
-        if (operation.status === STATUS.UNAUTHORIZED) {
+        if (operation.status === StatusCode.UNAUTHORIZED) {
           const reason = operation.issues[0]?.message;
           deps.log.warn('maintenance call denied', { method: call.getPath(), peer: call.getPeer(), reason });
           await deps.audit?.record(auditEntry(call, { type: 'denial', detail: reason }));
@@ -405,13 +367,15 @@ function unary<Request extends Message>(
 }
 
 function failedOperation(deps: ServiceDeps, failure: unknown, fallback: Any | null): Operation {
-  if (failure instanceof Refused) return operationOf(STATUS[failure.status], [failure.message], fallback);
-  if (failure instanceof BadAction) return operationOf(STATUS.BAD_REQUEST, [failure.message], fallback);
+  if (failure instanceof Unauthorized)
+    return operationOf(StatusCode.UNAUTHORIZED, [failure.message], fallback);
+  if (failure instanceof BadAction) return operationOf(StatusCode.BAD_REQUEST, [failure.message], fallback);
   const { retry, message, code } = asBelayError(failure);
-  if (code === 'Forbidden') return operationOf(STATUS.UNAUTHORIZED, [`Access denied: ${message}`], fallback);
+  if (code === 'Forbidden')
+    return operationOf(StatusCode.UNAUTHORIZED, [`Access denied: ${message}`], fallback);
   deps.log.warn('a maintenance call failed', { code, message });
   const status =
-    failure instanceof BelayError && retry !== 'never' ? STATUS.UNAVAILABLE : STATUS.INTERNAL_ERROR;
+    failure instanceof BelayError && retry !== 'never' ? StatusCode.UNAVAILABLE : StatusCode.INTERNAL_ERROR;
   return operationOf(status, [`${code}: ${message}`], fallback);
 }
 

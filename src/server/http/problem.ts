@@ -38,25 +38,18 @@ const RETRY_AFTER_SECONDS = 5;
 export function problemDocument(failure: unknown, log: Log, id: string): ProblemDocument {
   const error = asBelayError(failure);
   const status = STATUS[error.code] ?? (error.retry === 'never' ? 400 : 503);
-  if (status === 500) {
-    const original = error.cause instanceof Error ? error.cause : error;
-    log.error('request failed', { id, error: original.message, stack: original.stack });
-    return {
-      type: 'about:blank',
-      title: 'Internal',
-      status: 500,
-      code: 'Internal',
-      detail: `unexpected failure; see the log for ${id}`,
-    };
-  }
+  const original = error.cause instanceof Error ? error.cause : error;
+  if (status === 500) log.error('request failed', { id, error: original.message, stack: original.stack });
+  const { code, message, fix, problems } =
+    status === 500 ? permanent('Internal', `unexpected failure; see the log for ${id}`) : error;
   return {
     type: 'about:blank',
-    title: error.code,
+    title: code,
     status,
-    code: error.code,
-    detail: error.message,
-    ...(error.fix === undefined ? {} : { fix: error.fix }),
-    ...(error.problems.length === 0 ? {} : { errors: error.problems }),
+    code,
+    detail: message,
+    ...(fix === undefined ? {} : { fix }),
+    ...(problems.length === 0 ? {} : { errors: problems }),
   };
 }
 

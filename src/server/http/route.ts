@@ -4,8 +4,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { splitRoute } from '../../api/client.ts';
 import type { Method, ResponseOf, Route, Routes } from '../../api/route.ts';
-import { BelayError, malformed } from '../../base/error.ts';
-import { formatCount } from '../../base/units.ts';
+import { invalidInput, malformed } from '../../base/error.ts';
 import type { ObjectKey } from '../../engine/store.ts';
 import { problemsFromIssues } from '../../model/index.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
@@ -96,10 +95,8 @@ function checkQuery(request: FastifyRequest, route: Route): void {
   const known = Object.keys(route.query ?? {});
   for (const [name, value] of Object.entries(request.query as Readonly<Record<string, unknown>>)) {
     if (!known.includes(name)) {
-      throw malformed(
-        `unknown query parameter ${name}`,
-        known.length === 0 ? 'remove it' : `available: ${known.join(', ')}`,
-      );
+      const fix = known.length === 0 ? 'remove it' : `available: ${known.join(', ')}`;
+      throw malformed(`unknown query parameter ${name}`, fix);
     }
     if (typeof value !== 'string') throw malformed(`query parameter ${name} is given twice`);
   }
@@ -109,11 +106,7 @@ function checkBody(body: unknown, route: Route): unknown {
   if (route.body === undefined || route.documentTypes !== undefined) return body;
   const parsed = route.body.safeParse(body ?? {});
   if (parsed.success) return parsed.data;
-  const problems = problemsFromIssues(parsed.error.issues, body, { namesAt: () => [] });
-  throw new BelayError('Invalid', `the request has ${formatCount(problems.length, 'problem')}`, {
-    retry: 'never',
-    problems,
-  });
+  throw invalidInput('the request', problemsFromIssues(parsed.error.issues, body, { namesAt: () => [] }));
 }
 
 /** Parses the whole query, or the parameter `name`. */

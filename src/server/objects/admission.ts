@@ -1,10 +1,9 @@
 /** Converts and validates a document before it is stored, reporting all errors together. */
 
 import { belay } from '../../base/commandLine.ts';
-import { BelayError, type Problem } from '../../base/error.ts';
-import { formatCount, type Millis } from '../../base/units.ts';
-import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { type BelayError, invalidInput, type Problem } from '../../base/error.ts';
+import type { Millis } from '../../base/units.ts';
+import { isKind, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import {
   type BelayObject,
   findKind,
@@ -16,7 +15,7 @@ import {
 } from '../../model/index.ts';
 import { unsupportedFeatures } from '../../model/kinds/platforms.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
+import { isMap, type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import {
   BACKUP_FINALIZER,
   CLUSTER_FINALIZER,
@@ -45,6 +44,8 @@ export type Admitted =
   | { readonly kind: 'secret'; readonly secret: SecretDocument }
   | { readonly kind: 'nothing'; readonly warnings: readonly Warning[] };
 
+export type AdmittedObject = Extract<Admitted, { kind: 'object' }>;
+
 const FINALIZERS: Readonly<Record<string, readonly string[]>> = {
   Backup: [BACKUP_FINALIZER],
   MongoDB: [CLUSTER_FINALIZER],
@@ -54,30 +55,17 @@ const FINALIZERS: Readonly<Record<string, readonly string[]>> = {
 
 /** Defaults the document's namespace to the request's. */
 export function withNamespace(document: unknown, namespace: string): unknown {
-  if (typeof document !== 'object' || document === null || Array.isArray(document)) return document;
-  const metadata = (document as { metadata?: unknown }).metadata;
-  if (typeof metadata !== 'object' || metadata === null || Array.isArray(metadata)) return document;
-  if ((metadata as { namespace?: unknown }).namespace != null) return document;
-  return { ...document, metadata: { ...metadata, namespace } };
+  if (!isMap(document) || !isMap(document['metadata']) || document['metadata']['namespace'] != null)
+    return document;
+  return { ...document, metadata: { ...document['metadata'], namespace } };
 }
 
 /** The key of an unvalidated document, or null if incomplete. */
 export function keyOf(document: unknown, namespace: string): ObjectKey | null {
-  const value = document as { kind?: unknown; metadata?: { name?: unknown; namespace?: unknown } } | null;
-  if (
-    typeof value !== 'object' ||
-    typeof value?.kind !== 'string' ||
-    typeof value.metadata?.name !== 'string'
-  )
-    return null;
-  const info = findKind(value.kind);
-  if (info === undefined) return null;
-  const given = typeof value.metadata.namespace === 'string' ? value.metadata.namespace : namespace;
-  return {
-    kind: info.kind,
-    namespace: info.scope === 'cluster' ? 'default' : given,
-    name: value.metadata.name,
-  };
+  const [info, name] = [findKind(textAt(document, 'kind') ?? ''), textAt(document, 'metadata', 'name')];
+  if (info === undefined || name === undefined) return null;
+  const given = textAt(document, 'metadata', 'namespace') ?? namespace;
+  return { kind: info.kind, namespace: info.scope === 'cluster' ? 'default' : given, name };
 }
 
 /** Validates against the stored object (null if new). Throws `Invalid` with all errors, including `clashes`. */
@@ -121,7 +109,7 @@ function warningsFor(spec: MongoDBSpec, current: StoredObject<'MongoDB'> | null)
 /** Checks beyond the schema: supported features and times. */
 function furtherProblems(read: Loose, current: StoredObject | null, now: Millis): readonly Problem[] {
   return [
-    ...unsupported(read),
+    ...(read['kind'] === 'MongoDB' ? unsupportedFeatures(mapAt(read, 'spec')) : []),
     ...memoryProblems(read, current),
     ...(read['kind'] === 'Topology' ? lateStarts(read, current, now) : []),
   ];
@@ -131,17 +119,13 @@ function admitted(
   object: BelayObject,
   found: readonly Warning[],
   current: StoredObject | null,
-): Extract<Admitted, { kind: 'object' }> {
+): AdmittedObject {
   const { metadata } = object;
-  const info = findKind(object.kind);
+  const namespace = findKind(object.kind)?.scope === 'cluster' ? 'default' : metadata.namespace;
   const { annotations, warnings } = annotationsOf(object, found, current);
   return {
     kind: 'object',
-    key: {
-      kind: object.kind,
-      namespace: info?.scope === 'cluster' ? 'default' : metadata.namespace,
-      name: metadata.name,
-    },
+    key: { kind: object.kind, namespace, name: metadata.name },
     object,
     labels: metadata.labels,
     annotations,
@@ -149,11 +133,6 @@ function admitted(
     warnings,
     expect: { resourceVersion: metadata.resourceVersion, uid: metadata.uid },
   };
-}
-
-function unsupported(read: Loose): readonly Problem[] {
-  const kind = textAt(read, 'kind') ?? '';
-  return kind === 'MongoDB' ? unsupportedFeatures(mapAt(read, 'spec')) : [];
 }
 
 /** A start time that was already accepted is not checked again. */
@@ -168,11 +147,5 @@ const beingDeleted = (current: StoredObject): Problem => ({
   message: `${current.kind} ${current.metadata.namespace}/${current.metadata.name} is being deleted; wait until it is gone: ${belay(current.metadata.namespace, 'wait', current.kind.toLowerCase(), current.metadata.name, '--for', 'delete')}`,
 });
 
-export function invalid(document: unknown, problems: readonly Problem[]): BelayError {
-  const kind = (document as { kind?: unknown })?.kind;
-  const count = formatCount(problems.length, 'problem');
-  return new BelayError('Invalid', `${typeof kind === 'string' ? kind : 'document'} has ${count}`, {
-    retry: 'never',
-    problems,
-  });
-}
+export const invalid = (document: unknown, problems: readonly Problem[]): BelayError =>
+  invalidInput(textAt(document, 'kind') ?? 'document', problems);

@@ -1,8 +1,7 @@
 /** Admission of a database that adopts a replica set. */
 
 import { refused } from '../../base/error.ts';
-import type { StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { isKind, type StoredObject } from '../../engine/store.ts';
 import type { BelayObject, Warning } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { adoptionObstacle } from '../../mongodb/plan/core/activity/adoption.ts';
@@ -11,7 +10,7 @@ import { abortRefusal } from '../../mongodb/plan/external/adoption/operations.ts
 import { sharesReplicaSet } from '../../mongodb/plan/external/adoption/state.ts';
 import { OPLOG_HISTORY } from '../../mongodb/plan/external/adoption/status.ts';
 import type { ApiDeps } from '../deps.ts';
-import { sceneOf } from './operationDocuments.ts';
+import { sceneOf } from './scene.ts';
 
 export const asAdoptionWarning = ({ message, remedies = [] }: ProblemDraft): Warning => ({
   path: 'spec.adoption',

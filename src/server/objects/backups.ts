@@ -5,8 +5,13 @@ import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { malformed, type Problem, refused } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
-import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import {
+  isKind,
+  type ObjectChange,
+  type ObjectKey,
+  type Store,
+  type StoredObject,
+} from '../../engine/store.ts';
 import type { Backup, BelayObject, SecretDocument, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { keepsBackupsByDefault, refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
@@ -75,24 +80,17 @@ export async function backupProblems(
         message: `backups of ${name} are not enabled; set its spec.backup first`,
       },
     ];
-  const storage = {
-    kind: 'BackupStorage',
-    namespace: key.namespace,
-    name: textAt(spec, 'storage') ?? backup.storage,
-  } as const;
-  const message =
-    spec['type'] === 'snapshot'
-      ? snapshotProblem(await store.get(storage))
-      : spec['type'] === 'physical'
-        ? physicalBackupProblem(version)
-        : null;
+  const storage = textAt(spec, 'storage') ?? backup.storage;
+  if (spec['type'] === 'snapshot' && (await hasPassword(store, key.namespace, storage)) === false)
+    return [{ path: 'spec.type', message: noPasswordText(storage) }];
+  const message = spec['type'] === 'physical' ? physicalBackupProblem(version) : null;
   return message === null ? [] : [{ path: 'spec.type', message }];
 }
 
-function snapshotProblem(storage: StoredObject<'BackupStorage'> | null): string | null {
-  return storage !== null && passwordSecretOf(storage) === null
-    ? noPasswordText(storage.metadata.name)
-    : null;
+/** Undefined if the storage does not exist. */
+async function hasPassword(store: Store, namespace: string, name: string): Promise<boolean | undefined> {
+  const storage = await store.get({ kind: 'BackupStorage', namespace, name });
+  return storage === null ? undefined : passwordSecretOf(storage) !== null;
 }
 
 /** Describes a snapshot whose password is in a matching sealed secret; null if there is none. */
@@ -191,11 +189,9 @@ export async function backupWarnings(
         message: `${other} ${namespace}/${name} does not exist; backups wait until you apply it`,
       });
   const schedules = policy?.enabled === true && windowOf(spec) === undefined ? policy.schedules : [];
-  for (const [i, { type, storage: name = policy?.storage ?? '' }] of schedules.entries()) {
-    const storage = type === 'snapshot' ? await store.get({ kind: 'BackupStorage', namespace, name }) : null;
-    if (storage !== null && passwordSecretOf(storage) === null)
+  for (const [i, { type, storage: name = policy?.storage ?? '' }] of schedules.entries())
+    if (type === 'snapshot' && (await hasPassword(store, namespace, name)) === false)
       warnings.push({ path: `spec.backup.schedules[${i}].type`, message: noPasswordText(name) });
-  }
   if (kind === 'BackupStorage') warnings.push(...(await storageEditWarnings(store, key, spec)));
   return kind === 'Backup' ? [...warnings, ...(await encryptionWarnings(store, namespace, spec))] : warnings;
 }
@@ -230,10 +226,8 @@ async function encryptionWarnings(
   const { type } = spec;
   const database = await store.get({ kind: 'MongoDB', namespace, name: spec.mongodbResourceRef.name });
   const name = spec.storage ?? database?.spec.backup?.storage ?? '';
-  const storage = type === 'snapshot' ? null : await store.get({ kind: 'BackupStorage', namespace, name });
-  return storage === null || passwordSecretOf(storage) === null
-    ? []
-    : [{ path: 'spec.type', message: notEncryptedText(name, `this ${type} backup`) }];
+  if (type === 'snapshot' || !(await hasPassword(store, namespace, name))) return [];
+  return [{ path: 'spec.type', message: notEncryptedText(name, `this ${type} backup`) }];
 }
 
 /** Refuses a deletion that would lose a backup in use. Returns what the choice about the backups adds to the deletion. */
@@ -281,18 +275,12 @@ export async function backupDeletion(
   if (!isKind(object, 'Backup')) return {};
   await refuseNeeded(store, [object], object, 'wait until the restore has finished, or delete its target');
   if (!keep) await refusePitrBase(store, object);
-  return keep && !isUnfinished(object.status ?? {})
-    ? { finalizers: [] }
-    : keep
-      ? refuseUnfinished(object)
-      : {};
-}
-
-function refuseUnfinished({ metadata }: StoredObject): never {
-  throw refused(
-    `backup ${metadata.name} has not finished, so it has no files to keep`,
-    'wait for it, or delete it with its files',
-  );
+  if (keep && isUnfinished(object.status ?? {}))
+    throw refused(
+      `backup ${metadata.name} has not finished, so it has no files to keep`,
+      'wait for it, or delete it with its files',
+    );
+  return keep ? { finalizers: [] } : {};
 }
 
 async function refuseNeeded(

@@ -2,6 +2,7 @@
  * Keeps a database and its requests in the order of their creation, also after the clock was set back. A request names its database,
  * and one that is older than the database belongs to an earlier database with that name.
  */
+
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';

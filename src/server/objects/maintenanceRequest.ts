@@ -1,8 +1,7 @@
 /** Validates a maintenance request's owner, topology and duplicate targets. */
 
 import type { TaskRequest } from '../../api/maintenance.ts';
-import { BelayError, type Problem } from '../../base/error.ts';
-import { formatCount } from '../../base/units.ts';
+import { invalidInput, type Problem } from '../../base/error.ts';
 import {
   BELAY_BEHAVIOUR,
   type TaskSpec,
@@ -31,9 +30,7 @@ export async function validateTaskRequest(
     // YDB CMS lets such an action wait for its own task.
     ...(request.compat === true ? [] : duplicateTargets(targets, nodes)),
   ];
-  if (problems.length === 0) return;
-  const count = formatCount(problems.length, 'problem');
-  throw new BelayError('Invalid', `the task has ${count}`, { retry: 'never', problems });
+  if (problems.length > 0) throw invalidInput('the task', problems);
 }
 
 function capProblems({ maxInFlight, groups }: TaskSpec): readonly Problem[] {
@@ -114,10 +111,6 @@ export async function ungrantableWarnings(
   const compat = spec.compat === true ? YDB_BEHAVIOUR : BELAY_BEHAVIOUR;
   const { status, issues } = await maintenance.create(task, spec.topology, { compat });
   if (status === 'SUCCESS' || status === 'UNAVAILABLE') return [];
-  return [
-    {
-      path: 'spec.groups',
-      message: `can never be granted in the current configuration: ${issues.join('; ')}`,
-    },
-  ];
+  const message = `can never be granted in the current configuration: ${issues.join('; ')}`;
+  return [{ path: 'spec.groups', message }];
 }

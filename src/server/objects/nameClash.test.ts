@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import type { StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
-import { validate } from '../../model/index.ts';
+import { type MongoDBSpec, validate } from '../../model/index.ts';
 import type { Loose } from '../../model/schema/paths.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 
@@ -38,7 +37,11 @@ test('A6.5 VAL-12 a cluster that is called like a part of a sharded one is refus
 
 test('VAL-12 a MongoDB that has the name of a shard to come is told when the cluster is made, with what it comes to', async () => {
   const taken = (objects: Readonly<Record<string, unknown>>, spec: unknown) =>
-    shardNamesTaken(storeWith(objects), { namespace: 'default', name: 'events', spec: spec as MongoDBSpec });
+    shardNamesTaken(
+      storeWith(objects),
+      { kind: 'MongoDB', namespace: 'default', name: 'events' },
+      spec as MongoDBSpec,
+    );
   expect(await taken({ 'events-s4': replicaSet, 'events-s9': replicaSet }, sharded)).toEqual([
     {
       path: 'spec.shardCount',

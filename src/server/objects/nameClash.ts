@@ -1,6 +1,6 @@
 /** Finds name conflicts between a cluster's replica sets and stored databases. */
 import type { Problem } from '../../base/error.ts';
-import type { Store } from '../../engine/store.ts';
+import type { ObjectKey, Store } from '../../engine/store.ts';
 import { MAX_SHARDS, type MongoDBSpec } from '../../model/index.ts';
 import { clusterOfGroup, groupNames, type NamedSpec, nameClash } from '../../mongodb/plan/spec/nameClash.ts';
 
@@ -27,11 +27,8 @@ export async function clashesWithStored(
 /** Warns when another MongoDB has the name of a future shard, which limits the shard count. */
 export async function shardNamesTaken(
   store: Pick<Store, 'get'>,
-  {
-    namespace,
-    name,
-    spec,
-  }: { readonly namespace: string; readonly name: string; readonly spec: MongoDBSpec },
+  { namespace, name }: ObjectKey,
+  spec: MongoDBSpec,
 ): Promise<readonly Problem[]> {
   if (spec.type !== 'ShardedCluster') return [];
   for (let index = spec.shardCount; index < MAX_SHARDS; index++) {

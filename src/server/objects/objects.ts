@@ -1,28 +1,24 @@
 /** Create, apply, patch and delete: admission, then one write. */
 
-import { isDeepStrictEqual } from 'node:util';
-import { BelayError, hasCode, malformed, type Problem, permanent } from '../../base/error.ts';
-import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { equalValues } from '../../base/equal.ts';
+import { BelayError, hasCode, malformed, notFound, permanent } from '../../base/error.ts';
+import { isKind, type ObjectChange, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, findKind, type MaintenanceTask, type Warning } from '../../model/index.ts';
 import { refuseProtected } from '../../model/kinds/deletion.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { mapAt, textAt } from '../../model/schema/paths.ts';
+import { isMap, mapAt, textAt } from '../../model/schema/paths.ts';
 import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
-import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';
+import { type AdmittedObject, admit, invalid, keyOf, withNamespace } from './admission.ts';
 import { oplogWindowWarnings, refuseStrandingDeletion } from './adoption.ts';
 import { backupDeletion, backupProblems, backupWarnings } from './backups.ts';
 import { reservedDomainProblems } from './certificateDomains.ts';
 import { earliestCreation } from './creationOrder.ts';
-import { diskWarnings } from './disks.ts';
 import { existingNames } from './existingNames.ts';
-import { heldNodeProblems } from './heldNodes.ts';
-import { refuseInUse } from './inUse.ts';
-import { lostHostProblems } from './lostHosts.ts';
+import { capacityWarnings } from './hostCapacity.ts';
+import { heldNodeProblems, lostHostProblems, refuseInUse } from './inUse.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
 import { checkManagedDeletion, checkManager, platformProblems } from './managed.ts';
-import { hostMemoryWarnings } from './memory.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
@@ -31,10 +27,14 @@ import { pbmProblems } from './pbm/versions.ts';
 import { presentObject } from './present.ts';
 import { windowProblems, withBackupType } from './recoveryWindow.ts';
 import { newRehearsalProblems, upgradeWarnings } from './rehearsals.ts';
-import { restoreSettingsWarnings } from './restoreSettings.ts';
-import { hasNewSource, newRestoreProblems, refuseRunningRestore } from './restores.ts';
+import {
+  hasNewSource,
+  newRestoreProblems,
+  refuseRunningRestore,
+  restoreSettingsWarnings,
+} from './restores.ts';
 import { deletedByChange, deletionWarnings } from './retention.ts';
-import { applySecret } from './secretDocuments.ts';
+import { applySecret, type Outcome } from './secretDocuments.ts';
 import { recordSpecChange } from './specChanges.ts';
 import {
   certificateProblems,
@@ -43,11 +43,9 @@ import {
   unusedCertificateWarnings,
 } from './suppliedCertificates.ts';
 import { missingReferences } from './userReferences.ts';
-import { type VersionedDocument, withExactVersion } from './versions.ts';
+import { withExactVersion } from './versions.ts';
 import { refuseWatched, refuseWatchedTarget } from './watched.ts';
 import { authorizeZerops, zeropsProblems } from './zerops.ts';
-
-export type Outcome = 'created' | 'configured' | 'unchanged';
 
 export interface Applied {
   readonly outcome: Outcome;
@@ -106,8 +104,7 @@ export function patchObject(
   change: unknown,
   conditions: Conditions,
 ): Promise<Applied> {
-  if (typeof change !== 'object' || change === null || Array.isArray(change))
-    throw malformed('a merge patch must be an object');
+  if (!isMap(change)) throw malformed('a merge patch must be an object');
   return untilSettled(async () => {
     const current = await getObject(deps, key);
     const { status: _, ...whole } = presentObject(current);
@@ -121,9 +118,8 @@ export function patchObject(
 }
 
 function mergePatch(target: unknown, change: unknown): unknown {
-  if (typeof change !== 'object' || change === null || Array.isArray(change)) return change;
-  const base: Record<string, unknown> =
-    typeof target === 'object' && target !== null && !Array.isArray(target) ? { ...target } : {};
+  if (!isMap(change)) return change;
+  const base: Record<string, unknown> = { ...mapAt(target) };
   for (const [key, value] of Object.entries(change)) {
     if (value === null) delete base[key];
     else base[key] = mergePatch(base[key], value);
@@ -147,11 +143,10 @@ async function untilSettled<T>(attempt: () => Promise<T>): Promise<T> {
 
 /** Defaults a maintenance task's owner to the stored owner, then to the caller. */
 function withOwner(document: unknown, current: StoredObject | null, by: Identity | null): unknown {
-  const task = document as { readonly kind?: unknown; readonly spec?: { readonly owner?: unknown } } | null;
-  if (task?.kind !== 'MaintenanceTask' || typeof task.spec !== 'object' || task.spec === null)
-    return document;
-  const owner = isKind(current, 'MaintenanceTask') ? current.spec.owner : by?.name;
-  return task.spec.owner == null ? { ...task, spec: { ...task.spec, owner } } : document;
+  if (!isMap(document) || document['kind'] !== 'MaintenanceTask' || !isMap(document['spec'])) return document;
+  const owner =
+    document['spec']['owner'] ?? (isKind(current, 'MaintenanceTask') ? current.spec.owner : by?.name);
+  return { ...document, spec: { ...document['spec'], owner } };
 }
 
 async function applyOver(
@@ -171,18 +166,17 @@ async function applyOver(
     conditions.exactVersion,
   );
   const { document } = versioned;
+  const named = keyOf(document, DEFAULT_NAMESPACE);
+  // These checks accept an unvalidated document, so that their problems are reported with those of validation.
   const clashes = [
     ...(versioned.problems ?? []),
     ...platformProblems(document, conditions.manager),
     ...(await zeropsProblems(deps, document, current)),
-    ...(await nameClashes(deps, document)),
-    ...(await storageTypeProblems(
-      deps.store,
-      keyOf(document, DEFAULT_NAMESPACE),
-      document,
-      current === null,
-    )),
-    ...(await backupProblems(deps, keyOf(document, DEFAULT_NAMESPACE), document, current)),
+    ...(named?.kind === 'MongoDB'
+      ? await clashesWithStored(deps.store, { ...named, spec: mapAt(document, 'spec') })
+      : []),
+    ...(await storageTypeProblems(deps.store, named, document, current === null)),
+    ...(await backupProblems(deps, named, document, current)),
     ...(await reservedDomainProblems(deps, document, current)),
     ...(await lostHostProblems(deps, document, current)),
     ...(current?.kind === 'Topology' ? await heldNodeProblems(deps, current.metadata.name, document) : []),
@@ -212,39 +206,36 @@ async function applyOver(
     conditions,
   );
   await checkProtection(deps, admitted, document, current);
-  const found = await withNames(deps, withVersionNotes(admitted, versioned), current);
-  // Check before storing, or the task would conflict with its own name.
-  const ungrantable =
-    object.kind === 'MaintenanceTask' && current === null
+  const isDatabase = object.kind === 'MongoDB';
+  // Warn at creation, while the name is easy to change.
+  const takenNames =
+    isDatabase && current === null ? await shardNamesTaken(deps.store, key, object.spec) : [];
+  const noted = { ...admitted, annotations: { ...admitted.annotations, ...versioned.annotations } };
+  const expected = dryRunResult(noted, current);
+  const deletes = await deletedByChange(deps, current, expected.object);
+  const warnings = [
+    ...(versioned.warnings ?? []),
+    ...admitted.warnings,
+    ...takenNames,
+    ...(isDatabase && !isWatched(object) ? capacityWarnings(deps, object.spec, current) : []),
+    // Check before storing, or the task would conflict with its own name.
+    ...(object.kind === 'MaintenanceTask' && current === null
       ? await newTask(deps, object, document, conditions)
-      : [];
-  const missing =
-    object.kind === 'MongoDBUser'
+      : []),
+    ...(object.kind === 'MongoDBUser'
       ? await missingReferences(deps, key.namespace, object.spec)
-      : await backupWarnings(deps, key, object);
-  const unrestored = current === null ? await restoreSettingsWarnings(deps, key, object) : [];
-  const deletes = await deletedByChange(deps, current, dryRunResult(found, current).object);
-  const told = (applied: Applied): Applied => {
-    const all = withDisks(deps, found, current, applied);
-    return {
-      ...all,
-      ...(deletes && { deletes }),
-      warnings: [
-        ...all.warnings,
-        ...ungrantable,
-        ...missing,
-        ...unrestored,
-        ...upgradeWarnings(deps, current, applied.object),
-        ...deletionWarnings(deletes),
-        ...oplogWindowWarnings(object, current),
-        ...(noCertificates ? missingCertificateWarnings(admitted) : []),
-      ],
-    };
-  };
-  if (conditions.dryRun) return told(dryRunResult(found, current));
-  conditions.beforeWrite?.({ ...dryRunResult(found, current), ...(current && { previous: current }) });
+      : await backupWarnings(deps, key, object)),
+    ...(current === null ? await restoreSettingsWarnings(deps, key, object) : []),
+    ...upgradeWarnings(deps, current, expected.object),
+    ...deletionWarnings(deletes),
+    ...oplogWindowWarnings(object, current),
+    ...(noCertificates ? missingCertificateWarnings(admitted) : []),
+  ];
+  const result = { ...expected, warnings, ...(deletes && { deletes }) };
+  if (conditions.dryRun) return result;
+  conditions.beforeWrite?.({ ...result, ...(current && { previous: current }) });
   try {
-    return told(await write(deps, withManager(found, conditions), current));
+    return { ...result, ...(await write(deps, noted, current, conditions.manager)) };
   } catch (error) {
     const code = error instanceof BelayError ? error.code : '';
     throw ['Conflict', 'AlreadyExists', 'NotFound'].includes(code)
@@ -264,12 +255,6 @@ async function newTask(
   return ungrantableWarnings(maintenance, metadata.name, spec);
 }
 
-/** Runs on the raw document, so that conflicts are reported with the other errors. */
-async function nameClashes({ store }: ApiDeps, document: unknown): Promise<readonly Problem[]> {
-  const key = keyOf(document, DEFAULT_NAMESPACE);
-  return key?.kind === 'MongoDB' ? clashesWithStored(store, { ...key, spec: mapAt(document, 'spec') }) : [];
-}
-
 async function checkProtection(
   deps: ApiDeps,
   admitted: AdmittedObject,
@@ -286,45 +271,6 @@ async function checkProtection(
     ...(await windowProblems(deps, dryRunResult(admitted, current).object, current)),
   ];
   if (problems.length > 0) throw invalid(document, problems);
-}
-
-type AdmittedObject = Extract<Admitted, { kind: 'object' }>;
-
-const withVersionNotes = (
-  admitted: AdmittedObject,
-  { annotations, warnings = [] }: VersionedDocument,
-): AdmittedObject => ({
-  ...admitted,
-  annotations: { ...admitted.annotations, ...annotations },
-  warnings: [...warnings, ...admitted.warnings],
-});
-
-const withManager = (admitted: AdmittedObject, { manager }: Conditions): AdmittedObject =>
-  manager === undefined
-    ? admitted
-    : { ...admitted, annotations: { ...admitted.annotations, [MANAGER_ANNOTATION]: manager } };
-
-/** Warn at creation, while the name is easy to change. */
-async function withNames(
-  { store }: ApiDeps,
-  admitted: AdmittedObject,
-  current: StoredObject | null,
-): Promise<AdmittedObject> {
-  if (current !== null || admitted.object.kind !== 'MongoDB') return admitted;
-  const more = await shardNamesTaken(store, { ...admitted.key, spec: admitted.object.spec });
-  return more.length === 0 ? admitted : { ...admitted, warnings: [...admitted.warnings, ...more] };
-}
-
-/** Disk and memory warnings are transient and not stored. */
-function withDisks(
-  deps: ApiDeps,
-  { object }: AdmittedObject,
-  current: StoredObject | null,
-  applied: Applied,
-): Applied {
-  if (object.kind !== 'MongoDB' || isWatched(object)) return applied;
-  const more = [diskWarnings, hostMemoryWarnings].flatMap((check) => check(deps, object.spec, current));
-  return { ...applied, warnings: [...applied.warnings, ...more] };
 }
 
 /** Conversion drops the resourceVersion. In an export from Kubernetes, which has a foreign uid, it means nothing here. */
@@ -378,26 +324,26 @@ const conflict = (message: string, field: string): BelayError =>
 
 async function write(
   deps: ApiDeps,
-  admitted: AdmittedObject,
+  { key, object: { spec }, labels, annotations: given, finalizers }: AdmittedObject,
   current: StoredObject | null,
-): Promise<Applied> {
-  const { key, labels, annotations, finalizers, warnings } = admitted;
-  const { spec } = admitted.object;
+  manager: string | undefined,
+): Promise<Pick<Applied, 'outcome' | 'object' | 'previous'>> {
+  const annotations = manager === undefined ? given : { ...given, [MANAGER_ANNOTATION]: manager };
   if (current === null) {
     const notBefore = await earliestCreation(deps, key, spec);
     const object = await deps.store.create({ ...key, spec, labels, annotations, finalizers, notBefore });
-    return { outcome: 'created', object, name: key, warnings };
+    return { outcome: 'created', object };
   }
   const version = current.metadata.resourceVersion;
   const object = await deps.store.update(key, { spec, labels, annotations }, version);
   if (object?.kind === 'MongoDB') await recordSpecChange(deps, current, object);
   const outcome = object?.metadata.resourceVersion === version ? 'unchanged' : 'configured';
-  return { outcome, object, previous: current, name: key, warnings };
+  return { outcome, object, previous: current };
 }
 
 /** The result of a dry run. A new object's server-assigned fields are empty. */
-function dryRunResult(admitted: AdmittedObject, current: StoredObject | null): Applied {
-  const { key, labels, annotations, warnings } = admitted;
+function dryRunResult(admitted: AdmittedObject, current: StoredObject | null): Omit<Applied, 'warnings'> {
+  const { key, labels, annotations } = admitted;
   const { spec } = admitted.object;
   const metadata = current?.metadata ?? {
     namespace: key.namespace,
@@ -409,11 +355,11 @@ function dryRunResult(admitted: AdmittedObject, current: StoredObject | null): A
     deletionTimestamp: null,
     finalizers: [],
   };
-  const sameSpec = current !== null && isDeepStrictEqual(plain(current.spec), plain(spec));
+  const sameSpec = current !== null && equalValues(current.spec, plain(spec));
   const same =
     sameSpec &&
-    isDeepStrictEqual(plain(current.metadata.labels), plain(labels)) &&
-    isDeepStrictEqual(plain(current.metadata.annotations), plain(annotations));
+    equalValues(current.metadata.labels, labels) &&
+    equalValues(current.metadata.annotations, annotations);
   const generation = current !== null && !sameSpec ? metadata.generation + 1 : metadata.generation;
   const object: StoredObject = {
     kind: key.kind,
@@ -421,12 +367,7 @@ function dryRunResult(admitted: AdmittedObject, current: StoredObject | null): A
     spec,
     status: current?.status ?? null,
   };
-  return {
-    outcome: current === null ? 'created' : same ? 'unchanged' : 'configured',
-    object,
-    name: key,
-    warnings,
-  };
+  return { outcome: current === null ? 'created' : same ? 'unchanged' : 'configured', object, name: key };
 }
 
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
@@ -441,10 +382,10 @@ export async function getObject<Kind extends string>(
   const info = findKind(key.kind);
   const others = await existingNames(deps, key);
   const place = info?.scope === 'cluster' ? key.name : `${key.namespace}/${key.name}`;
-  throw new BelayError('NotFound', `${info?.plural ?? key.kind} ${place} does not exist`, {
-    retry: 'never',
-    ...(others === '' ? {} : { fix: `available: ${others}` }),
-  });
+  throw notFound(
+    `${info?.plural ?? key.kind} ${place} does not exist`,
+    others ? `available: ${others}` : undefined,
+  );
 }
 
 /** Marks for deletion; null if deleted immediately. `keepVolumes` suspends the cluster instead. */

@@ -3,6 +3,7 @@
 import { randomInt } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
 import { BelayError, ignoring, type Problem, permanent, refused } from '../../base/error.ts';
+import { keyOf } from '../../engine/informer.ts';
 import {
   isKind,
   type NewObject,
@@ -11,7 +12,7 @@ import {
   type StoredObject,
 } from '../../engine/store.ts';
 import { isDnsName, type Operation, validate } from '../../model/index.ts';
-import { isMap } from '../../model/schema/paths.ts';
+import { isMap, textAt } from '../../model/schema/paths.ts';
 import {
   OPERATION_FINALIZER,
   OPERATION_TARGET_LABEL,
@@ -19,18 +20,14 @@ import {
 } from '../../mongodb/effects/core/names.ts';
 import { hasEnded, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
 import { databaseKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
-import { withLeavingShards } from '../../mongodb/plan/core/activity/shardRemoval.ts';
 import { sameKindOfDomain } from '../../mongodb/plan/core/failureDomains.ts';
-import { migrateState } from '../../mongodb/plan/core/migrateState.ts';
-import { initialState } from '../../mongodb/plan/core/state.ts';
 import { operationIdle } from '../../mongodb/plan/lifecycle/removal/suspension.ts';
 import { operationRefusal } from '../../mongodb/plan/operations.ts';
-import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 import { invalid } from './admission.ts';
 import { annotationsOf } from './annotations.ts';
 import { existingNames } from './existingNames.ts';
-import { OPERATIONS_KEPT, OPERATIONS_OPEN } from './limits.ts';
+import { sceneOf } from './scene.ts';
 import { refuseWatched } from './watched.ts';
 
 /** Defaults kind, namespace and name (`orders-restart-x7k2`). */
@@ -53,16 +50,11 @@ const RANDOM_LETTERS = 4;
 const NAME_LIMIT = 253;
 
 function nameFor(spec: unknown): string {
-  const { type, mongodbResourceRef } = (isMap(spec) ? spec : {}) as {
-    type?: unknown;
-    mongodbResourceRef?: unknown;
-  };
-  const target = isMap(mongodbResourceRef) ? mongodbResourceRef['name'] : undefined;
-  const what =
-    typeof type === 'string' ? type.replace(/(?<=[a-z])(?=[A-Z])/g, '-').toLowerCase() : 'operation';
+  const target = textAt(spec, 'mongodbResourceRef', 'name');
+  const what = (textAt(spec, 'type') ?? 'operation').replace(/(?<=[a-z])(?=[A-Z])/g, '-').toLowerCase();
   const random = Array.from({ length: RANDOM_LETTERS }, () => LETTERS[randomInt(LETTERS.length)]).join('');
   const tail = `-${what}-${random}`;
-  const name = `${typeof target === 'string' ? target.slice(0, NAME_LIMIT - tail.length) : 'operation'}${tail}`;
+  const name = `${target?.slice(0, NAME_LIMIT - tail.length) ?? 'operation'}${tail}`;
   // Report invalid input at its own path, not at the generated name.
   return isDnsName(name) ? name : `operation-${random}`;
 }
@@ -159,10 +151,7 @@ async function hostProblems(deps: ApiDeps, { spec }: Operation): Promise<readonl
 async function domainProblems(deps: ApiDeps, domains: readonly string[]): Promise<readonly Problem[]> {
   if (domains.length === 0) return [];
   const { items } = await deps.store.list({ kind: 'Host' });
-  const hosts = items.map(({ metadata: { labels }, spec: { failureDomains } }) => ({
-    labels,
-    failureDomains,
-  }));
+  const hosts = items.map(({ metadata: { labels }, spec }) => ({ ...spec, labels }));
   return domains.flatMap((domain, i) => {
     const known = new Set(hosts.flatMap((host) => sameKindOfDomain(host, domain) ?? []));
     const fix =
@@ -175,40 +164,29 @@ async function domainProblems(deps: ApiDeps, domains: readonly string[]): Promis
   });
 }
 
-/** The cluster's current planner input. Read-only. */
-export async function sceneOf(deps: ApiDeps, cluster: StoredObject<'MongoDB'>) {
-  const { metadata } = cluster;
-  const specified = desiredFrom({ metadata, spec: cluster.spec });
-  const stored = await deps.store.loadState(metadata.uid);
-  const state = stored === null ? initialState(specified) : migrateState(stored.value);
-  const desired = withLeavingShards(specified, state);
-  const observed = await deps.provider.look({ object: cluster, desired, state });
-  return { desired, state, observed, now: deps.clock.now() };
-}
-
 // ── limits ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Finished operations kept per cluster: a year of weekly work. */
+export const OPERATIONS_KEPT = 50;
+/** Unfinished operations per cluster; guards against runaway scripts. */
+export const OPERATIONS_OPEN = 20;
 
 /** Enforces the queue limit and prunes the oldest finished operations. */
 export async function pruneOperations(deps: ApiDeps, cluster: StoredObject): Promise<void> {
   const { name, namespace } = cluster.metadata;
-  const { items } = await deps.store.list({
-    kind: 'Operation',
-    labelSelector: `${OPERATION_TARGET_LABEL}=${name}`,
-  });
+  const labelSelector = `${OPERATION_TARGET_LABEL}=${name}`;
+  const { items } = await deps.store.list({ kind: 'Operation', labelSelector });
   const own = items.filter((o) => databaseKeyOf(o).namespace === namespace);
   const ended = own.filter(hasEnded);
   if (own.length - ended.length >= OPERATIONS_OPEN)
     throw new BelayError('Refused', `${name} has ${own.length - ended.length} unfinished operations`, {
-      retry: 'later',
       fix: `wait, or cancel some: ${belay(namespace, 'operations', name)}, then ${belay(namespace, 'cancel', 'OPERATION')}`,
     });
   const oldest = [...ended].sort((a, b) =>
     a.metadata.creationTimestamp.localeCompare(b.metadata.creationTimestamp),
   );
-  for (const { metadata } of oldest.slice(0, Math.max(0, ended.length - OPERATIONS_KEPT + 1)))
-    await deps.store
-      .update({ kind: 'Operation', namespace: metadata.namespace, name: metadata.name }, FORGET)
-      .catch(ignoring('NotFound'));
+  for (const operation of oldest.slice(0, Math.max(0, ended.length - OPERATIONS_KEPT + 1)))
+    await deps.store.update(keyOf(operation), FORGET).catch(ignoring('NotFound'));
 }
 
 const FORGET: ObjectChange = { finalizers: [], delete: true };

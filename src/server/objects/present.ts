@@ -78,18 +78,11 @@ export function presentHost(
   const base = presentObject(object);
   const until = held?.until == null ? {} : { until: new Date(held.until).toISOString() };
   const maintenance = held === null ? {} : { maintenance: { task: held.task, owner: held.owner, ...until } };
-  if (report === null)
-    return {
-      ...base,
-      status: {
-        phase: 'Pending',
-        connected: false,
-        members,
-        agentKeys: agentKeysOf(object),
-        message: 'its agent has not connected since this control plane started',
-        ...maintenance,
-      },
-    };
+  const known = { members, agentKeys: agentKeysOf(object), ...maintenance };
+  if (report === null) {
+    const message = 'its agent has not connected since this control plane started';
+    return { ...base, status: { phase: 'Pending', connected: false, message, ...known } };
+  }
   const { facts } = report;
   return {
     ...base,
@@ -108,9 +101,7 @@ export function presentHost(
       executables: facts.executables,
       ...(facts.warnings === undefined ? {} : { findings: facts.warnings }),
       ...(facts.installable === undefined ? {} : { installable: facts.installable }),
-      members,
-      agentKeys: agentKeysOf(object),
-      ...maintenance,
+      ...known,
     },
   };
 }

@@ -10,13 +10,13 @@ import { isWatched } from '../../model/kinds/watch.ts';
 import { seriesOf } from '../../model/mongodb/series.ts';
 import { isRehearsalOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { buildsOf } from '../../mongodb/effects/protection/rehearsal/objects.ts';
-import { views } from '../../mongodb/plan/core/interpret.ts';
 import type { PlannerInput } from '../../mongodb/plan/core/planner.ts';
 import { setUp, snapshotNamed } from '../../mongodb/plan/protection/rehearsal/checks.ts';
 import type { RehearsalRequest } from '../../mongodb/plan/protection/rehearsal/types.ts';
 import type { ApiDeps } from '../deps.ts';
-import { noTarget, sceneOf } from './operationDocuments.ts';
+import { noTarget } from './operationDocuments.ts';
 import { passwordProblems } from './restores.ts';
+import { sceneOf } from './scene.ts';
 
 export async function rehearsalInput(
   deps: ApiDeps,
@@ -25,12 +25,8 @@ export async function rehearsalInput(
   spec: RehearsalSpec,
 ): Promise<readonly [PlannerInput, RehearsalRequest]> {
   const scene = await sceneOf(deps, database);
-  const { state, observed, now } = scene;
-  const builds = buildsOf(deps.agents, state);
-  return [
-    { ...scene, all: views(state, observed) },
-    { uid: 'new', name, spec, createdAt: now, cancelRequested: false, builds },
-  ];
+  const builds = buildsOf(deps.agents, scene.state);
+  return [scene, { uid: 'new', name, spec, createdAt: scene.now, cancelRequested: false, builds }];
 }
 
 export async function newRehearsalProblems(

@@ -1,41 +1,35 @@
 /** Checks a new Restore or clone against its backup and its database. */
 
+import { pause } from '../../base/clock.ts';
 import { equalValues } from '../../base/equal.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../engine/store.ts';
-import type { BelayObject, MongoDBSpec } from '../../model/index.ts';
+import type { BelayObject, MongoDBSpec, Warning } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
 import { valueAt } from '../../model/schema/paths.ts';
 import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
-import { storageKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
+import { databaseKeyOf, storageKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { Storages } from '../../mongodb/effects/protection/backup/storage/storages.ts';
 import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/protection/restore/objects.ts';
-import { views } from '../../mongodb/plan/core/interpret.ts';
 import { initialState } from '../../mongodb/plan/core/state.ts';
+import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
 import { acceptRestore } from '../../mongodb/plan/protection/restore/accept.ts';
 import { restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
 import { encryptionProblems } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
+import { contentNotes } from '../../mongodb/plan/protection/restore/contents.ts';
 import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
+import { plannedSettingsNotes, type SettingsInput } from '../../mongodb/plan/protection/restore/settings.ts';
 import { PREPARING } from '../../mongodb/plan/protection/restore/snapshots/preparation.ts';
+import { withRestore } from '../../mongodb/plan/protection/restore/state.ts';
 import type { RestoreProblem, RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
-import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
-import { recheckedBackup } from './missingBackups.ts';
-import { sceneOf } from './operationDocuments.ts';
+import { desiredOfNew, sceneOf } from './scene.ts';
 
 type Spec = Restore['spec'];
-
-export const restoreTarget = (
-  namespace: string,
-  { mongodbResourceRef: target }: Spec,
-): ObjectKey<'MongoDB'> => ({
-  kind: 'MongoDB',
-  namespace: target.namespace ?? namespace,
-  name: target.name,
-});
 
 /** A retained database in pods can get another `spec.dataSource`. */
 export const hasNewSource = (spec: unknown, current: StoredObject | null): boolean =>
@@ -62,7 +56,7 @@ export async function requestOf(
 }
 
 async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promise<readonly Problem[]> {
-  const target = restoreTarget(key.namespace, spec);
+  const target = databaseKeyOf({ metadata: key, spec });
   const refused = (text: string): readonly Problem[] => [
     { path: 'spec.mongodbResourceRef', message: `MongoDB ${target.namespace}/${target.name} ${text}` },
   ];
@@ -76,10 +70,9 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   if (desired.clone && state.restore?.initialRestore !== 'proven' && holdOf(scene) === undefined)
     return refused('is still restoring its spec.dataSource; wait until it is Ready');
   const request = await requestOf(deps, key, spec);
-  const input = { ...scene, all: views(state, scene.observed) };
   const { restoreAs } = spec;
-  const accepted = restoreAs === undefined ? acceptRestore(input, request) : undefined;
-  const found = restoreAs === undefined ? [] : collectionProblems(input, { ...request, restoreAs });
+  const accepted = restoreAs === undefined ? acceptRestore(scene, request) : undefined;
+  const found = restoreAs === undefined ? [] : collectionProblems(scene, { ...request, restoreAs });
   const refusals = accepted?.ok === false ? accepted.error : found;
   const problems = refusals.length === 0 ? await passwordProblems(deps, request) : refusals;
   return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
@@ -87,10 +80,7 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
 
 async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): Promise<readonly Problem[]> {
   if (spec.dataSource === undefined) return [];
-  const desired = desiredFrom({
-    metadata: { ...key, uid: 'new', generation: 1, deletionTimestamp: null },
-    spec,
-  });
+  const desired = desiredOfNew(spec, key);
   const restore = cloneSpec(key.name, spec.dataSource);
   if (spec.platform === 'hosts' && (await needsPods(deps, backupKeyOf(key.namespace, restore))))
     return [
@@ -138,7 +128,66 @@ export function refuseRunningRestore(object: StoredObject): void {
   const { metadata, spec, status } = object;
   if (status?.state !== 'Running' || status.stage === PREPARING || spec.restoreAs) return;
   throw new BelayError('Refused', `restore ${metadata.name} is running and cannot be cancelled`, {
-    retry: 'later',
     fix: 'wait until it has ended, or delete its database',
   });
+}
+
+export async function restoreSettingsWarnings(
+  deps: ApiDeps,
+  key: ObjectKey,
+  { kind, spec }: BelayObject,
+): Promise<readonly Warning[]> {
+  const warnings = async (
+    input: SettingsInput,
+    restore: Restore['spec'],
+    path: string,
+  ): Promise<readonly Warning[]> => {
+    const request = await requestOf(deps, key, restore);
+    const { source, namespaces } = request;
+    if (source === null || 'unavailable' in source) return [];
+    // A collection that is restored under another name has no TTL.
+    const contents =
+      restore.restoreAs === undefined ? contentNotes(input.state, { ...request, source }, true) : [];
+    const notes = [...contents, ...plannedSettingsNotes(input, { source, namespaces })];
+    return notes.map((message) => ({ path, message }));
+  };
+  if (kind === 'Restore') {
+    const cluster = await deps.store.get(databaseKeyOf({ metadata: key, spec }));
+    return cluster === null ? [] : warnings(await sceneOf(deps, cluster), spec, 'spec.backup');
+  }
+  if (kind !== 'MongoDB' || spec.dataSource === undefined) return [];
+  const desired = desiredOfNew(spec, key);
+  const state = withRestore(initialState(desired), { initialRestore: 'pending' });
+  const restore = cloneSpec(key.name, spec.dataSource);
+  return warnings({ desired, state, all: [] }, restore, 'spec.dataSource.backup');
+}
+
+/** Any change of a BackupStorage's annotations starts a check. */
+const CHECK_ANNOTATION = 'belay.dev/check-requested';
+/** Shorter than the timeouts of clients. A longer check continues, and a later request sees its result. */
+const CHECK_WAIT: Millis = 10 * SECOND;
+const POLL: Millis = 100;
+
+async function recheckedBackup(
+  { store, clock }: Pick<ApiDeps, 'store' | 'clock'>,
+  key: ObjectKey<'Backup'>,
+): Promise<StoredObject<'Backup'> | null> {
+  const isMissing = (one: StoredObject<'Backup'> | null): boolean => one?.status?.state === 'Missing';
+  let backup = await store.get(key);
+  if (backup === null || !isMissing(backup)) return backup;
+  const { uid } = backup.metadata;
+  const storageKey = { ...key, kind: 'BackupStorage', name: backup.status?.storage ?? '' } as const;
+  const storage = await store.get(storageKey);
+  if (storage === null) return backup;
+  const requested = clock.now();
+  await store.update(storageKey, {
+    annotations: { ...storage.metadata.annotations, [CHECK_ANNOTATION]: timeText(requested) },
+  });
+  while (clock.now() < requested + CHECK_WAIT) {
+    await pause(clock, POLL);
+    const { lastChecked, missing = [] } = ((await store.get(storageKey)) ?? storage).status ?? {};
+    backup = await store.get(key);
+    if (!isMissing(backup) || (timeOf(lastChecked) >= requested && missing.includes(uid))) break;
+  }
+  return backup;
 }

@@ -2,11 +2,10 @@ import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { views } from '../../mongodb/plan/core/interpret.ts';
 import { retentionLoss } from '../../mongodb/plan/preview/retention.ts';
 import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
-import { sceneOf } from './operationDocuments.ts';
+import { sceneOf } from './scene.ts';
 
 /** The backups and restorable times that replacing `current` with `next` deletes. */
 export async function deletedByChange(
@@ -16,8 +15,7 @@ export async function deletedByChange(
 ): Promise<string | undefined> {
   if (!isKind(current, 'MongoDB') || !isKind(next, 'MongoDB') || isWatched(current)) return undefined;
   if (equalValues(current.spec.backup, next.spec.backup)) return undefined;
-  const scene = await sceneOf(deps, current);
-  return retentionLoss({ ...scene, all: views(scene.state, scene.observed) }, desiredFrom(next));
+  return retentionLoss(await sceneOf(deps, current), desiredFrom(next));
 }
 
 export const deletionWarnings = (deletes: string | undefined): readonly Problem[] =>

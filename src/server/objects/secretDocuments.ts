@@ -9,6 +9,8 @@ import type { ApiDeps } from '../deps.ts';
 import { passwordWarnings, snapshotUsing } from './backups.ts';
 import { refuseManagedSecret } from './managed.ts';
 
+export type Outcome = 'created' | 'configured' | 'unchanged';
+
 type SecretDeps = Pick<ApiDeps, 'secrets' | 'store'>;
 
 const ALL = 'users/';
@@ -42,10 +44,7 @@ export async function applySecret(
   deps: SecretDeps,
   secret: SecretDocument,
   { dryRun, by }: { readonly dryRun: boolean; readonly by: Identity | null },
-): Promise<{
-  readonly outcome: 'created' | 'configured' | 'unchanged';
-  readonly warnings: readonly Problem[];
-}> {
+): Promise<{ readonly outcome: Outcome; readonly warnings: readonly Problem[] }> {
   const { namespace, name, values } = secret;
   const known = await keysOf(deps, namespace, name);
   if (by !== null) await refuseManagedSecret(deps.store, namespace, name);

@@ -1,5 +1,5 @@
 import { formatList } from '../../base/units.ts';
-import type { StoredObject } from '../../engine/store.ts';
+import { eventOn, type StoredObject } from '../../engine/store.ts';
 import { isMap } from '../../model/schema/paths.ts';
 import type { ApiDeps } from '../deps.ts';
 
@@ -19,27 +19,17 @@ export function differences(
 export async function recordSpecChange(
   { store, clock, log }: ApiDeps,
   before: StoredObject,
-  { kind, metadata, spec }: StoredObject,
+  after: StoredObject,
 ): Promise<void> {
-  const changes = differences(before.spec, spec, 'spec').map(({ path, from, to }) =>
+  const changes = differences(before.spec, after.spec, 'spec').map(({ path, from, to }) =>
     /^spec\.\w+$/.test(path) && typeof from !== 'object' && typeof to !== 'object'
       ? `${path} from ${from} to ${to}`
       : path,
   );
   if (changes.length === 0) return;
-  const { namespace, name, uid } = metadata;
   const message = `changed ${formatList(changes)}`;
   // The change is stored, so its request must succeed.
   await store
-    .recordEvents([
-      {
-        namespace,
-        regarding: { kind, name, uid },
-        type: 'Normal',
-        reason: 'SpecChanged',
-        message,
-        at: clock.now(),
-      },
-    ])
-    .catch((error) => log.warn('event not recorded', { name, error: String(error) }));
+    .recordEvents([{ ...eventOn(after), type: 'Normal', reason: 'SpecChanged', message, at: clock.now() }])
+    .catch((error) => log.warn('event not recorded', { name: after.metadata.name, error: String(error) }));
 }

@@ -10,7 +10,7 @@ import {
   REVISION_ANNOTATION,
 } from '../../model/kinds/specRevision.ts';
 import { groupsOf } from '../../mongodb/plan/core/topology.ts';
-import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
+import { desiredOfNew } from './scene.ts';
 
 interface Revised {
   readonly spec: MongoDBSpec;
@@ -65,8 +65,7 @@ function withStoredSizes(given: MongoDBSpec, stored: MongoDBSpec): MongoDBSpec {
 
 function canRestart(spec: MongoDBSpec): boolean {
   if (spec.maintenance.interruption === 'Allowed') return true;
-  const metadata = { uid: '', namespace: '', name: '', generation: 0, deletionTimestamp: null };
-  return groupsOf(desiredFrom({ metadata, spec })).every(
+  return groupsOf(desiredOfNew(spec)).every(
     ({ component }) => component.members.filter(({ priority }) => priority > 0).length > 1,
   );
 }

@@ -3,8 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
-import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { isKind, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import { keptFields } from '../../model/convert/conversion.ts';
 import { DEFAULT_NAMESPACE, type SecretDocument } from '../../model/index.ts';
 import { mapAt, textAt } from '../../model/schema/paths.ts';
@@ -12,18 +11,15 @@ import { checkMemberIdentity, issuedProblem } from '../../mongodb/effects/change
 import { type ReadSecret, readChains } from '../../mongodb/effects/changes/tls/sources.ts';
 import { isLeaving } from '../../mongodb/effects/changes/tls/supplied.ts';
 import { NAMED_SECRETS, namedSecret } from '../../mongodb/effects/core/names.ts';
-import { migrateState } from '../../mongodb/plan/core/migrateState.ts';
-import { initialState } from '../../mongodb/plan/core/state.ts';
-import type { Desired, State } from '../../mongodb/plan/core/types.ts';
+import type { Desired } from '../../mongodb/plan/core/types.ts';
 import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
 import type { ApiDeps } from '../deps.ts';
-import { type Admitted, keyOf } from './admission.ts';
+import { type Admitted, type AdmittedObject, keyOf } from './admission.ts';
+import { desiredOfNew, stateOf } from './scene.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
 
 const PREFIX = 'spec.security.tls.certsSecretPrefix';
-
-const desiredOf = ({ metadata, spec }: StoredObject<'MongoDB'>): Desired => desiredFrom({ metadata, spec });
 
 /** Whether a document starts to use a certificate prefix for which no Secret exists. */
 export async function lacksCertificates(
@@ -34,21 +30,14 @@ export async function lacksCertificates(
   const security = mapAt(document, 'spec', 'security');
   const prefix = textAt(security, 'certsSecretPrefix') ?? textAt(security, 'tls', 'certsSecretPrefix');
   const key = keyOf(document, DEFAULT_NAMESPACE);
-  if (
-    !prefix ||
-    key === null ||
-    (isKind(current, 'MongoDB') && current.spec.security.tls.certsSecretPrefix !== undefined)
-  )
-    return false;
+  const used = isKind(current, 'MongoDB') && current.spec.security.tls.certsSecretPrefix !== undefined;
+  if (!prefix || key === null || used) return false;
   const names = await secrets.list(`${NAMED_SECRETS}${key.namespace}/${prefix}-${key.name}-`);
   return !names.some((name) => name.endsWith('-cert/tls.crt'));
 }
 
 /** For a database that requires its Secrets. */
-export function missingCertificateWarnings({
-  key,
-  object,
-}: Extract<Admitted, { kind: 'object' }>): readonly Problem[] {
+export function missingCertificateWarnings({ key, object }: AdmittedObject): readonly Problem[] {
   if (object.kind !== 'MongoDB') return [];
   const prefix = object.spec.security.tls.certsSecretPrefix;
   if (prefix === undefined || object.spec.platform === 'kubernetes') return [];
@@ -88,14 +77,8 @@ export async function certificateProblems(
     return isKind(current, 'MongoDB') && spec.security.tls.mode !== 'disabled'
       ? returnProblems(deps, current)
       : [];
-  const metadata = current?.metadata ?? {
-    ...admitted.key,
-    uid: 'new',
-    generation: 1,
-    deletionTimestamp: null,
-  };
-  const desired = desiredFrom({ metadata, spec });
-  const before = isKind(current, 'MongoDB') ? desiredOf(current) : undefined;
+  const desired = current === null ? desiredOfNew(spec, admitted.key) : desiredFrom({ ...current, spec });
+  const before = isKind(current, 'MongoDB') ? desiredFrom(current) : undefined;
   const sameSecrets = before && isDeepStrictEqual(before.suppliedCertificates, desired.suppliedCertificates);
   if (sameSecrets && (before.internalCluster === 'X509') === (desired.internalCluster === 'X509')) return [];
   const path = sameSecrets ? 'spec.security.authentication.internalCluster' : PREFIX;
@@ -107,22 +90,17 @@ async function returnProblems(deps: Deps, current: StoredObject<'MongoDB'>): Pro
   if (current.spec.security.tls.certsSecretPrefix === undefined) return [];
   const message = await issuedProblem(
     deps.secrets,
-    await stateOf(deps, desiredOf(current)),
+    await stateOf(deps, desiredFrom(current)),
     deps.clock.now(),
   );
   return message === null ? [] : [{ path: PREFIX, message }];
-}
-
-async function stateOf({ store }: Deps, desired: Desired): Promise<State> {
-  const stored = await store.loadState(desired.uid);
-  return stored === null ? initialState(desired) : migrateState(stored.value);
 }
 
 async function secretProblems(deps: Deps, secret: SecretDocument): Promise<readonly Problem[]> {
   const messages: string[] = [];
   for (const key of possibleDatabases(secret)) {
     const database = await deps.store.get(key);
-    if (database !== null) messages.push(...(await causes(deps, desiredOf(database), secret)));
+    if (database !== null) messages.push(...(await causes(deps, desiredFrom(database), secret)));
   }
   return messages.map((message) => ({ path: 'data', message }));
 }

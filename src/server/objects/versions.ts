@@ -3,16 +3,14 @@
  * admission, or, for a database that was applied before any host offered a build, as soon as one does.
  */
 
-import type { Clock } from '../../base/clock.ts';
-import { pause } from '../../base/clock.ts';
+import { type Clock, pause } from '../../base/clock.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import { type Informer, keyOf } from '../../engine/informer.ts';
-import type { Store, StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
 import {
   type BuildChoice,
   type BuildRequest,
@@ -246,7 +244,7 @@ async function record(
   failed: ReadonlySet<string>,
 ): Promise<boolean> {
   const { store, log } = deps;
-  const { name, annotations, resourceVersion } = object.metadata;
+  const { uid, name, annotations, resourceVersion } = object.metadata;
   const { spec } = object;
   const { version } = spec;
   const isExact = resolveVersion(version).kind === 'exact';
@@ -258,14 +256,7 @@ async function record(
   };
   const { type, platform, placement, kubernetes } = spec;
   // A choice scans every host, so databases with the same constraints share one. An untried build depends on the members' hosts.
-  const constraints = JSON.stringify([
-    request,
-    type,
-    platform,
-    placement,
-    kubernetes,
-    isExact && object.metadata.uid,
-  ]);
+  const constraints = JSON.stringify([request, type, platform, placement, kubernetes, isExact && uid]);
   const known = choices.get(constraints);
   const hosts = known?.hosts ?? hostBuilds(deps, spec, object);
   const choice = known?.choice ?? chooseBuild(request, hosts);

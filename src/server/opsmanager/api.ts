@@ -9,7 +9,7 @@ import type { AuditEntry } from '../auth/auditLog.ts';
 import type { ServerDeps } from '../features/pods/pods.ts';
 import { challenge, isFreshNonce, parseDigest, verifyDigest } from '../features/projects/digest.ts';
 import { ApiError, errorBody, fromProblem, invalidRequest, notFound } from '../features/projects/errors.ts';
-import { allowsProject, readKey } from '../features/projects/keys.ts';
+import { readKey } from '../features/projects/keys.ts';
 import { projectNotFound, readProject } from '../features/projects/projects.ts';
 import { fromFastify, problemDocument } from '../http/problem.ts';
 import { AGENT_ROUTES, VERSIONS_ROUTE } from './agentRoutes.ts';
@@ -20,7 +20,7 @@ import { BELAY_ROUTES, IMPORT_RECORD_ROUTE } from './belayRoutes.ts';
 import { GROUP_ROUTES, ORGANIZATION_ROUTES } from './groupRoutes.ts';
 import { INVENTORY_ROUTES } from './inventoryRoutes.ts';
 import { OPERATION_ROUTES } from './operationRoutes.ts';
-import type { ProjectRoute, PublicCall, PublicRoute } from './route.ts';
+import { authorizeProject, type ProjectRoute, type PublicCall, type PublicRoute } from './route.ts';
 import { SNAPSHOT_ROUTES } from './snapshotRoutes.ts';
 
 const PREFIX = '/api/public/v1.0';
@@ -133,13 +133,7 @@ function inProject(base: string, route: ProjectRoute): PublicRoute {
       const id = call.param('groupId');
       const project = await readProject(call.deps.store, id);
       if (project === null) throw projectNotFound(id);
-      Object.assign(call.audit, { namespace: project.namespace, target: `Project/${id}` });
-      if (!allowsProject(call.key, project))
-        throw new ApiError(
-          403,
-          'USER_CANNOT_ACCESS_GROUP',
-          `API key ${call.key.publicKey} has no access to project ${id}`,
-        );
+      authorizeProject(call, project);
       return route.handle({ ...call, project });
     },
   };
@@ -163,17 +157,9 @@ async function handle(
   for (const [path, value] of Object.entries(query))
     if (typeof value !== 'string') throw invalidRequest([{ path, message: 'is given twice' }]);
   const param = (name: string): string => (request.params as PublicCall['query'])[name] ?? '';
-  const call: PublicCall = {
-    deps,
-    request,
-    reply,
-    key,
-    query,
-    param,
-    body: request.body,
-    audit: { changed: writes },
-  };
-  audits.set(request, call.audit);
+  const audit: PublicCall['audit'] = { changed: writes };
+  const call: PublicCall = { deps, request, reply, key, query, param, body: request.body, audit };
+  audits.set(request, audit);
   const actor = actorOf(request);
   const entry = (type: AuditEntry['type']): AuditEntry => {
     const { changed: _, ...subject } = call.audit;

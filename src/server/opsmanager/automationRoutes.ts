@@ -81,16 +81,11 @@ export const AUTOMATION_ROUTES: readonly ProjectRoute[] = [
     const { config, version } = await editConfig(call, replace, Number(body['version']));
     return { version, ...config };
   }),
-  {
-    method: 'POST',
-    path: '/automationConfig/updateAgentVersions',
-    action: 'updateAgentVersions',
-    // Agents are upgraded with their image, so this only reports the current version.
-    handle: ({ deps, audit }) => {
-      audit.changed = false;
-      return { automationAgentVersion: deps.version };
-    },
-  },
+  // Agents are upgraded with their image, so this only reports the current version.
+  route('POST', '/automationConfig/updateAgentVersions', 'updateAgentVersions', ({ deps, audit }) => {
+    audit.changed = false;
+    return { automationAgentVersion: deps.version };
+  }),
   ...Object.entries(RESOURCES).flatMap(([name, schema]) => resourceRoutes(name, schema)),
 ];
 
@@ -105,19 +100,14 @@ function resourceRoutes(name: string, schema: z.ZodType): readonly ProjectRoute[
       ...(schema === agentSchema && { secret: true }),
       handle: async ({ deps, project }) => (await readLatest(deps, project)).resources[name] ?? {},
     },
-    {
-      method: 'PUT',
-      path,
-      action: `update${title}`,
-      handle: async (call) => {
-        const body = bodyOf(call);
-        parse(schema, body);
-        await editConfig(call, ({ config, resources }) => ({
-          config,
-          resources: { ...resources, [name]: body },
-        }));
-        return body;
-      },
-    },
+    route('PUT', path, `update${title}`, async (call) => {
+      const body = bodyOf(call);
+      parse(schema, body);
+      await editConfig(call, ({ config, resources }) => ({
+        config,
+        resources: { ...resources, [name]: body },
+      }));
+      return body;
+    }),
   ];
 }

@@ -165,15 +165,10 @@ async function applyJob(
       );
     if (omitsBackup) spec['backup'] = await backupForTime(call, database, spec);
     else if (kind === 'Restore') await importNamed(call, textAt(spec, 'backup'));
+    const [backup, namespace] = [textAt(spec, 'backup'), textAt(spec, 'backupNamespace')];
     const problems = [
       ...(await storageProblems(deps.store, project, 'spec.storage', textAt(spec, 'storage'))),
-      ...(await sourceProblems(
-        deps.store,
-        project,
-        'spec.backup',
-        textAt(spec, 'backup'),
-        textAt(spec, 'backupNamespace'),
-      )),
+      ...(await sourceProblems(deps.store, project, 'spec.backup', backup, namespace)),
     ];
     if (problems.length > 0) throw invalidRequest(problems);
   } else if (omitsBackup && isKind(existing, 'Restore')) spec['backup'] = existing.spec.backup;

@@ -7,14 +7,20 @@ import { keyOf } from '../../engine/informer.ts';
 import { PLACEMENT_ANNOTATION, RISKS_ANNOTATION, risksOf } from '../../model/kinds/risk.ts';
 import { warning } from '../../mongodb/plan/external/discovery/types.ts';
 import { ApiError, notFound } from '../features/projects/errors.ts';
-import { allowsProject } from '../features/projects/keys.ts';
 import { changeObject } from '../objects/objects.ts';
 import { drillStatus } from './backupRoutes.ts';
 import { databaseOf } from './objects.ts';
 import { cancelJob } from './operationRoutes.ts';
 import { otherObjects } from './otherObjects.ts';
 import { exportRecord, importRecord, openRecord } from './recoveryRecord.ts';
-import { type ProjectRoute, type PublicCall, type PublicRoute, serve, serveInProject } from './route.ts';
+import {
+  authorizeProject,
+  type ProjectRoute,
+  type PublicCall,
+  type PublicRoute,
+  serve,
+  serveInProject,
+} from './route.ts';
 import { automationStatus, observeProject } from './status.ts';
 import { listContents, resolveDataSource } from './storageContents.ts';
 
@@ -86,14 +92,7 @@ function recordOf({ deps }: PublicCall, record: string): ReturnType<typeof openR
 
 export const IMPORT_RECORD_ROUTE: PublicRoute = serve('importRecoveryRecord', IMPORT_RECORD, async (call) => {
   const record = recordOf(call, call.body.record);
-  const { id, namespace } = record.project;
-  Object.assign(call.audit, { namespace, target: `Project/${id}` });
-  if (!allowsProject(call.key, record.project))
-    throw new ApiError(
-      403,
-      'USER_CANNOT_ACCESS_GROUP',
-      `API key ${call.key.publicKey} has no access to project ${id}`,
-    );
+  authorizeProject(call, record.project);
   call.audit.changed = await importRecord(call.deps, record);
-  return { id, imported: call.audit.changed };
+  return { id: record.project.id, imported: call.audit.changed };
 });

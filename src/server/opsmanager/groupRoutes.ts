@@ -93,19 +93,14 @@ export const ORGANIZATION_ROUTES: readonly PublicRoute[] = [
   route('GET', '/clusters', 'listAllClusters', allClusters),
   // Policies are stored, and none is enforced.
   route('GET', '/groups/availablePolicies', 'listPolicies', () => ({ policies: [] })),
-  {
-    method: 'GET',
-    // The Go client does not escape the slash in `NAMESPACE/NAME`.
-    path: '/groups/byName/*',
-    action: 'getProject',
-    handle: async (call) => {
-      const name = call.param('*');
-      const [found, another] = name === '' ? [] : await projects(call, await organizations(call), name);
-      if (found === undefined) throw notFound(`project ${name}`, 'GROUP_NAME_NOT_FOUND');
-      if (another === undefined) return present(found);
-      throw new ApiError(409, 'MULTIPLE_GROUPS', `several organisations have a project ${name}; use its id`);
-    },
-  },
+  // The Go client does not escape the slash in `NAMESPACE/NAME`.
+  route('GET', '/groups/byName/*', 'getProject', async (call) => {
+    const name = call.param('*');
+    const [found, another] = name === '' ? [] : await projects(call, await organizations(call), name);
+    if (found === undefined) throw notFound(`project ${name}`, 'GROUP_NAME_NOT_FOUND');
+    if (another === undefined) return present(found);
+    throw new ApiError(409, 'MULTIPLE_GROUPS', `several organisations have a project ${name}; use its id`);
+  }),
   route('POST', '/groups', 'createProject', createGroup),
 ];
 

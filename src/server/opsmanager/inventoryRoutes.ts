@@ -27,20 +27,15 @@ export const INVENTORY_ROUTES: readonly ProjectRoute[] = [
       all.filter((one) => one['replicaSetName'] === set['replicaSetName']),
     );
   }),
-  {
-    method: 'GET',
-    // A named parameter is too short for the hostname of a pod.
-    path: '/hosts/byName/*',
-    action: 'getHost',
-    handle: async (call) => {
-      const name = call.param('*');
-      const found = (await hosts(call)).find(({ hostname, port }) =>
-        [`${hostname}:${port}`, hostPort(String(hostname), Number(port))].includes(name),
-      );
-      if (found === undefined) throw notFound(`host ${name}`, 'HOST_NOT_FOUND');
-      return found;
-    },
-  },
+  // A named parameter is too short for the hostname of a pod.
+  route('GET', '/hosts/byName/*', 'getHost', async (call) => {
+    const name = call.param('*');
+    const found = (await hosts(call)).find(({ hostname, port }) =>
+      [`${hostname}:${port}`, hostPort(String(hostname), Number(port))].includes(name),
+    );
+    if (found === undefined) throw notFound(`host ${name}`, 'HOST_NOT_FOUND');
+    return found;
+  }),
   route('GET', '/hosts/:hostId/databases', 'listHostDatabases', async (call) =>
     page(
       call,
@@ -63,15 +58,11 @@ export const INVENTORY_ROUTES: readonly ProjectRoute[] = [
     return found;
   }),
   ...(['PATCH', 'DELETE'] as const).map(
-    (method): ProjectRoute => ({
-      method,
-      path: '/hosts/:hostId',
-      action: 'changeHost',
-      handle: async (call) => {
+    (method): ProjectRoute =>
+      route(method, '/hosts/:hostId', 'changeHost', async (call) => {
         await host(call);
         throw managedHosts();
-      },
-    }),
+      }),
   ),
   route('GET', '/clusters', 'listClusters', async (call) => page(call, await clusters(call))),
   route('GET', '/clusters/:clusterId', 'getCluster', (call) => cluster(call)),

@@ -6,12 +6,9 @@ import type { Store, StoredObject } from '../../engine/store.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { knownStatus } from '../../mongodb/plan/status/status.ts';
-import type { ProcessAddress, Project } from '../features/projects/projects.ts';
+import { PROJECT_LABEL, type ProcessAddress, type Project } from '../features/projects/projects.ts';
 import { managerOf } from '../objects/managed.ts';
 import { hasNewSource } from '../objects/restores.ts';
-
-/** For selecting. Only the manager annotation proves ownership. */
-export const PROJECT_LABEL = 'belay.dev/project';
 
 export type Owner = Pick<Project, 'id' | 'orgId' | 'namespace'>;
 

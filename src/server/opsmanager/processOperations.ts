@@ -16,7 +16,8 @@ import type {
   Project,
   ProjectStatus,
 } from '../features/projects/projects.ts';
-import { admitOperation, completed, deletionOf, sceneOf } from '../objects/operationDocuments.ts';
+import { admitOperation, completed, deletionOf } from '../objects/operationDocuments.ts';
+import { sceneOf } from '../objects/scene.ts';
 import { databaseOf, managerFor, memberOf, metadataFor } from './objects.ts';
 import {
   describeRequests,
@@ -76,23 +77,13 @@ export async function operationProblems(
     path: `processes[${processes.findIndex((other) => sameAddress(other, process))}].${REQUEST_FIELDS[type]}`,
     message,
   });
-  if (database.spec.suspend)
-    return requests.map((request) =>
-      problem(
-        request,
-        'cannot be carried out while the processes are shut down; remove it, or keep them running',
-      ),
-    );
+  const stopped = 'cannot be carried out while the processes are shut down; remove it, or keep them running';
+  if (database.spec.suspend) return requests.map((request) => problem(request, stopped));
   const input = await sceneOf(deps, database);
   const added = requests.filter(({ version }) => version > goal.version);
   return jobsOf(database, added).flatMap(({ name, spec, requests: [first] }) => {
-    const refusal = operationRefusal(input, {
-      uid: name,
-      name,
-      spec,
-      createdAt: input.now,
-      cancelRequested: false,
-    });
+    const request = { uid: name, name, spec, createdAt: input.now, cancelRequested: false };
+    const refusal = operationRefusal(input, request);
     return refusal === null ? [] : problem(first, refusal);
   });
 }

@@ -9,9 +9,14 @@ import type { Loose } from '../../model/schema/paths.ts';
 import { askedBy } from '../../mongodb/effects/core/operationObjects.ts';
 import { configSchema } from '../features/projects/config.ts';
 import { parse } from '../features/projects/errors.ts';
-import type { ProcessAddress, ProcessRequest, Project } from '../features/projects/projects.ts';
+import {
+  PROJECT_LABEL,
+  type ProcessAddress,
+  type ProcessRequest,
+  type Project,
+} from '../features/projects/projects.ts';
 import { type Process, readProcess } from './deployment.ts';
-import { managerFor, PROJECT_LABEL } from './objects.ts';
+import { managerFor } from './objects.ts';
 
 export const REQUEST_FIELDS = { Restart: 'lastRestart', Resync: 'lastResync' } as const;
 
@@ -44,10 +49,7 @@ export async function operationsOf(
   project: Project,
 ): Promise<readonly StoredObject<'Operation'>[]> {
   const labelSelector = `${PROJECT_LABEL}=${project.id}`;
-  const labelled = await listAll(store, 'Operation', {
-    namespace: project.namespace,
-    labelSelector,
-  });
+  const labelled = await listAll(store, 'Operation', { namespace: project.namespace, labelSelector });
   return labelled.filter((operation) => askedBy(operation).requestedBy === managerFor(project, 'Operation'));
 }
 

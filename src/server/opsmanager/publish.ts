@@ -30,7 +30,7 @@ import { deletionWarnings } from '../objects/retention.ts';
 import { databaseName, readDeployment } from './deployment.ts';
 import { databaseOf, managerFor, ownObject, referenceProblems } from './objects.ts';
 import { operationProblems } from './processOperations.ts';
-import { nextRequests } from './processRequests.ts';
+import { nextRequests, sameAddress } from './processRequests.ts';
 import { atOrigin, type Translation, translate } from './translate.ts';
 import { LOG_ROTATION, unsupportedChanges } from './unsupported.ts';
 import { withHashedPasswords } from './users.ts';
@@ -122,9 +122,7 @@ function nextGoal(
     version: goal.version + 1,
     revision: randomId(),
     processes,
-    removed: former.filter(
-      (old) => !processes.some((p) => p.hostname === old.hostname && p.port === old.port),
-    ),
+    removed: former.filter((old) => !processes.some((process) => sameAddress(process, old))),
     featureCompatibilityVersion,
     ...(translation !== null && { deployment: translation.deployment }),
     warnings: [

@@ -16,6 +16,7 @@ import { createOperation } from '../features/operations/service.ts';
 import { ApiError, problemText } from '../features/projects/errors.ts';
 import {
   PROJECT_KIND,
+  PROJECT_LABEL,
   type Project,
   type ProjectStatus,
   projectKey,
@@ -26,7 +27,7 @@ import { pruneConfigs, readPublished } from '../features/projects/published.ts';
 import { applyDocument, deleteObject } from '../objects/objects.ts';
 import { admitOperation, completed } from '../objects/operationDocuments.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
-import { adoptedKeySecret, databaseOf, managerFor, ownObject, ownObjects, PROJECT_LABEL } from './objects.ts';
+import { adoptedKeySecret, databaseOf, managerFor, ownObject, ownObjects } from './objects.ts';
 import { runRequests } from './processOperations.ts';
 import { automationStatus, observeProject, RAISE_FCV } from './status.ts';
 import { type Translation, translate } from './translate.ts';
@@ -46,7 +47,6 @@ export function reconcileProjects(deps: ApiDeps, engine: Engine): void {
   const orphaned = new Set<string>();
   engine.add({
     kind: PROJECT_KIND,
-    drop: () => {},
     reconcile: (uid) => reconcile(deps, engine, uid, orphaned.delete(uid)),
   });
   engine.informer.onChange(({ before, after }) => {

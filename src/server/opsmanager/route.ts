@@ -7,7 +7,8 @@ import type { ApiKey } from '../../api/projects.ts';
 import type { Method, ResponseOf, Route, Routes } from '../../api/route.ts';
 import type { Json } from '../../api/schema.ts';
 import type { ServerDeps } from '../features/pods/pods.ts';
-import { parse } from '../features/projects/errors.ts';
+import { ApiError, parse } from '../features/projects/errors.ts';
+import { allowsProject } from '../features/projects/keys.ts';
 import type { Project } from '../features/projects/projects.ts';
 import type { Returned } from '../http/route.ts';
 
@@ -43,6 +44,13 @@ export interface PublicRoute<Call = PublicCall> {
 
 /** A route below /groups/:groupId. The key's access to the project has been checked. */
 export type ProjectRoute = PublicRoute<ProjectCall>;
+
+/** Refuses a key without access to the project. The audit entry names the project either way. */
+export function authorizeProject({ key, audit }: PublicCall, project: Project): void {
+  Object.assign(audit, { namespace: project.namespace, target: `Project/${project.id}` });
+  const detail = `API key ${key.publicKey} has no access to project ${project.id}`;
+  if (!allowsProject(key, project)) throw new ApiError(403, 'USER_CANNOT_ACCESS_GROUP', detail);
+}
 
 /** One of Ops Manager's own routes. Its manual is their contract. */
 export const route = <Call>(

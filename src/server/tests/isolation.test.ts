@@ -7,7 +7,7 @@ import { MaintenanceClient } from '../../../test/support/grpc/client.ts';
 import { type ApiRig, app, host, type Json, orders } from '../../../test/support/server/rig.ts';
 import { HOUR, SECOND } from '../../base/units.ts';
 import { KINDS } from '../../model/index.ts';
-import { serveMaintenance } from '../grpc/index.ts';
+import { serveMaintenance } from '../grpc/server.ts';
 import { scopeOf } from '../http/authorize.ts';
 import { apiRoutes } from '../routes.ts';
 

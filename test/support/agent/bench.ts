@@ -10,12 +10,7 @@ import { asBelayError } from '../../../src/base/error.ts';
 import type { Log } from '../../../src/base/log.ts';
 import { secret } from '../../../src/base/secret.ts';
 import type { HostOperation, Precondition } from '../../../src/channel/agents.ts';
-import {
-  type AgentServer,
-  caFingerprint,
-  createAgentServer,
-  createJoinHandler,
-} from '../../../src/channel/index.ts';
+import { AgentServer, caFingerprint, createJoinHandler } from '../../../src/channel/index.ts';
 import { systemClock } from '../../../src/engine/systemClock.ts';
 import { pbmInstaller } from '../../../src/install/pbm/installer.ts';
 import { resticInstaller } from '../../../src/install/restic.ts';
@@ -90,7 +85,7 @@ export async function openBench(
       response.writeHead(403).end(JSON.stringify({ code: asBelayError(failure).code }));
     }
   });
-  const agents = createAgentServer({ verifyHost: (peer) => peer.commonName, clock: systemClock, log: quiet });
+  const agents = new AgentServer({ verifyHost: (peer) => peer.commonName, clock: systemClock, log: quiet });
   agents.attachTo(https);
   await new Promise<void>((resolve) => https.listen(0, '127.0.0.1', resolve));
   const url = `https://localhost:${(https.address() as AddressInfo).port}`;

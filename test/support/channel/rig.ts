@@ -10,7 +10,7 @@ import {
   type ConnectOptions,
   connectAgent,
 } from '../../../src/channel/index.ts';
-import { type AgentServer, type AgentServerOptions, createAgentServer } from '../../../src/channel/server.ts';
+import { AgentServer, type AgentServerOptions } from '../../../src/channel/server.ts';
 import { systemClock } from '../../../src/engine/systemClock.ts';
 import type { OperationFacts } from '../../../src/protocol/facts.ts';
 import { hostFacts, quiet } from './facts.ts';
@@ -35,7 +35,7 @@ export async function startControlPlane(
     requestCert: true,
     rejectUnauthorized: false,
   });
-  const agents = createAgentServer({
+  const agents = new AgentServer({
     verifyHost: (peer) => peer.commonName,
     clock: systemClock,
     log: quiet,

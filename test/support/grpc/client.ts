@@ -2,7 +2,6 @@
 import type { DescMessage, DescService, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { anyUnpack } from '@bufbuild/protobuf/wkt';
 import { type ChannelCredentials, Client, credentials, Metadata } from '@grpc/grpc-js';
-import { definitionOf } from '../../../src/server/grpc/definition.ts';
 import { LoginResultSchema } from '../../../src/server/grpc/gen/auth_pb.js';
 import { AuthService } from '../../../src/server/grpc/gen/auth_v1_pb.js';
 import { ListDatabasesResultSchema } from '../../../src/server/grpc/gen/cms_pb.js';
@@ -20,6 +19,7 @@ import {
 } from '../../../src/server/grpc/gen/maintenance_pb.js';
 import { MaintenanceService } from '../../../src/server/grpc/gen/maintenance_v1_pb.js';
 import { type Operation, StatusCode } from '../../../src/server/grpc/gen/operation_pb.js';
+import { definitionOf } from '../../../src/server/grpc/server.ts';
 
 export interface Answer<Result> {
   /** Name of the status. */

@@ -3,7 +3,7 @@
 import { BelayError } from '../../../src/base/error.ts';
 import { BELAY_BEHAVIOUR, type Compat, type FleetSpec } from '../../../src/maintenance/availability/index.ts';
 import { MaintenanceService } from '../../../src/maintenance/service/index.ts';
-import { serveMaintenance } from '../../../src/server/grpc/index.ts';
+import { serveMaintenance } from '../../../src/server/grpc/server.ts';
 import type { ServiceDeps } from '../../../src/server/grpc/service.ts';
 import { flagsOf } from '../../cases/runner/managerDriver.ts';
 import { START, type World } from '../../cases/runner/scenario.ts';

@@ -15,12 +15,8 @@ export function backupRoutes(deps: ApiDeps): readonly Endpoint[] {
       findDestructiveWrites: ({ key, query }) => {
         const collection = query('collection');
         const filter = { all: query('all'), limit: query('limit'), ...(collection && { collection }) };
-        return findDestructiveWrites(
-          deps,
-          key('MongoDB'),
-          { since: query('since'), until: query('until') },
-          filter,
-        );
+        const period = { since: query('since'), until: query('until') };
+        return findDestructiveWrites(deps, key('MongoDB'), period, filter);
       },
       listBackupStorageContents: async (call) =>
         presentList('Backup', (await entries(call)).map(present), '', null),

@@ -2,6 +2,7 @@
 
 import type { Connection } from '../../../api/connections.ts';
 import { belay } from '../../../base/commandLine.ts';
+import { equalValues } from '../../../base/equal.ts';
 import { BelayError, notFound } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import type { StoredObject } from '../../../engine/store.ts';
@@ -33,7 +34,6 @@ export async function connectionOf(
   const plain = state === undefined ? null : connectionString(state, desired);
   if (state === undefined || plain === null) {
     throw new BelayError('NotReady', `${object.metadata.name} has no address yet`, {
-      retry: 'later',
       fix: `wait for it: ${belay(object.metadata.namespace, 'wait', 'mongodb', object.metadata.name, '--for', 'Ready')}`,
     });
   }
@@ -81,10 +81,7 @@ export async function findLogin(
 ): Promise<FoundLogin> {
   const { namespace, name, uid } = cluster.metadata;
   const { items } = await deps.store.list({ kind: 'MongoDBUser', namespace });
-  const own = items.filter((o) => {
-    const key = databaseKeyOf(o);
-    return key.namespace === namespace && key.name === name;
-  });
+  const own = items.filter((each) => equalValues(databaseKeyOf(each), { kind: 'MongoDB', namespace, name }));
   const found = own.find((o) => o.metadata.name === user) ?? own.find((o) => o.spec.username === user);
   if (found !== undefined) {
     const path = passwordSecret(found);

@@ -1,7 +1,8 @@
 /** RestoreDrill objects, and the summary on their database. */
+
 import type { Engine } from '../../../engine/engine.ts';
 import { keyOf } from '../../../engine/informer.ts';
-import type { NewEvent, ObjectKey, Store, StoredObject } from '../../../engine/store.ts';
+import type { ObjectKey, Store, StoredObject } from '../../../engine/store.ts';
 import type { DrillSummary } from '../../../model/kinds/drill.ts';
 import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { DRILLS_ANNOTATION, drillSummary } from '../../../mongodb/plan/protection/drill/summary.ts';
@@ -46,11 +47,3 @@ export async function saveSummary(
       resourceVersion,
     );
 }
-
-export const eventOn = ({
-  kind,
-  metadata: { namespace, name, uid },
-}: StoredObject): Pick<NewEvent, 'namespace' | 'regarding'> => ({
-  namespace,
-  regarding: { kind, name, uid },
-});

@@ -6,7 +6,7 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { Reconciler } from '../../../engine/provider.ts';
-import type { Fence, NewEvent, StoredObject } from '../../../engine/store.ts';
+import { eventOn, type Fence, type NewEvent, type StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
 import type { DrillStatus } from '../../../model/kinds/drill.ts';
 import {
@@ -33,7 +33,7 @@ import { dataCheckSchema } from '../../../protocol/dataCheck.ts';
 import { supports } from '../../../protocol/features.ts';
 import { admit } from '../../objects/admission.ts';
 import { withExactVersion } from '../../objects/versions.ts';
-import { type DrillDeps, eventOn, objectsOf, saveSummary, summaryOf } from './objects.ts';
+import { type DrillDeps, objectsOf, saveSummary, summaryOf } from './objects.ts';
 
 const POLL: Millis = SECOND;
 const COMMAND_LIMIT: Millis = 10 * SECOND;
@@ -51,7 +51,6 @@ interface Work extends DrillDeps {
 
 export const drillReconciler = (deps: DrillDeps): Reconciler => ({
   kind: 'RestoreDrill',
-  drop: () => {},
   reconcile: async (uid) => {
     const work = await observe(deps, uid);
     if (work === null) return null;
@@ -171,15 +170,8 @@ function resultEvents(
 ): readonly NewEvent[] {
   if (checkedAt === undefined) return [];
   const type = state === 'Succeeded' ? 'Normal' : 'Warning';
-  return [
-    {
-      ...eventOn(source ?? drill),
-      type,
-      reason: `Drill${state}`,
-      message: `${drill.metadata.name}: ${message}`,
-      at: input.now,
-    },
-  ];
+  const text = `${drill.metadata.name}: ${message}`;
+  return [{ ...eventOn(source ?? drill), type, reason: `Drill${state}`, message: text, at: input.now }];
 }
 
 async function perform(work: Work, action: DrillAction): Promise<DrillStatus> {

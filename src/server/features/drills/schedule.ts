@@ -3,12 +3,12 @@
 import { ignoring } from '../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { isChangeOf, keyOf, needsReconcile } from '../../../engine/informer.ts';
-import type { StoredObject } from '../../../engine/store.ts';
+import { eventOn, type StoredObject } from '../../../engine/store.ts';
 import type { RestoreDrill } from '../../../model/kinds/drill.ts';
 import { DRILL_FINALIZER } from '../../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../../mongodb/plan/protection/drill/plan.ts';
 import { advanceSchedule } from '../../../mongodb/plan/protection/drill/summary.ts';
-import { type DrillDeps, eventOn, objectsOf, saveSummary, summaryOf } from './objects.ts';
+import { type DrillDeps, objectsOf, saveSummary, summaryOf } from './objects.ts';
 
 /** A queue of the engine, keyed by the uids of databases. */
 const QUEUE = 'DrillSchedule';
@@ -18,19 +18,10 @@ export function scheduledDrill({
   metadata,
   spec,
 }: StoredObject<'MongoDB'>): { readonly cron: string; readonly spec: RestoreDrill['spec'] } | null {
-  const { backup, paused, suspend } = spec;
-  if (
-    backup?.enabled !== true ||
-    backup.drill === undefined ||
-    paused ||
-    suspend ||
-    metadata.deletionTimestamp !== null
-  )
-    return null;
-  const { cron, ...settings } = backup.drill;
-  return cron === undefined
-    ? null
-    : { cron, spec: { mongodbResourceRef: { name: metadata.name }, ...settings } };
+  if (!spec.backup?.enabled || spec.backup.drill === undefined) return null;
+  const { cron, ...settings } = spec.backup.drill;
+  if (cron === undefined || spec.paused || spec.suspend || metadata.deletionTimestamp !== null) return null;
+  return { cron, spec: { mongodbResourceRef: { name: metadata.name }, ...settings } };
 }
 
 /** Call before the engine opens. Returns a function that stops it. */
@@ -47,7 +38,7 @@ export function scheduleDrills(deps: DrillDeps): () => void {
       arm();
     });
   };
-  engine.add({ kind: QUEUE, drop: () => {}, reconcile: (uid) => reconcile(deps, uid) });
+  engine.add({ kind: QUEUE, reconcile: (uid) => reconcile(deps, uid) });
   const stop = engine.informer.onChange((change) => {
     if (!isChangeOf(change, 'MongoDB') || !needsReconcile(change)) return;
     const { before, after } = change;

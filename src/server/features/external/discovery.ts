@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../../api/external.ts';
 import { hostPort } from '../../../base/address.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { type BelayError, invalidInput } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../../engine/store.ts';
@@ -27,7 +27,7 @@ const hidden = (text: string | undefined): Secret<string> | null =>
   text === undefined ? null : new Secret(text);
 
 const invalidField = (path: string, message: string): BelayError =>
-  new BelayError('Invalid', 'the request has 1 problem', { retry: 'never', problems: [{ path, message }] });
+  invalidInput('the request', [{ path, message }]);
 
 export async function discover(
   deps: ApiDeps,

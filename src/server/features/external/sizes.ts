@@ -1,5 +1,5 @@
 /** A discovery must answer within seconds. The measurement of a large catalog continues, and a later discovery gets its result. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Bytes, HOUR, type Millis, SECOND } from '../../../base/units.ts';
 import { readDataSize } from '../../../driver/dataSize.ts';
@@ -14,9 +14,7 @@ const slow = new Map<string, Promise<Bytes | null>>();
 
 /** Null if the measurement has failed or is still running. */
 export async function sizeOf(access: Access, host: string, login: Credentials | null): Promise<Bytes | null> {
-  const key = createHash('sha256')
-    .update(JSON.stringify([host, login]))
-    .digest('hex');
+  const key = hash('sha256', JSON.stringify([host, login]));
   const late = sleep(WAIT, null, { ref: false });
   const known = slow.get(key);
   if (known !== undefined) return Promise.race([known, late]);

@@ -18,7 +18,6 @@ import {
 import type { HostView, NodeView } from '../../../maintenance/service/index.ts';
 import type { Holder as Held } from '../../../maintenance/service/ports.ts';
 import { maintenanceTaskSchema } from '../../../model/index.ts';
-import type { AffectedMembers } from './affectedMembers.ts';
 
 /** Converts a request body for the maintenance service. Throws `Invalid`. */
 export function taskFrom(request: TaskRequest, caller: string, dryRun: boolean): TaskSpec {
@@ -30,15 +29,7 @@ export function taskFrom(request: TaskRequest, caller: string, dryRun: boolean):
   const short = together ? [{ actions }] : actions.map((action) => ({ actions: [action] }));
   const groups = [...(actions.length === 0 ? [] : short), ...(request.groups ?? [])];
   const { mode, priority, reason, maxInFlight, topology, stepDown } = request;
-  const spec = {
-    mode,
-    priority,
-    reason,
-    maxInFlight,
-    groups,
-    ...(stepDown ? { stepDown } : {}),
-    ...(topology === undefined ? {} : { topology }),
-  };
+  const spec = { mode, priority, reason, maxInFlight, groups, stepDown, topology };
   const parsed = maintenanceTaskSchema.shape.spec.safeParse(spec);
   if (!parsed.success) {
     throw new BelayError('Invalid', 'the task is invalid', {
@@ -129,11 +120,8 @@ export const hostJson = (view: HostView, held: Held | null): HostRow => ({
 });
 
 /** Converts an unsuccessful result to a BelayError. */
-export function throwUnlessDone({
-  status,
-  issues,
-  cause,
-}: Pick<TaskReply, 'status' | 'issues' | 'cause'>): void {
+export function throwUnlessDone(reply: Pick<TaskReply, 'status' | 'issues' | 'cause'>): void {
+  const { status, issues, cause } = reply;
   if (status === 'SUCCESS') return;
   const message = issues.join('; ') || status;
   if (status === 'UNAVAILABLE')
@@ -146,3 +134,28 @@ export function throwUnlessDone({
   const code = status === 'UNSUPPORTED' ? 'UnsupportedFeature' : 'Invalid';
   throw permanent(code, message);
 }
+
+interface AffectedMembers {
+  /** With their roles: `orders-0 (PRIMARY)`. */
+  readonly members: readonly string[];
+  /** Primaries that can step down. */
+  readonly primaries: readonly string[];
+}
+
+export function affectedMembers(hosts: readonly HostView[]): (scope: Scope) => AffectedMembers {
+  const byHost = new Map(hosts.map(({ host, nodes }) => [host, nodes]));
+  const byKey = new Map(hosts.flatMap(({ nodes }) => nodes.map((view) => [view.node.key, view] as const)));
+  return (scope) => {
+    const views = scope.kind === 'host' ? (byHost.get(scope.host) ?? []) : nodeOf(scope, byKey);
+    const primaries = views.flatMap(({ node, canStepDown }) => (canStepDown ? [node.name] : []));
+    return { members: views.map(memberText), primaries };
+  };
+}
+
+function nodeOf(scope: Scope, byKey: ReadonlyMap<string, NodeView>): readonly NodeView[] {
+  const view = scope.kind === 'node' ? byKey.get(scope.node) : undefined;
+  return view === undefined ? [] : [view];
+}
+
+const memberText = ({ node }: NodeView): string =>
+  node.role === undefined ? node.name : `${node.name} (${node.role})`;

@@ -8,8 +8,7 @@ import type { HostView, MaintenanceService } from '../../../maintenance/service/
 import { parseDuration } from '../../../model/index.ts';
 import { allows, type Identity } from '../../../security/grants.ts';
 import { validateTaskRequest } from '../../objects/maintenanceRequest.ts';
-import { affectedMembers } from './affectedMembers.ts';
-import { taskFrom, taskJson, throwUnlessDone } from './present.ts';
+import { affectedMembers, taskFrom, taskJson, throwUnlessDone } from './present.ts';
 
 export async function createTask(
   maintenance: MaintenanceService,

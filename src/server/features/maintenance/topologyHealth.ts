@@ -3,8 +3,8 @@
  * A counter detects concurrent writes by other control planes.
  */
 import type { HealthReceipt } from '../../../api/maintenance.ts';
-import { BelayError, hasCode } from '../../../base/error.ts';
-import { formatCount, type Millis } from '../../../base/units.ts';
+import { invalidInput, retryingOn } from '../../../base/error.ts';
+import type { Millis } from '../../../base/units.ts';
 import {
   DEFAULT_NAMESPACE,
   healthProblems,
@@ -17,26 +17,13 @@ import { getObject } from '../../objects/objects.ts';
 /** Every conflict means that another writer succeeded. */
 const ATTEMPTS = 20;
 
-/** Throws `NotFound`, or `Invalid` for unknown nodes or disks; nothing is stored then. */
-export async function recordHealth(
-  deps: Pick<ApiDeps, 'store' | 'clock'>,
-  name: string,
-  news: TopologyHealth,
-): Promise<HealthReceipt> {
-  for (let left = ATTEMPTS; ; left--) {
-    try {
-      return await tryRecord(deps, name, news);
-    } catch (failure) {
-      if (!hasCode(failure, 'StateConflict') || left <= 1) throw failure;
-    }
-  }
-}
+type Deps = Pick<ApiDeps, 'store' | 'clock'>;
 
-async function tryRecord(
-  { store, clock }: Pick<ApiDeps, 'store' | 'clock'>,
-  name: string,
-  news: TopologyHealth,
-): Promise<HealthReceipt> {
+/** Throws `NotFound`, or `Invalid` for unknown nodes or disks; nothing is stored then. */
+export const recordHealth = (deps: Deps, name: string, news: TopologyHealth): Promise<HealthReceipt> =>
+  retryingOn('StateConflict', ATTEMPTS, () => tryRecord(deps, name, news));
+
+async function tryRecord({ store, clock }: Deps, name: string, news: TopologyHealth): Promise<HealthReceipt> {
   const uid = `health of topology ${name}`;
   // Read the counter first, so any later update fails this write.
   const counter = await store.loadState(uid);
@@ -45,10 +32,7 @@ async function tryRecord(
   const { spec } = object;
   const now = clock.now();
   const problems = healthProblems(news, spec, now);
-  if (problems.length > 0) {
-    const count = formatCount(problems.length, 'problem');
-    throw new BelayError('Invalid', `health of topology ${name} has ${count}`, { retry: 'never', problems });
-  }
+  if (problems.length > 0) throw invalidInput(`health of topology ${name}`, problems);
   const health = mergedHealth(object.status?.health, news, spec, now);
   const { generation } = object.metadata;
   const value = { observedGeneration: generation, phase: 'Ready', conditions: [], warnings: [], health };
@@ -83,11 +67,10 @@ function mergedHealth(known: Health | undefined, news: TopologyHealth, spec: Top
         ? observedAt
         : undefined);
   const there = healthKeys(spec);
-  const eachOf = <V extends VDisk>(told: readonly V[]): readonly V[] => each(told, spec);
   return {
     nodes: merged(known?.nodes ?? [], nodes, before, (n) => `${n.id}`, there.nodes),
     disks: merged(known?.disks ?? [], news.disks, before, (d) => `${d.node}/${d.disk}`, there.disks),
-    vdisks: merged(eachOf(known?.vdisks ?? []), eachOf(news.vdisks), before, vdiskKey, there.vdisks),
+    vdisks: merged(each(known?.vdisks ?? [], spec), each(news.vdisks, spec), before, vdiskKey, there.vdisks),
     observedAt,
     ...(since === undefined ? {} : { nodesSince: since }),
   };

@@ -1,5 +1,6 @@
 /** Resolves an MCP endpoint to its credentials and the member that serves it. Opens no connection. */
-import { createHash } from 'node:crypto';
+
+import { hash } from 'node:crypto';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, notFound } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
@@ -8,13 +9,12 @@ import { MCP_READER, MCP_WRITER } from '../../../model/kinds/dataAccess.ts';
 import { readMember } from '../../../mongodb/effects/observe.ts';
 import { dataAccessUsers, isGranted } from '../../../mongodb/plan/changes/users/dataAccess.ts';
 import { primaryOf, view } from '../../../mongodb/plan/core/interpret.ts';
-import { migrateState } from '../../../mongodb/plan/core/migrateState.ts';
-import { initialState } from '../../../mongodb/plan/core/state.ts';
 import { workingRouter } from '../../../mongodb/plan/lifecycle/sharding/routers.ts';
 import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
 import { type Identity, requireRole } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
+import { stateOf } from '../../objects/scene.ts';
 
 export interface Caller {
   readonly identity: Identity;
@@ -49,8 +49,7 @@ export async function resolveAccess(
   requireRole(identity, dataAccess.readRole ?? 'operator', namespace, 'Read data (spec.dataAccess.readRole)');
   if (desired.suspend || desired.deleting !== null)
     throw new BelayError('NotReady', `${name} is ${desired.suspend ? 'suspended' : 'being deleted'}`);
-  const stored = await deps.store.loadState(metadata.uid);
-  const state = stored === null ? initialState(desired) : migrateState(stored.value);
+  const state = await stateOf(deps, desired);
   const username = write ? MCP_WRITER : MCP_READER;
   const user = dataAccessUsers({ desired, state }).find((wanted) => wanted.username === username);
   if (user === undefined)
@@ -69,9 +68,7 @@ export async function resolveAccess(
     write,
     username,
     password,
-    fingerprint: createHash('sha256')
-      .update(JSON.stringify([metadata.uid, user.roles, password.reveal()]))
-      .digest('hex'),
+    fingerprint: hash('sha256', JSON.stringify([metadata.uid, user.roles, password.reveal()])),
     member: host && serviceId ? { host, serviceId } : null,
   };
 }

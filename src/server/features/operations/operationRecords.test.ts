@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { type ApiRig, type Json, makeApi, orders } from '../../../../test/support/server/rig.ts';
 import { SECOND } from '../../../base/units.ts';
-import { OPERATIONS_KEPT, OPERATIONS_OPEN } from '../../objects/limits.ts';
+import { OPERATIONS_KEPT, OPERATIONS_OPEN } from '../../objects/operationDocuments.ts';
 
 const opened: ApiRig[] = [];
 afterEach(async () => {

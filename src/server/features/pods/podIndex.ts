@@ -1,10 +1,9 @@
 import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
-import type { StoredObject } from '../../../engine/store.ts';
-import { isKind } from '../../../engine/store.ts';
+import { isKind, type StoredObject } from '../../../engine/store.ts';
 import type { KubernetesSpec } from '../../../model/kinds/kubernetes.ts';
 import { KEPT_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
+import { PROJECT_LABEL } from '../projects/projects.ts';
 
-export const PROJECT_LABEL = 'belay.dev/project';
 export const HOSTNAME_ANNOTATION = 'belay.dev/hostname';
 
 export const kubernetesOf = (object: StoredObject | null): KubernetesSpec | undefined =>

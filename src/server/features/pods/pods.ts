@@ -2,7 +2,8 @@
 
 import type { z } from 'zod';
 import type { registrationRequest } from '../../../api/pods.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { repeat } from '../../../base/clock.ts';
+import { BelayError, ignoring } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { podHostName } from '../../../channel/dedicatedHosts.ts';
 import type { Registration } from '../../../channel/registration.ts';
@@ -12,9 +13,9 @@ import { podHosts } from '../../../platforms/kubernetes/platform.ts';
 import type { CertificateAuthority } from '../../../security/types.ts';
 import { enrollHost } from '../../auth/hostKeys.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { verifyAgentKey } from '../projects/projects.ts';
+import { PROJECT_LABEL, verifyAgentKey } from '../projects/projects.ts';
 import { type DisruptionDeps, Disruptions } from './disruptions.ts';
-import { HOSTNAME_ANNOTATION, PodIndex, PROJECT_LABEL } from './podIndex.ts';
+import { HOSTNAME_ANNOTATION, PodIndex } from './podIndex.ts';
 
 /** An unlisted Host is deleted when two consecutive sweeps find it disconnected. */
 const SWEEP_INTERVAL: Millis = MINUTE;
@@ -41,23 +42,19 @@ export class Pods {
   readonly #deps: Deps;
   readonly #index: PodIndex;
   #absent: ReadonlySet<StoredObject> = new Set();
-  #cancelSweep = (): void => {};
+  readonly #cancelSweep: () => void;
 
   /** Call before the informer opens. */
   constructor(deps: Deps) {
     this.#deps = deps;
     this.#index = new PodIndex(deps.informer);
     this.disruptions = new Disruptions(deps, this.#index);
-    this.#sweep();
+    this.#cancelSweep = repeat(deps.clock, SWEEP_INTERVAL, () => this.#sweep());
   }
 
   /** Registering again revokes the earlier certificate of that hostname. Null for a wrong project or key. */
-  async register({
-    project,
-    key,
-    hostname,
-    csrPem,
-  }: z.output<typeof registrationRequest>): Promise<Registration | null> {
+  async register(request: z.output<typeof registrationRequest>): Promise<Registration | null> {
+    const { project, key, hostname, csrPem } = request;
     const { store, ca, agentUrls: urls } = this.#deps;
     if ((await verifyAgentKey(store, project, key)) === null) return null;
     const name = podHostName(project, hostname);
@@ -95,7 +92,7 @@ export class Pods {
   }
 
   #sweep(): void {
-    const { clock, agents, log } = this.#deps;
+    const { agents, log } = this.#deps;
     const absent = this.#index.projects().flatMap((project) => {
       const away = this.#index
         .hostsOf(project)
@@ -108,13 +105,10 @@ export class Pods {
         log.warn('failed to delete the Host of a pod', { error: String(error) }),
       );
     this.#absent = new Set(absent);
-    this.#cancelSweep = clock.at(clock.now() + SWEEP_INTERVAL, () => this.#sweep());
   }
 
   async #delete(host: StoredObject): Promise<void> {
-    await this.#deps.store.update(keyOf(host), { delete: true }).catch((error: unknown) => {
-      if (asBelayError(error).code !== 'NotFound') throw error;
-    });
+    await this.#deps.store.update(keyOf(host), { delete: true }).catch(ignoring('NotFound'));
   }
 }
 

@@ -1,15 +1,10 @@
 /** Estimates step durations for `belay plan` from the journal. */
+import type { PlanStep } from '../../../api/preview.ts';
 import { type Bytes, DAY, HOUR, type Millis } from '../../../base/units.ts';
 import type { JournalEntry } from '../../../engine/store.ts';
 
 /** The median of the cluster's earlier steps of this kind. Initial syncs are estimated by throughput. */
-export interface Expected {
-  readonly millis: Millis;
-  /** Sample count. */
-  readonly of: number;
-  /** Size of the initial sync. */
-  readonly bytes?: Bytes;
-}
+type Expected = NonNullable<PlanStep['expected']>;
 
 export interface Planned {
   readonly verb: string;

@@ -9,6 +9,8 @@ import type { MemberState, State } from '../../../mongodb/plan/core/types.ts';
 import type { DetailedPreview, Preview } from '../../../mongodb/plan/preview/preview.ts';
 import type { ApiDeps } from '../../deps.ts';
 
+type Deps = Pick<ApiDeps, 'provider' | 'maintenance'>;
+
 interface Held {
   readonly text: string;
   readonly task: string;
@@ -16,7 +18,7 @@ interface Held {
 
 /** One wait per blocking task, at the first step it blocks, and one if grants are switched off. */
 export async function waitsForLocks(
-  deps: Pick<ApiDeps, 'provider' | 'maintenance'>,
+  deps: Deps,
   { metadata }: StoredObject,
   state: State,
   { disruptions }: Pick<DetailedPreview, 'disruptions'>,
@@ -46,10 +48,7 @@ export async function waitsForLocks(
   return waits;
 }
 
-async function whileOff(
-  { maintenance }: Pick<ApiDeps, 'maintenance'>,
-  step: number,
-): Promise<Preview['waits']> {
+async function whileOff({ maintenance }: Deps, step: number): Promise<Preview['waits']> {
   const { disabled, switched } = await maintenance.switchState();
   if (!disabled) return [];
   const who = switched === undefined || switched.by === '' ? '' : ` by ${switched.by}`;
@@ -62,12 +61,7 @@ const isFor = ({ by }: Refusal, task: string): boolean =>
   by.some((b) => b.kind === 'pending' && b.task === task);
 
 /** The lock on this member or another of its replica set, or null. */
-function lockInReplicaSet(
-  { maintenance }: Pick<ApiDeps, 'maintenance'>,
-  namespace: string,
-  state: State,
-  name: string,
-): Held | null {
+function lockInReplicaSet({ maintenance }: Deps, namespace: string, state: State, name: string): Held | null {
   for (const member of withItsSet(state, name)) {
     const holder = maintenance.holderOf(memberKey(namespace, member.name));
     if (holder === null) continue;

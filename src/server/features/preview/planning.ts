@@ -1,7 +1,7 @@
 /** `?dryRun=plan`: runs the planner on a current observation without writing. */
 
 import type { PlanAnswer, PlannedSteps } from '../../../api/preview.ts';
-import { isKind, type StoredObject } from '../../../engine/store.ts';
+import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { shardRemovalPlanWarnings } from '../../../mongodb/plan/changes/shardRemoval/status.ts';
 import { views } from '../../../mongodb/plan/core/interpret.ts';
@@ -16,8 +16,9 @@ import { uncheckedWarnings } from '../../../mongodb/plan/status/buildWarnings.ts
 import type { ApiDeps } from '../../deps.ts';
 import { asAdoptionWarning } from '../../objects/adoption.ts';
 import type { Applied } from '../../objects/objects.ts';
-import { type AdmittedOperation, sceneOf } from '../../objects/operationDocuments.ts';
+import type { AdmittedOperation } from '../../objects/operationDocuments.ts';
 import { fcvWarnings } from '../../objects/rehearsals.ts';
+import { sceneOf } from '../../objects/scene.ts';
 import { differences } from '../../objects/specChanges.ts';
 import { adoptionPlanWarnings, certificateRefusals } from './adoption.ts';
 import { expectationsOf, withExpected } from './durations.ts';
@@ -47,49 +48,38 @@ export async function planDocument(
   const changes =
     object === null ? [] : differences(current?.spec ?? null, object.spec, 'spec').slice(0, MAX_CHANGES);
   const from = current?.metadata.generation ?? null;
-  const base = {
+  const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;
+  const { warnings = [], ...steps } = await planSteps(deps, applied, name, current, to);
+  return {
     kind: name.kind,
     namespace: name.namespace,
     name: name.name,
     // The defaults in the spec of a watched set do not describe it.
     changes: current === null || isWatched(current) !== isWatched(object) ? [] : changes,
     ...(applied.deletes && { deletes: applied.deletes }),
-    warnings: applied.warnings,
-  };
-  const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;
-  if (isKind(object, 'Restore') && current === null)
-    return { ...base, generation: { from, to }, ...(await planRestore(deps, object)) };
-  if (isKind(object, 'Rehearsal') && current === null) {
-    const { warnings, ...steps } = await planRehearsal(deps, object);
-    return { ...base, warnings: [...base.warnings, ...warnings], generation: { from, to }, ...steps };
-  }
-  if (!isKind(object, 'MongoDB') || isWatched(object)) {
-    const step = {
-      number: 1,
-      verb: 'store',
-      targets: [name.name],
-      detail: `${applied.outcome === 'unchanged' ? 'keep' : 'store'} this ${name.kind}`,
-      ...NO_IMPACT,
-      reason: 'Requested',
-    };
-    return {
-      ...base,
-      generation: { from, to },
-      steps: applied.outcome === 'unchanged' ? [] : [step],
-      refusals: [],
-      converges: true,
-    };
-  }
-  const { warnings, ...steps } = await previewOf(deps, object, current, to);
-  const rehearsal =
-    isKind(current, 'MongoDB') && !isWatched(current) && lastRehearsal(deps, current, object.spec.version);
-  return {
-    ...base,
-    warnings: [...base.warnings, ...warnings],
+    warnings: [...applied.warnings, ...warnings],
     generation: { from, to },
     ...steps,
-    ...rehearsal,
   };
+}
+
+async function planSteps(
+  deps: ApiDeps,
+  { object, outcome }: Applied,
+  { kind, name }: ObjectKey,
+  current: StoredObject | null,
+  generation: number,
+): Promise<PlannedSteps & Partial<Pick<PlanAnswer, 'warnings'>>> {
+  if (isKind(object, 'Restore') && current === null) return planRestore(deps, object);
+  if (isKind(object, 'Rehearsal') && current === null) return planRehearsal(deps, object);
+  if (isKind(object, 'MongoDB') && !isWatched(object)) {
+    const rehearsal =
+      isKind(current, 'MongoDB') && !isWatched(current) && lastRehearsal(deps, current, object.spec.version);
+    return { ...(await previewOf(deps, object, current, generation)), ...rehearsal };
+  }
+  const step = { number: 1, verb: 'store', targets: [name], detail: `store this ${kind}`, ...NO_IMPACT };
+  const steps = outcome === 'unchanged' ? [] : [{ ...step, reason: 'Requested' }];
+  return { steps, refusals: [], converges: true };
 }
 
 /** Previews an operation. */
@@ -97,7 +87,8 @@ export async function planOperation(
   deps: ApiDeps,
   { operation, cluster }: AdmittedOperation,
 ): Promise<PlanAnswer> {
-  const { desired, state, observed, now } = await sceneOf(deps, cluster);
+  const scene = await sceneOf(deps, cluster);
+  const { desired, state, observed, now } = scene;
   const request = {
     uid: 'planned',
     name: operation.metadata.name,
@@ -123,7 +114,7 @@ export async function planOperation(
     warnings: [
       ...adoptionPlanWarnings({ desired, state, observed }, operation.spec.type),
       ...(operation.spec.type === 'RaiseFCV' ? fcvWarnings(deps, cluster) : []),
-      ...rangeWarnings({ observed, desired, state, now, all: views(state, observed) }, seen.steps),
+      ...rangeWarnings(scene, seen.steps),
     ],
     // The cluster's current blocks do not belong to an operation that has not started.
     ...(await annotatePlan(deps, cluster, state, {
@@ -144,9 +135,9 @@ async function previewOf(
   current: StoredObject | null,
   generation: number,
 ): Promise<PlannedSteps & Pick<PlanAnswer, 'warnings'>> {
-  const uid = current?.metadata.uid ?? 'new';
-  const metadata = { ...object.metadata, uid, generation, annotations: object.metadata.annotations };
-  const { observed, desired, state, now } = await sceneOf(deps, { ...object, metadata });
+  const metadata = { ...object.metadata, uid: current?.metadata.uid ?? 'new', generation };
+  const scene = await sceneOf(deps, { ...object, metadata });
+  const { observed, desired, state, now } = scene;
   const preview = withBackupPreview(detailedPreview(observed, desired, state, now), desired, now);
   const warnings = [
     ...clientWarnings({ observed, desired, state }),
@@ -158,15 +149,9 @@ async function previewOf(
     ...(await annotatePlan(deps, { ...object, metadata }, state, checked)),
     warnings: [
       ...adoptionPlanWarnings({ observed, desired, state }),
-      ...shardRemovalPlanWarnings({ observed, desired, state }).map((message) => ({
-        path: 'spec.shardCount',
-        message,
-      })),
-      ...uncheckedWarnings({ desired, all: views(state, observed) }).map(({ message }) => ({
-        path: 'spec.version',
-        message,
-      })),
-      ...rangeWarnings({ observed, desired, state, now, all: views(state, observed) }, preview.steps),
+      ...shardRemovalPlanWarnings(scene).map((message) => ({ path: 'spec.shardCount', message })),
+      ...uncheckedWarnings(scene).map(({ message }) => ({ path: 'spec.version', message })),
+      ...rangeWarnings(scene, preview.steps),
       ...warnings,
     ],
   };

@@ -5,10 +5,10 @@ import { refused } from '../../../base/error.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { storageHosts } from '../../../mongodb/effects/protection/backup/storage/storageHosts.ts';
 import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
-import { views } from '../../../mongodb/plan/core/interpret.ts';
 import { canBeUndone, describeLoss, previewRestore } from '../../../mongodb/plan/preview/restore.ts';
 import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/progress.ts';
 import { previewCollection } from '../../../mongodb/plan/protection/collectionRestore/status.ts';
@@ -19,8 +19,8 @@ import { disruptionsOf } from '../../../mongodb/plan/steps.ts';
 import { supports } from '../../../protocol/features.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
-import { sceneOf } from '../../objects/operationDocuments.ts';
-import { requestOf, restoreTarget } from '../../objects/restores.ts';
+import { requestOf } from '../../objects/restores.ts';
+import { sceneOf } from '../../objects/scene.ts';
 import { waitsForLocks } from './planLocks.ts';
 
 const MEASURE_LIMIT: Millis = 10 * SECOND;
@@ -52,10 +52,10 @@ async function measureOplog(
 
 export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>): Promise<PlannedSteps> {
   const { spec } = object;
-  const cluster = await getObject(deps, restoreTarget(object.metadata.namespace, spec));
+  const cluster = await getObject(deps, databaseKeyOf(object));
   const backup = await deps.store.get(backupKeyOf(object.metadata.namespace, spec));
-  const { desired, state, observed, now } = await sceneOf(deps, cluster);
-  const scene = { desired, state, observed, now, all: views(state, observed) };
+  const scene = await sceneOf(deps, cluster);
+  const { desired, state, observed } = scene;
   const requested = await requestOf(deps, object.metadata, spec);
   if (spec.restoreAs !== undefined) {
     const copy = { ...requested, restoreAs: spec.restoreAs };
@@ -68,21 +68,16 @@ export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>
   const request = accepted.value;
   const obstacle = externalObstacle(scene, request);
   const locks = disruptionsOf({ kind: 'beginRestore', request }, state, observed, desired);
+  const replayBytes = await measureOplog(deps, cluster, request).catch(() => undefined);
+  const disruptions = locks.map((lock) => ({ ...lock, step: 1 }));
   return {
     destroys: describeLoss(scene, request),
     undoable: canBeUndone(scene, request),
-    steps: previewRestore(
-      scene,
-      request,
-      backup?.status?.destination ?? '',
-      await measureOplog(deps, cluster, request).catch(() => undefined),
-    ),
+    steps: previewRestore(scene, request, backup?.status?.destination ?? '', replayBytes),
     refusals: [],
     waits: [
       ...(obstacle === null ? [] : [{ on: 'RestoreQueued', detail: obstacle }]),
-      ...(await waitsForLocks(deps, cluster, state, {
-        disruptions: locks.map((lock) => ({ ...lock, step: 1 })),
-      })),
+      ...(await waitsForLocks(deps, cluster, state, { disruptions })),
     ],
     converges: true,
   };

@@ -1,7 +1,7 @@
 /** Projects ("groups" in URLs) and their agent keys. */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { hasCode } from '../../../base/error.ts';
+import { ignoring, retryingOn } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey, Store, StoredObject } from '../../../engine/store.ts';
@@ -10,6 +10,8 @@ import { derivedId, isId, randomId, recordKey } from '../../core/records.ts';
 import { ApiError, notFound } from './errors.ts';
 
 export const PROJECT_KIND = 'OpsManagerProject';
+/** For selecting a project's objects and Hosts. Only the manager annotation proves ownership. */
+export const PROJECT_LABEL = 'belay.dev/project';
 const WRITE_ATTEMPTS = 20;
 
 export interface AgentKey {
@@ -148,12 +150,11 @@ export async function createProject(
     warnings: [],
   };
   const spec: ProjectSpec = { ...given, id, database: null, goal };
-  try {
-    return projectOf(await store.create({ ...projectKey(id), spec, status: INITIAL_STATUS }));
-  } catch (error) {
-    if (!hasCode(error, 'AlreadyExists')) throw error;
-    throw new ApiError(409, 'GROUP_ALREADY_EXISTS', `project ${given.name} already exists`);
-  }
+  const created = await store
+    .create({ ...projectKey(id), spec, status: INITIAL_STATUS })
+    .catch(ignoring('AlreadyExists'));
+  if (created !== undefined) return projectOf(created);
+  throw new ApiError(409, 'GROUP_ALREADY_EXISTS', `project ${given.name} already exists`);
 }
 
 type Change = Partial<ProjectSpec> | 'delete';
@@ -164,21 +165,17 @@ export async function updateProject(
   id: string,
   decide: (project: Project) => Change | Promise<Change>,
 ): Promise<Project> {
-  for (let attempt = 1; ; attempt++) {
+  return retryingOn('Conflict', WRITE_ATTEMPTS, async () => {
     const object = await readObject(store, id);
     if (object === null) throw projectNotFound(id);
-    try {
-      const change = await decide(projectOf(object));
-      const updated = await store.update(
-        projectKey(id),
-        change === 'delete' ? { delete: true } : { spec: { ...object.spec, ...change } },
-        object.metadata.resourceVersion,
-      );
-      return projectOf(updated ?? object);
-    } catch (error) {
-      if (!hasCode(error, 'Conflict') || attempt === WRITE_ATTEMPTS) throw error;
-    }
-  }
+    const change = await decide(projectOf(object));
+    const updated = await store.update(
+      projectKey(id),
+      change === 'delete' ? { delete: true } : { spec: { ...object.spec, ...change } },
+      object.metadata.resourceVersion,
+    );
+    return projectOf(updated ?? object);
+  });
 }
 
 const hashOf = (key: string): string => createHash('sha256').update(key).digest('hex');

@@ -36,6 +36,7 @@ import { streamEvents, streamWatch } from './stream.ts';
 
 type KindRoutes = ReturnType<typeof collectionRoutes> & ReturnType<typeof objectRoutes>;
 type KindCall<Key extends keyof KindRoutes> = CallOf<KindRoutes[Key]>;
+type WriteCall = Call & Pick<KindCall<'patch'>, 'query'>;
 type EventCall = Call & Pick<KindCall<'events'>, 'query'>;
 
 export function keyOfCall(call: Call, info: KindInfo): ObjectKey {
@@ -58,32 +59,22 @@ export async function list(deps: ApiDeps, call: KindCall<'list'>, info: KindInfo
   const { kind } = info;
   const namespace = info.scope === 'cluster' ? DEFAULT_NAMESPACE : call.param('ns') || undefined;
   const name = nameSelector(call.query('fieldSelector'));
-  const labelSelector = call.query('labelSelector');
   const namespaces = namespacesWith(call.identity, 'viewer');
+  const selection = { kind, namespace, namespaces, labelSelector: call.query('labelSelector') };
   const limit = call.query('limit');
   if (call.query('watch') && call.request.method === 'GET') {
-    await streamWatch(deps, call.request, call.reply, {
-      kind,
-      namespace,
-      namespaces,
+    await streamWatch(deps, call.reply, {
+      ...selection,
       name,
-      labelSelector,
       since: sinceOf(call),
       present: (object) => view(deps, object),
       ...(kind === 'Host' ? { liveUpdates: (look) => hostUpdates(deps, look) } : {}),
     });
     return call.reply;
   }
-  const next = call.query('continue');
-  const page = await deps.store.list({
-    kind,
-    namespaces,
-    ...(namespace === undefined ? {} : { namespace }),
-    ...(labelSelector === undefined ? {} : { labelSelector }),
-    ...(next === undefined ? {} : { continue: next }),
-    // The page limit must not hide an object selected by name.
-    ...(name === undefined ? { limit } : {}),
-  });
+  // The page limit must not hide an object selected by name.
+  const paging = { limit: name === undefined ? limit : undefined, continue: call.query('continue') };
+  const page = await deps.store.list({ ...selection, ...paging });
   const items = name === undefined ? page.items : page.items.filter((o) => o.metadata.name === name);
   return presentList(
     kind,
@@ -93,30 +84,22 @@ export async function list(deps: ApiDeps, call: KindCall<'list'>, info: KindInfo
   );
 }
 
-const hostUpdates = (deps: ApiDeps, look: (name: string) => void): (() => void) =>
-  both(
-    deps.agents.onChange((change) => {
-      if (change.kind === 'host') look(change.host);
-    }),
-    lockUpdates(deps, look),
-  );
-
-const both = (one: () => void, other: () => void) => (): void => {
-  one();
-  other();
-};
-
-/** Notifies when a host is locked or released. */
-function lockUpdates({ maintenance }: ApiDeps, look: (name: string) => void): () => void {
+/** Notifies when a host reports, or is locked or released. */
+function hostUpdates({ agents, maintenance }: ApiDeps, look: (name: string) => void): () => void {
   const heldNow = (): ReadonlyMap<string, string> =>
     new Map([...maintenance.heldHosts()].map(([host, { task, until }]) => [host, `${task} ${until}`]));
   let before = heldNow();
-  return maintenance.onChange(() => {
+  const stopReports = agents.onChange((change) => change.kind === 'host' && look(change.host));
+  const stopLocks = maintenance.onChange(() => {
     const now = heldNow();
     for (const name of new Set([...before.keys(), ...now.keys()]))
       if (before.get(name) !== now.get(name)) look(name);
     before = now;
   });
+  return () => {
+    stopReports();
+    stopLocks();
+  };
 }
 
 const sinceOf = (call: Call & { query(name: 'resourceVersion'): string | undefined }): string | undefined =>
@@ -153,20 +136,12 @@ export async function store(
   info: KindInfo,
   conditions: Omit<Conditions, 'dryRun' | 'by'>,
 ): Promise<ApiObject | PlanAnswer> {
-  const mode = call.query('dryRun') ?? null;
   const namespace = call.param('ns') || DEFAULT_NAMESPACE;
   const document = bodyFor(call, info, namespace);
   noteTarget(call, document);
-  const key = keyOf(document, namespace);
-  const current = mode === 'plan' && key !== null ? await deps.store.get(key) : null;
-  const applied = await applyDocument(deps, document, namespace, {
-    ...conditions,
-    by: call.identity,
-    dryRun: mode !== null,
-    beforeWrite: (change) => noteChange(call, change),
-  });
-  if (mode === 'plan') return planDocument(deps, applied, current);
-  return answer(call, applied, mode !== null);
+  const write = (common: Conditions): Promise<Applied> =>
+    applyDocument(deps, document, namespace, { ...conditions, ...common });
+  return writeOrPlan(deps, call, keyOf(document, namespace), write, (applied) => answer(call, applied));
 }
 
 export async function patch(
@@ -174,21 +149,28 @@ export async function patch(
   call: KindCall<'patch'>,
   info: KindInfo,
 ): Promise<ApiObject | PlanAnswer> {
-  const mode = call.query('dryRun') ?? null;
   const key = keyOfCall(call, info);
-  const current = mode === 'plan' ? await deps.store.get(key) : null;
-  const ifMatch = etag(call.header('if-match'));
-  const applied = await patchObject(deps, key, call.body, {
-    ifMatch,
-    by: call.identity,
-    dryRun: mode !== null,
-    beforeWrite: (change) => noteChange(call, change),
-  });
-  if (mode === 'plan') return planDocument(deps, applied, current);
-  return answer(call, applied, mode !== null);
+  const write = (common: Conditions): Promise<Applied> =>
+    patchObject(deps, key, call.body, { ifMatch: etag(call.header('if-match')), ...common });
+  return writeOrPlan(deps, call, key, write, (applied) => answer(call, applied));
 }
 
-function answer(call: Call, applied: Applied, dry: boolean): ApiObject {
+async function writeOrPlan<Response>(
+  deps: ApiDeps,
+  call: WriteCall,
+  key: ObjectKey | null,
+  write: (conditions: Conditions) => Promise<Applied>,
+  respond: (applied: Applied) => Response,
+): Promise<Response | PlanAnswer> {
+  const mode = call.query('dryRun');
+  const current = mode === 'plan' && key !== null ? await deps.store.get(key) : null;
+  const beforeWrite = (change: Applied): void => noteChange(call, change);
+  const applied = await write({ by: call.identity, dryRun: mode !== undefined, beforeWrite });
+  return mode === 'plan' ? planDocument(deps, applied, current) : respond(applied);
+}
+
+function answer(call: WriteCall, applied: Applied): ApiObject {
+  const dry = call.query('dryRun') !== undefined;
   const { object, outcome, warnings } = applied;
   if (object === null) throw malformed('the document’s kind does not match the path');
   noteChange(call, applied);
@@ -265,7 +247,7 @@ export async function listEvents(
   };
   const limit = call.query('limit');
   if (call.query('watch') && call.request.method === 'GET') {
-    await streamEvents(deps, call.request, call.reply, { filter, since: sinceOf(call) });
+    await streamEvents(deps, call.reply, { filter, since: sinceOf(call) });
     return call.reply;
   }
   const items = await deps.store.events({ ...filter, limit });
@@ -279,20 +261,15 @@ export async function apply(
   call: CallOf<typeof RESOURCES.apply>,
 ): Promise<ResponseOf<typeof RESOURCES.apply>> {
   const namespace = call.query('namespace') ?? DEFAULT_NAMESPACE;
-  const mode = call.query('dryRun') ?? null;
-  const [deps, document] =
-    mode === null ? [stored, call.body] : withPendingSecrets(stored, call.body, namespace);
-  noteTarget(call, withNamespace(document, namespace));
-  const key = keyOf(withNamespace(document, namespace), namespace);
-  const current = mode === 'plan' && key !== null ? await deps.store.get(key) : null;
-  const applied = await applyDocument(deps, document, namespace, {
-    by: call.identity,
-    dryRun: mode !== null,
-    beforeWrite: (change) => noteChange(call, change),
+  const isDryRun = call.query('dryRun') !== undefined;
+  const [deps, given] = isDryRun ? withPendingSecrets(stored, call.body, namespace) : [stored, call.body];
+  const document = withNamespace(given, namespace);
+  noteTarget(call, document);
+  const write = (conditions: Conditions): Promise<Applied> =>
+    applyDocument(deps, document, namespace, conditions);
+  return writeOrPlan(deps, call, keyOf(document, namespace), write, (applied) => {
+    noteChange(call, applied);
+    const { outcome, name, object, warnings, deletes } = applied;
+    return { outcome, name, objects: object === null ? [] : [presentObject(object)], warnings, deletes };
   });
-  if (mode === 'plan') return planDocument(deps, applied, current);
-  noteChange(call, applied);
-  const objects = applied.object === null ? [] : [presentObject(applied.object)];
-  const { outcome, name, warnings, deletes } = applied;
-  return { outcome, name, objects, warnings, deletes };
 }

@@ -4,18 +4,13 @@
  */
 
 import { setTimeout as after } from 'node:timers/promises';
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyReply } from 'fastify';
 import type { ApiObject } from '../../../api/objects.ts';
 import type { Json } from '../../../api/schema.ts';
 import { BelayError, permanent } from '../../../base/error.ts';
-import { type Millis, SECOND } from '../../../base/units.ts';
-import type {
-  EventFilter,
-  ObjectEvent,
-  ObjectList,
-  StoredEvent,
-  StoredObject,
-} from '../../../engine/store.ts';
+import { SECOND } from '../../../base/units.ts';
+import { listAll } from '../../../engine/listAll.ts';
+import type { EventFilter, ObjectEvent, StoredEvent, StoredObject } from '../../../engine/store.ts';
 import { parseSelector } from '../../../store/selector.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { problemDocument } from '../../http/problem.ts';
@@ -51,27 +46,22 @@ type Message =
 // ── objects ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Streams changes of one kind until the client disconnects. */
-export async function streamWatch(
-  deps: ApiDeps,
-  request: FastifyRequest,
-  reply: FastifyReply,
-  query: WatchQuery,
-): Promise<void> {
+export async function streamWatch(deps: ApiDeps, reply: FastifyReply, query: WatchQuery): Promise<void> {
   const stop = stopOf(reply);
   const chosen = eventFilter(query);
   const start = query.since === undefined ? await existing(deps, query) : { events: [], since: query.since };
-  const changes = deps.store
-    .watch({
-      kinds: [query.kind],
-      ...(query.namespace === undefined ? {} : { namespace: query.namespace }),
-      since: start.since,
-      signal: stop.signal,
-    })
-    [Symbol.asyncIterator]();
+  const watched = {
+    kinds: [query.kind],
+    namespace: query.namespace,
+    since: start.since,
+    signal: stop.signal,
+  };
+  const changes = deps.store.watch(watched)[Symbol.asyncIterator]();
   const first = changes.next();
   first.catch(() => undefined);
-  if (query.since !== undefined) await refusedAtOnce(first);
-  const stream = openStream(deps, request, reply, stop);
+  // An expired `since` must produce an HTTP error, not a broken stream.
+  if (query.since !== undefined) await Promise.race([first, after(REFUSAL_WITHIN_MILLIS)]);
+  const stream = openStream(deps, reply, stop);
   const seen = new Seen(query.liveUpdates !== undefined);
   const send = (event: ObjectEvent): Promise<void> | undefined => {
     const change = chosen(event);
@@ -95,19 +85,6 @@ const bookmark = (id: string): Message => ({
   id,
   data: { metadata: { resourceVersion: id } },
 });
-
-/** An expired `since` must produce an HTTP error, not a broken stream. */
-async function refusedAtOnce(first: Promise<unknown>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const held = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, REFUSAL_WITHIN_MILLIS);
-  });
-  try {
-    await Promise.race([first, held]);
-  } finally {
-    clearTimeout(timer);
-  }
-}
 
 /** Filters events. An object whose labels stop matching appears deleted. */
 function eventFilter(query: WatchQuery): (event: ObjectEvent) => ObjectEvent | null {
@@ -174,28 +151,14 @@ async function existing(
   { store }: ApiDeps,
   { kind, namespace, namespaces, name, labelSelector }: WatchQuery,
 ): Promise<{ readonly events: readonly ObjectEvent[]; readonly since: string }> {
-  const events: ObjectEvent[] = [];
-  const add = (object: StoredObject): number => events.push({ type: 'ADDED', object });
-  const one = name !== undefined && namespace !== undefined;
-  let next: string | null = null;
-  let since: string | null = null;
-  do {
-    const page: ObjectList = await store.list({
-      kind,
-      namespaces,
-      ...(namespace === undefined ? {} : { namespace }),
-      ...(labelSelector === undefined ? {} : { labelSelector }),
-      limit: one ? 1 : 500,
-      ...(next === null ? {} : { continue: next }),
-    });
-    since ??= page.resourceVersion;
-    if (!one) page.items.forEach(add);
-    next = one ? null : page.continue;
-  } while (next !== null);
-  // Read after taking the version, so a concurrent change is repeated and not lost.
-  const object = one ? await store.get({ kind, namespace, name }) : null;
-  if (object !== null) add(object);
-  return { events, since };
+  // The version is taken first, so that a concurrent change is repeated and not lost.
+  const query = { namespace, namespaces, labelSelector };
+  const { resourceVersion: since } = await store.list({ ...query, kind, limit: 1 });
+  const objects =
+    name !== undefined && namespace !== undefined
+      ? [await store.get({ kind, namespace, name })]
+      : await listAll(store, kind, query);
+  return { events: objects.flatMap((object) => (object === null ? [] : { type: 'ADDED', object })), since };
 }
 
 // ── events ─────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -203,12 +166,8 @@ async function existing(
 /** Streams Event objects, oldest first. A repeated event is resent with its new count. */
 export async function streamEvents(
   deps: ApiDeps,
-  request: FastifyRequest,
   reply: FastifyReply,
-  query: {
-    readonly filter: EventFilter;
-    readonly since: string | undefined;
-  },
+  query: { readonly filter: EventFilter; readonly since: string | undefined },
 ): Promise<void> {
   const stop = stopOf(reply);
   const since = query.since === undefined ? -1 : Number(query.since);
@@ -216,7 +175,7 @@ export async function streamEvents(
     throw permanent('InvalidResourceVersion', `'${query.since}' is not a resourceVersion of an event`);
   const read = (): Promise<readonly StoredEvent[]> =>
     deps.store.events({ ...query.filter, limit: EVENTS_LIMIT });
-  const stream = openStream(deps, request, reply, stop);
+  const stream = openStream(deps, reply, stop);
   const counts = new Map<string, number>();
   let last = since;
   await stream.run(async () => {
@@ -231,13 +190,10 @@ export async function streamEvents(
         await stream.send({ type, id: String(event.at), data: presentEvent(event) });
       }
       if (round === 0 && query.since === undefined) await stream.send(bookmark(String(Math.max(0, last))));
-      await pause(EVENTS_EVERY_MILLIS, stop.signal);
+      await after(EVENTS_EVERY_MILLIS, undefined, { signal: stop.signal }).catch(() => {});
     }
   });
 }
-
-const pause = (millis: Millis, signal: AbortSignal): Promise<void> =>
-  after(millis, undefined, { signal }).catch(() => {});
 
 // ── the stream itself ──────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -259,16 +215,10 @@ function stopOf(reply: FastifyReply): AbortController {
   return stop;
 }
 
-function openStream(
-  deps: Pick<ApiDeps, 'log'>,
-  request: FastifyRequest,
-  reply: FastifyReply,
-  stop: AbortController,
-): Stream {
+function openStream(deps: Pick<ApiDeps, 'log'>, reply: FastifyReply, stop: AbortController): Stream {
   if (open >= MAX_STREAMS) {
     stop.abort();
     throw new BelayError('TooManyWatches', `the limit of ${MAX_STREAMS} open watches is reached`, {
-      retry: 'later',
       fix: 'close some, or use another control plane',
     });
   }
@@ -295,7 +245,7 @@ function openStream(
       await watch();
     } catch (failure) {
       if (!stop.signal.aborted) {
-        const problem = problemDocument(failure, deps.log, request.id);
+        const problem = problemDocument(failure, deps.log, reply.request.id);
         await write(`event: ERROR\ndata: ${JSON.stringify(problem)}\n\n`);
       }
     } finally {

@@ -29,11 +29,8 @@ export class RollbackGuard {
   }
 
   issue(): string | null {
-    const {
-      marks,
-      holder,
-      leases: { last },
-    } = this.#deps;
+    const { marks, holder, leases } = this.#deps;
+    const { last } = leases;
     return last && marks.sign({ timeline: last.timeline, holder, beat: last.beat, at: last.now });
   }
 

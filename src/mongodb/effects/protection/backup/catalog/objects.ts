@@ -19,10 +19,11 @@ export const hasSnapshots = (backups: readonly BackupObject[]): boolean =>
   backups.some((backup) => backup.spec.type === 'snapshot');
 
 /** The MongoDB that an object names. The namespace defaults to the object's. */
-export function databaseKeyOf(
-  object: StoredObject<'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal' | 'Operation' | 'MongoDBUser'>,
-): ObjectKey<'MongoDB'> {
-  const { name, namespace } = { namespace: undefined, ...object.spec.mongodbResourceRef };
+export function databaseKeyOf(object: {
+  readonly metadata: Pick<ObjectKey, 'namespace'>;
+  readonly spec: Pick<StoredObject<'Restore'>['spec'], 'mongodbResourceRef'>;
+}): ObjectKey<'MongoDB'> {
+  const { name, namespace } = object.spec.mongodbResourceRef;
   return { kind: 'MongoDB', namespace: namespace ?? object.metadata.namespace, name };
 }
 

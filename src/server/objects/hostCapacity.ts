@@ -1,16 +1,17 @@
-/** Compares requested volume sizes with host disks. */
+/** Compares the sizes that a database requests with the disks and memory of its hosts. */
 
 import { formatBytes } from '../../base/units.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { inherited, shardSections } from '../../model/kinds/shards.ts';
-import { groupsOf } from '../../mongodb/plan/core/topology.ts';
-import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
+import { type ComponentKey, groupsOf } from '../../mongodb/plan/core/topology.ts';
+import { MEMORY_PATH, memoryWarnings } from '../../mongodb/plan/status/memory.ts';
 import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import type { MemberRole } from '../../protocol/goalConfig.ts';
 import type { ApiDeps } from '../deps.ts';
 import { matchesSelector } from './hostSelector.ts';
+import { desiredOfNew } from './scene.ts';
 
 /** The spec path and status name of each role. */
 const PLACES: Readonly<Partial<Record<MemberRole, readonly [string, string]>>> = {
@@ -19,15 +20,25 @@ const PLACES: Readonly<Partial<Record<MemberRole, readonly [string, string]>>> =
   configServer: ['spec.configSrv.storage.size', 'config'],
 };
 
+type Deps = Pick<ApiDeps, 'agents' | 'informer'>;
+
+/** These warnings are transient, and not stored. */
+export const capacityWarnings = (
+  deps: Deps,
+  spec: MongoDBSpec,
+  current: StoredObject | null,
+): readonly Warning[] =>
+  spec.platform === 'hosts'
+    ? [diskWarnings, hostMemoryWarnings].flatMap((check) => check(deps, spec, current))
+    : [];
+
 /** Warns if a size exceeds the disk of a member's host, or of every eligible host. */
-export function diskWarnings(
-  { agents, informer }: Pick<ApiDeps, 'agents' | 'informer'>,
+function diskWarnings(
+  { agents, informer }: Deps,
   spec: MongoDBSpec,
   current: StoredObject | null,
 ): readonly Warning[] {
-  if (spec.platform !== 'hosts') return [];
-  const metadata = { uid: '', namespace: '', name: '', generation: 0, deletionTimestamp: null };
-  const desired = desiredFrom({ metadata, spec });
+  const desired = desiredOfNew(spec);
   const members = knownStatus(current?.status)?.members ?? [];
   const found = new Map<string, Warning>();
   for (const { name: set, role, shardIndex, component } of groupsOf(desired)) {
@@ -50,4 +61,31 @@ export function diskWarnings(
     found.set(path, { path, message: `${formatBytes(size)} exceeds the disk size of host ${who}` });
   }
   return [...found.values()];
+}
+
+/** Assumes that existing members stay, and that new ones are spread evenly over the eligible hosts. */
+function hostMemoryWarnings(
+  { agents, informer }: Deps,
+  spec: MongoDBSpec,
+  current: StoredObject | null,
+): readonly Warning[] {
+  const desired = desiredOfNew(spec, current?.metadata);
+  const hosts = sharedHosts(agents).map(({ facts: { name, memoryBytes } }) => ({
+    name,
+    memoryBytes,
+    members: [] as ComponentKey[],
+  }));
+  const eligible = hosts
+    .filter(({ name }) => (desired.hosts?.includes(name) ?? true) && matchesSelector(informer, spec, name))
+    .sort((a, b) => a.memoryBytes - b.memoryBytes);
+  const emptiest = () => eligible.toSorted((a, b) => a.members.length - b.members.length)[0];
+  const members = knownStatus(current?.status)?.members ?? [];
+  for (const group of groupsOf(desired)) {
+    const existing = members.filter(({ role, replicaSet }) =>
+      group.role === 'router' ? role === 'router' : replicaSet === group.name,
+    );
+    for (const index of group.component.members.keys())
+      (hosts.find(({ name }) => name === existing[index]?.hostName) ?? emptiest())?.members.push(group);
+  }
+  return memoryWarnings(desired, hosts).map((message) => ({ path: MEMORY_PATH, message }));
 }

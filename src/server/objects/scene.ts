@@ -1,0 +1,29 @@
+/** The planner's view of a stored or new database, for admission and previews. Nothing is written. */
+
+import type { StoredObject } from '../../engine/store.ts';
+import type { MongoDBSpec } from '../../model/kinds/mongodb.ts';
+import { withLeavingShards } from '../../mongodb/plan/core/activity/shardRemoval.ts';
+import { views } from '../../mongodb/plan/core/interpret.ts';
+import { migrateState } from '../../mongodb/plan/core/migrateState.ts';
+import type { PlannerInput } from '../../mongodb/plan/core/planner.ts';
+import { initialState } from '../../mongodb/plan/core/state.ts';
+import type { Desired, State } from '../../mongodb/plan/core/types.ts';
+import { desiredFrom } from '../../mongodb/plan/spec/desired.ts';
+import type { ApiDeps } from '../deps.ts';
+
+export const stateOf = async ({ store }: Pick<ApiDeps, 'store'>, desired: Desired): Promise<State> => {
+  const stored = await store.loadState(desired.uid);
+  return stored === null ? initialState(desired) : migrateState(stored.value);
+};
+
+export async function sceneOf(deps: ApiDeps, cluster: StoredObject<'MongoDB'>): Promise<PlannerInput> {
+  const specified = desiredFrom(cluster);
+  const state = await stateOf(deps, specified);
+  const desired = withLeavingShards(specified, state);
+  const observed = await deps.provider.look({ object: cluster, desired, state });
+  return { desired, state, observed, now: deps.clock.now(), all: views(state, observed) };
+}
+
+/** For a spec that is not stored yet. */
+export const desiredOfNew = (spec: MongoDBSpec, { namespace = '', name = '' } = {}): Desired =>
+  desiredFrom({ metadata: { namespace, name, uid: 'new', generation: 1, deletionTimestamp: null }, spec });
