@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import { makeApi } from '../../../test/support/server/rig.ts';
+import { mongodbSpecSchema } from '../../model/kinds/mongodb.ts';
+import { capacityWarnings } from './hostCapacity.ts';
 
 const set = (size: string, spec: object = {}): object => ({
   apiVersion: 'belay.dev/v1',
@@ -40,4 +42,27 @@ test('A6.6 STO-06 apply and plan warn of a size that no disk holds; it stands in
     { path: 'spec.shard.storage.size', message: '101 GiB exceeds the disk size of host db1 (100 GiB)' },
   ]);
   await rig.close();
+});
+
+test("a shard's own size is compared with the disks of that shard's hosts", () => {
+  const spec = mongodbSpecSchema.parse({
+    type: 'ShardedCluster',
+    shardCount: 2,
+    mongodsPerShardCount: 1,
+    configServerCount: 1,
+    mongosCount: 1,
+    resources: { memory: '1Gi' },
+    shardOverrides: [{ shardIndexes: [1], storage: { size: '200Gi' } }],
+  });
+  const hosts = [100, 500].map((gib, index) => ({
+    facts: { name: `db${index}`, diskTotalBytes: gib * 2 ** 30, memoryBytes: 2 ** 40 },
+  }));
+  const deps = { agents: { hosts: () => hosts }, informer: { get: () => null } };
+  const warningsOn = (hostName: string) => {
+    const status = { conditions: [], members: [{ role: 'shard', replicaSet: 'orders-s1', hostName }] };
+    return capacityWarnings(deps as never, spec, { metadata: { name: 'orders' }, status } as never).map(
+      ({ path }) => path,
+    );
+  };
+  expect([warningsOn('db0'), warningsOn('db1')]).toEqual([['spec.shardOverrides[0].storage.size'], []]);
 });

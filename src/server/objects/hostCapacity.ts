@@ -38,7 +38,7 @@ function diskWarnings(
   spec: MongoDBSpec,
   current: StoredObject | null,
 ): readonly Warning[] {
-  const desired = desiredOfNew(spec);
+  const desired = desiredOfNew(spec, current?.metadata);
   const members = knownStatus(current?.status)?.members ?? [];
   const found = new Map<string, Warning>();
   for (const { name: set, role, shardIndex, component } of groupsOf(desired)) {
