@@ -20,7 +20,7 @@ import { jobId } from '../../../plan/protection/restore/stages.ts';
 import type { ActiveRestore, RestoreSource } from '../../../plan/protection/restore/types.ts';
 import { command, outcomeOf, run, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
-import { done, member, ref, type Work } from '../../core/work.ts';
+import { done, failed, member, ref, type Work } from '../../core/work.ts';
 import { CHECK_FAILED, inputOf, setUsers } from './stage.ts';
 
 const texts = z.array(z.string());
@@ -112,7 +112,6 @@ export async function checkResult(work: Work, via: string, restore: ActiveRestor
   });
   if (reply.kind !== 'done') return { outcome: outcomeOf(reply) };
   const { pending, differences, warnings } = restoreCheck.parse(reply.result);
-  const failed = (code: string, message: string): Effect => failed(code, message);
   if (pending) return failed('CheckInProgress', `${via} is still checking`);
   if (differences.length === 0) return done({ restore: { warnings } });
   return failed(
