@@ -18,6 +18,7 @@ export interface RequestInput {
   readonly evict?: boolean;
   readonly stepDown?: boolean;
   readonly stallsWrites?: true;
+  readonly hold?: Entry['hold'];
   readonly compat?: boolean;
   readonly actions: readonly { readonly action: Action; readonly at: readonly [number, number] }[];
   /** Queue the actions that cannot be granted now. */
@@ -62,7 +63,7 @@ export const disabledRefusal = (): Refusal =>
     'maintenance is switched off: no new locks are granted until it is switched on',
   );
 
-export const refused = (refusal: Refusal, retryAt: Millis | null): LockResult => ({
+export const refused = (refusal: Refusal, retryAt: Millis | null = null): LockResult => ({
   code: refusal.code,
   granted: [],
   pending: [],

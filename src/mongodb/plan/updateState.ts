@@ -11,16 +11,16 @@ import { trackKills } from './changes/rollout/kills.ts';
 import { updateParallelRollout } from './changes/rollout/parallel.ts';
 import { pruneSettingsRetries } from './changes/rollout/settingsNeed.ts';
 import { updateShardRemoval } from './changes/shardRemoval/state.ts';
-import { updateScramSha1 } from './changes/users/mechanisms.ts';
-import { transferUsers } from './changes/users/users.ts';
+import { transferUsers, updateScramSha1 } from './changes/users/users.ts';
 import { isSwitchingData } from './core/activity/restore.ts';
 import { updatePhase } from './core/phase.ts';
+import { type PlannerInput, withViews } from './core/planner.ts';
 import { updateRefusals } from './core/refusals.ts';
 import { trackResume } from './core/resume.ts';
 import { withFailure, withoutPending, withoutRetry } from './core/state.ts';
 import type { Desired, Observed, PendingOperation, State } from './core/types.ts';
 import { updateAdoption } from './external/adoption/update.ts';
-import { updateReplicaSets } from './lifecycle/bootstrap/replicaSets.ts';
+import { updateReplicaSets } from './lifecycle/bootstrap/bootstrap.ts';
 import { updateReplacements } from './lifecycle/membership/replacements.ts';
 import { pruneRemoved, updateScale } from './lifecycle/membership/scale.ts';
 import { updateStages } from './lifecycle/membership/stages.ts';
@@ -31,10 +31,9 @@ import { updateOperations } from './operations.ts';
 import { updateBackups } from './protection/backup/update.ts';
 import { trackCollectionRestores } from './protection/collectionRestore/progress.ts';
 import { trackRehearsals } from './protection/rehearsal/progress.ts';
-import { trackClusterTime } from './protection/restore/applicationRestarts.ts';
 import { trackRestores } from './protection/restore/progress.ts';
 import { trackStops } from './protection/restore/separation.ts';
-import { trackTerms } from './protection/restore/terms.ts';
+import { trackClusterTime, trackTerms } from './protection/restore/terms.ts';
 import { adoptRunningConfigs } from './repair/restoredState.ts';
 import { updateRepairs } from './repair/update.ts';
 import { updateSeeding } from './seeding/update.ts';
@@ -58,6 +57,7 @@ const MAX_ROUNDS = 6;
 
 function update(state: State, desired: Desired, observed: Observed, now: Millis): State {
   let next = state;
+  const input = (): PlannerInput => withViews({ state: next, desired, observed, now });
   for (const pending of state.pending) next = trackPending(next, pending, observed, now);
   next = adoptRunningConfigs(next, observed);
   next = fillVolumeSizes(next, desired);
@@ -82,15 +82,15 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = trackRestores(next, desired, observed, now);
   next = trackClusterTime(next, observed);
   next = trackTerms(next, desired, observed, now);
-  next = trackCollectionRestores(next, desired, observed, now);
+  next = trackCollectionRestores(input());
   next = updateOperations(next, desired, observed, now);
   next = updateExposure(next, desired, observed, now);
   next = pruneSettingsRetries(next);
-  next = updateParallelRollout(next, desired, observed, now);
+  next = updateParallelRollout(input());
   next = updateRefusals(next, desired, observed);
   next = updateBackups(next, desired, observed, now);
   next = updateSeeding(next, desired, observed, now);
-  next = trackRehearsals(next, desired, observed, now);
+  next = trackRehearsals(input());
   return pruneRemoved(updateScale(next, desired, observed), observed);
 }
 

@@ -1,6 +1,7 @@
 /** Creates, hides, unhides or drops an index on the copy, and measures it. */
 import { BSON, type Db, type Document, type MongoClient, MongoServerError } from 'mongodb';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
+import { STORAGE_STATS } from '../../../driver/oplog.ts';
 import type { IndexChange, MeasuredIndex } from '../../../model/kinds/rehearsal.ts';
 import type { Effect } from '../../../model/kinds/rehearsalReport.ts';
 import { RecoveryFailure } from '../../jobs/context.ts';
@@ -21,10 +22,7 @@ const refusal = (message: string): RecoveryFailure => new RecoveryFailure('sourc
 async function sizeOf(client: MongoClient, db: Db, collection: string, index: string): Promise<number> {
   // The size is that of the file.
   await client.db('admin').command({ fsync: 1 });
-  const stats = await db
-    .collection(collection)
-    .aggregate([{ $collStats: { storageStats: {} } }])
-    .next();
+  const stats = await db.collection(collection).aggregate([STORAGE_STATS]).next();
   return Number(stats?.['storageStats'].indexSizes[index] ?? 0);
 }
 
@@ -78,15 +76,13 @@ async function change(client: MongoClient, index: IndexChange): Promise<Measured
   return { name, sizeBytes };
 }
 
-async function changeIndex(client: MongoClient, index: IndexChange): Promise<MeasuredIndex> {
-  return change(client, index).catch((error: unknown) => {
-    if (!(error instanceof MongoServerError)) throw error;
-    // Other messages can quote documents.
-    const reason = INVALID_REQUEST.includes(error.code) ? error.message : REASONS[Number(error.code)];
-    throw refusal(
-      `cannot ${index.action.toLowerCase()} the index: ${reason ?? 'MongoDB refused'} (error ${error.code}, ${error.codeName})`,
-    );
-  });
+function explained(error: unknown, { action }: IndexChange): unknown {
+  if (!(error instanceof MongoServerError)) return error;
+  // Other messages can quote documents.
+  const reason = INVALID_REQUEST.includes(error.code) ? error.message : REASONS[Number(error.code)];
+  return refusal(
+    `cannot ${action.toLowerCase()} the index: ${reason ?? 'MongoDB refused'} (error ${error.code}, ${error.codeName})`,
+  );
 }
 
 export interface ChangedIndexes {
@@ -106,7 +102,7 @@ export async function changeIndexes(
   for (const each of changes) {
     await checkIndexChange(client, each);
     before ??= await collection.indexes();
-    indexes.push(await changeIndex(client, each));
+    indexes.push(await change(client, each).catch((error) => Promise.reject(explained(error, each))));
   }
   return { indexes, effects: await effectsOf(collection, before ?? [], await collection.indexes()) };
 }

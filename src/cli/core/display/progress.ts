@@ -17,7 +17,7 @@ import {
 import type { MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { getObject, objectPath } from '../connection/client.ts';
-import type { ApiKind, Context } from '../context.ts';
+import { type Context, inform, kindOf } from '../context.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { inLine, type Terminal } from '../output.ts';
 import { lag, statusOf } from './status.ts';
@@ -26,21 +26,22 @@ import { lag, statusOf } from './status.ts';
 const REACHED: Readonly<Record<string, number>> = { planned: -1, suspended: -1, imported: 0, removing: -1 };
 
 /** One line for a member: `orders-1  ✔ provisioned  ✔ deployed  ✔ running   SECONDARY  lag 0 s`. */
-export function memberLine(member: MemberStatus, width: number): string {
+export function memberLine(member: MemberStatus, width: number, showLag = true): string {
   const reached = REACHED[member.stage ?? 'planned'] ?? 1;
   const mark = (done: boolean, text: string): string => `${done ? '✔' : '·'} ${text}`;
   const running = member.state !== undefined && member.state !== 'DOWN';
   const steps = [mark(reached >= 0, 'provisioned'), mark(reached >= 1, 'deployed'), mark(running, 'running')];
   const state = (member.state ?? '').padEnd(9);
   const done = member.external ? '' : `${steps.join('  ')}   `;
-  return `  ${member.name.padEnd(width)}   ${done}${state}  ${tailOf(member)}`.trimEnd();
+  return `  ${member.name.padEnd(width)}   ${done}${state}  ${tailOf(member, showLag)}`.trimEnd();
 }
 
-function tailOf(member: MemberStatus): string {
+function tailOf(member: MemberStatus, showLag: boolean): string {
   if (member.progressPercent !== undefined)
     return `${member.initialSync?.method === 'Snapshot' ? 'seeding' : 'initial sync'} ${Math.round(member.progressPercent)} %`;
-  if (member.state === 'PRIMARY') return 'lag –';
-  if (member.state === 'SECONDARY' && member.lagMillis !== undefined) return `lag ${lag(member.lagMillis)}`;
+  if (member.state === 'PRIMARY') return showLag ? 'lag –' : '';
+  if (member.state === 'SECONDARY' && member.lagMillis !== undefined)
+    return showLag ? `lag ${lag(member.lagMillis)}` : '';
   return withoutName(member.message ?? '', member.name);
 }
 
@@ -49,7 +50,7 @@ const withoutName = (text: string, name: string): string =>
   text.startsWith(`${name} `) ? text.slice(name.length + 1) : text;
 
 /** The members and replica sets of a database, followed by its activity or its problems. */
-export function progressLines(object: ApiObject): readonly string[] {
+export function progressLines(object: ApiObject, showLag = true): readonly string[] {
   if (object.kind === 'Operation') return operationLines(object);
   if (object.kind !== 'MongoDB') return [phaseLine(object)];
   const status = statusOf(object);
@@ -57,7 +58,7 @@ export function progressLines(object: ApiObject): readonly string[] {
   const summary = summarize(object);
   const width = Math.max(3, ...members.map((m) => m.name.length));
   const lines = members.map((m) =>
-    memberLine({ ...m, message: memberNote(object, summary, m) ?? '' }, width),
+    memberLine({ ...m, message: memberNote(object, summary, m) ?? '' }, width, showLag),
   );
   if (!members.some(({ external }) => external))
     for (const set of sets) lines.push(setLine(set, sets.length === 1 ? 'set' : set.name, width));
@@ -115,9 +116,6 @@ function phaseLine(object: ApiObject): string {
   return `  ${object.metadata.name}   ${phase === 'Deleting' ? phase : state}${message ? `   ${message}` : ''}`;
 }
 
-/** The lag changes constantly, which would repeat the line in a log. */
-const withoutLag = (line: string): string => line.replace(/ {2}lag \S+( \S+)?$/, '');
-
 /** The indentation of a continuation line, and the minimum width of its text. */
 const [INDENT, MIN_WIDTH] = [6, 20] as const;
 
@@ -130,16 +128,20 @@ function wrapped(line: string, width: number): readonly string[] {
   return [line.slice(0, end).trimEnd(), ...wrapped(`${' '.repeat(INDENT)}${rest}`, width)];
 }
 
-/** On a terminal, redraws the block of lines. Elsewhere, prints only the lines that changed. */
-export function makePainter(terminal: Terminal): (lines: readonly string[]) => void {
+/** A line without a key is its own key. */
+type Painter = (lines: readonly string[], keys?: readonly string[]) => void;
+
+/** On a terminal, redraws the block of lines. Elsewhere, prints only the lines whose key is new. */
+export function makePainter(terminal: Terminal): Painter {
   let drawn = 0;
   let before: readonly string[] = [];
-  return (given) => {
+  return (given, keys = []) => {
     const lines = given.map(inLine);
     if (!terminal.errIsTty) {
-      const known = before.map(withoutLag);
-      for (const line of lines) if (!known.includes(withoutLag(line))) terminal.err(line);
-      before = lines;
+      const keyOf = (line: string, index: number): string => keys[index] ?? line;
+      for (const [index, line] of lines.entries())
+        if (!before.includes(keyOf(line, index))) terminal.err(line);
+      before = lines.map(keyOf);
       return;
     }
     // Lines that scroll off the screen cannot be redrawn. The last ones have the activity and the remedies.
@@ -153,10 +155,18 @@ export function makePainter(terminal: Terminal): (lines: readonly string[]) => v
   };
 }
 
-export interface FollowOptions {
-  readonly kind: ApiKind;
-  readonly namespace: string;
-  readonly name: string;
+/** An object, or enough to find it. */
+export interface ObjectRef {
+  readonly kind: string;
+  readonly metadata: { readonly namespace: string; readonly name: string };
+}
+
+export const named = ({ namespace }: Context, kind: string, name: string): ObjectRef => ({
+  kind,
+  metadata: { namespace, name },
+});
+
+interface FollowOptions {
   readonly timeoutMillis: Millis;
   /** Whether the goal is reached. Null means that the object does not exist. */
   readonly reached: (object: ApiObject | null) => boolean;
@@ -164,18 +174,26 @@ export interface FollowOptions {
   readonly goal: string;
   /** Why the goal is not reached, if the phase does not say so. */
   readonly obstacle?: (object: ApiObject) => string | undefined;
+  /** Printed after Ctrl-C or a timeout, for work that continues. */
+  readonly hint?: string;
 }
 
 /**
  * Throws `WaitTimedOut` with the last status, and `NotFound` if the object does not exist and its absence is not the
  * goal. Ctrl-C exits with 130.
  */
-export async function follow(context: Context, options: FollowOptions): Promise<ApiObject | null> {
-  const { kind, namespace, name } = options;
+export async function follow(
+  context: Context,
+  target: ObjectRef,
+  options: FollowOptions,
+): Promise<ApiObject | null> {
+  const kind = await kindOf(target.kind);
+  const { name } = target.metadata;
+  const namespace = kind.namespaced ? target.metadata.namespace : null;
   const paint = makePainter(context.terminal);
   const timeout = AbortSignal.timeout(options.timeoutMillis);
   const interrupted = context.io.interrupted();
-  const path = objectPath(kind.plural, kind.namespaced ? namespace : null);
+  const path = objectPath(kind.plural, namespace);
   const query = { fieldSelector: `metadata.name=${name}` };
   let last: ApiObject | null = null;
   /** The object itself, or the database that it refers to. */
@@ -184,9 +202,9 @@ export async function follow(context: Context, options: FollowOptions): Promise<
     if (last !== null && !context.quiet) {
       const obstacle = options.obstacle?.(last);
       const own = [...progressLines(last), ...(obstacle ? [`  ${obstacle}`] : [])];
-      paint(
-        database === null || database === last ? own : [...own, ...problemLines(database, 5, own.join())],
-      );
+      const problems = database === null || database === last ? [] : problemLines(database, 5, own.join());
+      // The lag changes constantly, which would repeat a member's line in a log.
+      paint([...own, ...problems], progressLines(last, false));
     }
     return options.reached(last);
   };
@@ -196,16 +214,18 @@ export async function follow(context: Context, options: FollowOptions): Promise<
       if (done()) return null;
       throw notFound(
         `${kind.plural} ${kind.namespaced ? `${namespace}/` : ''}${name} does not exist`,
-        `list them with: ${belay(kind.namespaced ? namespace : null, 'get', kind.plural)}`,
+        `list them with: ${belay(namespace, 'get', kind.plural)}`,
       );
     }
     last = event.type === 'DELETED' ? null : event.object;
     database = last?.kind === 'MongoDB' ? last : await obstructingDatabase(context, last);
     if (done()) return last;
-    if (last === null) throw deletedError(options);
+    if (last === null)
+      throw permanent('Deleted', `${kind.plural}/${name} was deleted while waiting for ${options.goal}`);
   }
+  if (options.hint !== undefined) inform(context, options.hint);
   if (interrupted.aborted) throw new Exit(EXIT.interrupted);
-  throw timedOut(options, last, database);
+  throw timedOut(options, last, database, belay(namespace, 'describe', kind.plural, name));
 }
 
 /** The database of an unfinished operation, job or user, if it is down or blocked. Only it has the remedies. */
@@ -222,13 +242,11 @@ async function obstructingDatabase({ client }: Context, object: ApiObject | null
     : null;
 }
 
-const deletedError = ({ kind, name, goal }: FollowOptions): BelayError =>
-  permanent('Deleted', `${kind.plural}/${name} was deleted while waiting for ${goal}`);
-
 function timedOut(
-  { kind, namespace, name, goal, timeoutMillis, obstacle }: FollowOptions,
+  { goal, timeoutMillis, obstacle }: FollowOptions,
   last: ApiObject | null,
   database: ApiObject | null,
+  describe: string,
 ): BelayError {
   const [step] = database !== null && needsAttention(labelOf(database)) ? nextSteps(database) : [];
   const remedy = step === undefined ? '' : `${inLine(nextStepText(step))}; `;
@@ -240,9 +258,6 @@ function timedOut(
   return new BelayError(
     'WaitTimedOut',
     `timed out after ${formatLimit(timeoutMillis)} waiting for ${goal}; ${inLine((last && obstacle?.(last)) ?? state)}`,
-    {
-      retry: 'later',
-      fix: `${remedy}for details, run: ${belay(kind.namespaced ? namespace : null, 'describe', kind.plural, name)}`,
-    },
+    { fix: `${remedy}for details, run: ${describe}` },
   );
 }

@@ -3,7 +3,7 @@ import type { Command, Option } from 'commander';
 import type { ApiObject } from '../../../api/objects.ts';
 import { usage } from '../../../base/error.ts';
 import { locate } from '../../core/connection/client.ts';
-import { kindOf, makeContext, namespaceFor } from '../../core/context.ts';
+import { type Context, kindOf, makeContext, namespaceFor } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
 import type { Io } from '../../core/io.ts';
 
@@ -79,14 +79,14 @@ export async function candidates(
   if (command === null) return [];
   const lastOption = options.at(-1);
   if (lastOption !== undefined && lastOption.value === undefined)
-    return matching(await valuesOf(lastOption.option));
+    return matching(valuesOf(lastOption.option));
   if (last.startsWith('-')) return matching(optionsOf(command));
   const below = command.commands.filter((c) => c.name() !== 'complete');
   if (below.length > 0) return positional.length === 0 ? matching(below.map((c) => c.name())) : [];
   if (command.name() === 'completion') return positional.length === 0 ? matching(Object.keys(SCRIPTS)) : [];
   const given = (name: string): string | undefined =>
     options.find((o) => o.option.attributeName() === name)?.value;
-  const source: Source = { namespace: given('namespace'), server: given('server'), io };
+  const source: Source = () => makeContext({ namespace: given('namespace'), server: given('server') }, io);
   const named = NAME_COMMANDS[`${command.parent?.name()} ${command.name()}`] ?? NAME_COMMANDS[command.name()];
   if (named !== undefined)
     return positional.length === 0
@@ -139,21 +139,16 @@ const optionsOf = (command: Command): readonly string[] =>
 /** Common values of `--for`. */
 const GOALS = ['Ready', 'condition=Ready', 'phase=Suspended', 'delete'];
 
-async function valuesOf(option: Option): Promise<readonly string[]> {
-  if (option.argChoices !== undefined) return option.argChoices;
-  return option.attributeName() === 'for' ? GOALS : [];
-}
+const valuesOf = (option: Option): readonly string[] =>
+  option.argChoices ?? (option.attributeName() === 'for' ? GOALS : []);
 
 async function kinds(): Promise<readonly string[]> {
   const { KINDS } = await import('../../../model/index.ts');
   return [...KINDS.map((kind) => kind.plural), 'secrets', 'all'];
 }
 
-interface Source {
-  readonly namespace: string | undefined;
-  readonly server: string | undefined;
-  readonly io: Io;
-}
+/** Throws for an invalid --server. */
+type Source = () => Context;
 
 /** A slow control plane must not block the shell. */
 const LIST_TIMEOUT_MILLIS = 800;
@@ -166,16 +161,9 @@ async function members(cluster: string, source: Source): Promise<readonly string
   return object === undefined ? [] : (statusOf(object).members ?? []).map((m) => m.name);
 }
 
-async function listObjects(
-  kindName: string,
-  { namespace, server, io }: Source,
-): Promise<readonly ApiObject[]> {
+async function listObjects(kindName: string, source: Source): Promise<readonly ApiObject[]> {
   try {
-    const options = {
-      ...(namespace === undefined ? {} : { namespace }),
-      ...(server === undefined ? {} : { server }),
-    };
-    const context = makeContext(options, io);
+    const context = source();
     const kind = await kindOf(kindName);
     const { list: path, params } = locate(kind.plural, namespaceFor(context, kind));
     const signal = AbortSignal.timeout(LIST_TIMEOUT_MILLIS);

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../../api/external.ts';
 import { hostPort } from '../../../base/address.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { type BelayError, invalidInput } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../../engine/store.ts';
@@ -13,8 +13,7 @@ import { valueAt } from '../../../model/schema/paths.ts';
 import { certificateBlocks, covers, verifyChain } from '../../../mongodb/effects/changes/tls/chain.ts';
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { secretNames } from '../../../mongodb/plan/external/discovery/document.ts';
-import { discoveryReport } from '../../../mongodb/plan/external/discovery/report.ts';
-import { forKubernetes } from '../../../mongodb/plan/external/discovery/resource.ts';
+import { discoveryReport, forKubernetes } from '../../../mongodb/plan/external/discovery/report.ts';
 import { blocker, type DiscoveryInput } from '../../../mongodb/plan/external/discovery/types.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -28,7 +27,7 @@ const hidden = (text: string | undefined): Secret<string> | null =>
   text === undefined ? null : new Secret(text);
 
 const invalidField = (path: string, message: string): BelayError =>
-  new BelayError('Invalid', 'the request has 1 problem', { retry: 'never', problems: [{ path, message }] });
+  invalidInput('the request', [{ path, message }]);
 
 export async function discover(
   deps: ApiDeps,

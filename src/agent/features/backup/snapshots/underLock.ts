@@ -1,13 +1,19 @@
 /** Runs a part of a snapshot under `fsyncLock`, and ends the lock as soon as it must. */
+
+import { spawn } from 'node:child_process';
+import { extname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { asBelayError } from '../../../../base/error.ts';
-import { formatDuration, type Millis, SECOND } from '../../../../base/units.ts';
+import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { reveal } from '../../../../channel/wire.ts';
+import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
+import { processEnvironment } from '../../../../system/environment.ts';
 import { CloneFailure } from './clone.ts';
 import type { SnapshotMember } from './context.ts';
-import type { UnlockGuard } from './guardProcess.ts';
-import { LockWatch, needOf, primaryIn } from './lockWatch.ts';
+import { lockCheck, needOf, primaryIn } from './lockWatch.ts';
 import type { Position, SnapshotServer } from './server.ts';
 
 const WATCH_INTERVAL: Millis = 500;
@@ -63,7 +69,7 @@ export async function underLock<T>(
     signal.addEventListener('abort', () => void member.lock.release());
     const [lastWrite, versions] = await Promise.all([server.lastWrite(), server.versions()]);
     const capturedAt = Date.now();
-    void watch(new LockWatch(server, interrupts, lastWrite.ts), signal).then((reason) =>
+    void watch(lockCheck(server, interrupts, lastWrite.ts), signal).then((reason) =>
       ended.abort(new Error(`given up: ${reason}`)),
     );
     const result = await work(signal);
@@ -73,10 +79,8 @@ export async function underLock<T>(
       throw new Error('given up: the member restarted, or was unlocked');
     }
     await unlock(member);
-    return [
-      result,
-      { ...versions, ...stalls, lastWrite, capturedAt, lockedMillis: Math.round(performance.now() - began) },
-    ];
+    const lockedMillis = Math.round(performance.now() - began);
+    return [result, { ...versions, ...stalls, lastWrite, capturedAt, lockedMillis }];
   } finally {
     clearTimeout(timer);
     ended.abort();
@@ -90,11 +94,11 @@ export const unlock = ({ lock }: SnapshotMember): Promise<void> =>
   bounded(systemClock, lock.release(), SILENCE_LIMIT).catch(() => {});
 
 /** Returns why the lock must end. */
-async function watch(lockWatch: LockWatch, signal: AbortSignal): Promise<string> {
+async function watch(check: () => Promise<string | null>, signal: AbortSignal): Promise<string> {
   let answeredAt = performance.now();
   for (await sleep(WATCH_INTERVAL); !signal.aborted; await sleep(WATCH_INTERVAL)) {
     try {
-      const reason = await lockWatch.check();
+      const reason = await check();
       if (reason !== null) return reason;
       answeredAt = performance.now();
     } catch (error) {
@@ -103,4 +107,32 @@ async function watch(lockWatch: LockWatch, signal: AbortSignal): Promise<string>
     }
   }
   return 'stopped';
+}
+
+const START_LIMIT: Millis = MINUTE;
+
+/** The agent's end of `unlockGuard.ts`. */
+interface UnlockGuard {
+  /** From now on the guard unlocks the member after `limit`, or when the agent dies. */
+  arm(limit: Millis): void;
+  stop(): void;
+}
+
+/** Resolves when the guard has logged in to the member. */
+export function startUnlockGuard(config: MemberGoalConfig): Promise<UnlockGuard> {
+  const script = fileURLToPath(new URL(`./unlockGuard${extname(import.meta.url)}`, import.meta.url));
+  const child = spawn(process.execPath, [script], {
+    stdio: ['pipe', 'pipe', 'ignore'],
+    detached: true,
+    env: processEnvironment({}),
+  });
+  const stop = (): void => void child.kill('SIGKILL');
+  const arm = (limit: Millis): void => void child.stdin.write(`${limit}\n`);
+  child.stdin.on('error', () => {}).write(`${JSON.stringify(reveal(config))}\n`);
+  const timer = setTimeout(stop, START_LIMIT);
+  return new Promise<UnlockGuard>((resolve, reject) => {
+    const failed = (): void => reject(new CloneFailure('the process that guards the lock did not start'));
+    child.on('error', failed).on('exit', failed);
+    child.stdout.once('data', () => resolve({ arm, stop }));
+  }).finally(() => clearTimeout(timer));
 }

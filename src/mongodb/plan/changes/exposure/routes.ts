@@ -5,12 +5,12 @@ import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy
 import type { ExposureFacts } from '../../../../protocol/exposure.ts';
 import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
-import type { Decision } from '../../core/decisions.ts';
+import type { Block, Decision, Wait } from '../../core/decisions.ts';
 import {
-  about,
   act,
   backingOff,
   blocked,
+  memberBlocked,
   type Planner,
   type PlannerInput,
   soon,
@@ -115,24 +115,20 @@ function awaitReport(input: PlannerInput, member: MemberState): Decision | null 
     : null;
 }
 
-type Block = Extract<Decision, { kind: 'blocked' }>;
-
 /** The reasons why routes cannot work until a person intervenes. */
 export function routeBlocks(cluster: Cluster): readonly Block[] {
   const { state, desired, observed } = cluster;
   if (!isExposed(state)) return [];
   if (!observed.capabilities.publicRoutes) {
     const detail = `platform ${desired.platform} does not support public routes`;
-    return [
-      blocked('ExposureUnavailable', 'spec', detail, editSpec('remove spec.exposure', 'spec.exposure')),
-    ];
+    return [blocked('ExposureUnavailable', detail, editSpec('remove spec.exposure', 'spec.exposure'))];
   }
   return state.members.flatMap((member) => memberBlock(cluster, member) ?? []);
 }
 
 function memberBlock(cluster: Cluster, member: MemberState): Block | null {
   const block = (detail: string, remedy: Remedy): Block =>
-    about({ members: [member.name] }, blocked('ExposureUnavailable', 'person', detail, remedy));
+    memberBlocked(member.name, 'ExposureUnavailable', detail, remedy);
   const { state, observed } = cluster;
   const facts = exposureFacts(cluster, member);
   const host = observed.hosts.find((h) => h.name === member.host);
@@ -160,7 +156,7 @@ function memberBlock(cluster: Cluster, member: MemberState): Block | null {
 }
 
 /** Null unless a changed allowlist waits for a maintenance window. */
-export function deferral(input: Omit<PlannerInput, 'all'>): Extract<Decision, { kind: 'wait' }> | null {
+export function deferral(input: Omit<PlannerInput, 'all'>): Wait | null {
   const { state, desired, now } = input;
   const closed = desired.suspend || desired.deleting !== null ? null : deferringWindow(state, desired, now);
   if (closed === null) return null;
@@ -180,14 +176,11 @@ function awaitSuppliedNames({ observed, now }: PlannerInput, member: MemberState
     return null;
   if (observed.certificates.problems[name] !== undefined) {
     const detail = `${name} has no valid certificate for ${member.publicNames?.join(', ')}`;
-    return about(
-      { members: [name] },
-      blocked(
-        'InvalidCertificate',
-        'person',
-        detail,
-        manual('supply one; the TLSCertificate condition gives the cause'),
-      ),
+    return memberBlocked(
+      name,
+      'InvalidCertificate',
+      detail,
+      manual('supply one; the TLSCertificate condition gives the cause'),
     );
   }
   return holdsOffer(observed, member)
@@ -202,11 +195,8 @@ function awaitSuppliedNames({ observed, now }: PlannerInput, member: MemberState
 
 /** Runs last, so that the status reports problems of the database itself first. */
 export const planExposureObstacles: Planner = (input) =>
-  verdict(
-    [
-      ...routeBlocks(input),
-      ...input.state.members.map((member) => awaitSuppliedNames(input, member)),
-      deferral(input),
-    ],
-    false,
-  );
+  verdict([
+    ...routeBlocks(input),
+    ...input.state.members.map((member) => awaitSuppliedNames(input, member)),
+    deferral(input),
+  ]);

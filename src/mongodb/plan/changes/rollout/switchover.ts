@@ -1,7 +1,8 @@
-/** Switchover: makes a chosen member the primary of its replica set. */
+/** Changes a replica set's primary on request: to a chosen member in a Switchover, or to any other for a maintenance task. */
 
 import { formatDuration, type Millis, SECOND } from '../../../../base/units.ts';
 import { supports } from '../../../../protocol/features.ts';
+import { electableSecondary } from '../../core/availability/peers.ts';
 import { type Cluster, findView, viewsOfSet } from '../../core/cluster.ts';
 import type { Decision, StepOf } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
@@ -18,6 +19,7 @@ import {
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
+import { isUnderWay } from '../../core/pendingChange.ts';
 import {
   actOn,
   backingOff,
@@ -32,12 +34,13 @@ import { retryOf, withoutRetry, withReplicaSet } from '../../core/state.ts';
 import {
   ELECTION,
   memberTarget,
-  NO_CONFLICTS,
-  NO_STATE_UPDATES,
+  ONLINE_STEP,
   type StepDefinition,
   withWork,
 } from '../../core/stepDefinition.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
+import type { StepDownRequest } from '../../core/types.ts';
+import { stepDownAction } from '../../lifecycle/membership/membership.ts';
 
 /** Each attempt may pause writes. */
 const MAX_ATTEMPTS = 2;
@@ -95,6 +98,7 @@ function healthObstacle(
 
 export const SWITCHOVER: OperationRule = {
   refuse: (input, request) => obstacle(input, targetOf(request)),
+  // It must not wait for another member that is down or still joining.
   waitFor: () => null,
   begin: ({ state }, request) => ({
     begun: { members: [targetOf(request)], work: { kind: 'Switchover', sentAt: null, attempts: 0 } },
@@ -107,7 +111,6 @@ export const SWITCHOVER: OperationRule = {
     return { completed: ended?.state === 'Succeeded' ? [name] : [], ended, left };
   },
   cancel: ({ state }, { members: [name = ''] }) => withoutRetry(state, 'switchover', name),
-  // It must not wait for another member that is down or still joining.
 };
 
 const isSettling = ({ work }: RunningOperation, now: Millis): boolean =>
@@ -129,7 +132,7 @@ export const planSwitchover: Planner = (input) => {
   const operation = runningWork(input.state, 'Switchover');
   const view = findView(input, operation?.members[0] ?? '');
   if (operation === undefined || view === undefined || input.desired.suspend) return null;
-  return verdict([decide(input, view, operation)], false);
+  return verdict([decide(input, view, operation)]);
 };
 
 function decide(input: PlannerInput, { member }: MemberView, operation: RunningOperation): Decision {
@@ -170,6 +173,7 @@ export function rivalsOf(
 }
 
 export const SWITCHOVER_STEP: StepDefinition<StepOf<'switchover'>> = {
+  ...ONLINE_STEP,
   target: memberTarget,
   guard: ({ member, from, replicaSet }, input) => {
     if (runningWork(input.state, 'Switchover') === undefined)
@@ -179,14 +183,12 @@ export const SWITCHOVER_STEP: StepDefinition<StepOf<'switchover'>> = {
     const reason = obstacle(input, member) ?? restarting(input, replicaSet);
     return reason === null ? null : refuse('NoHeir', reason);
   },
-  conflicts: NO_CONFLICTS,
   // A lock counts its member as down, but the former primary keeps voting. So with another voter down, only `force` fits.
   disruptions: ({ member, from, replicaSet }, cluster) => {
     const { healthyVoters, voters } = quorumOf(viewsOfSet(cluster, replicaSet));
     const mode = healthyVoters === voters ? 'strong' : 'force';
     return [{ member: from, why: `switchover to ${member} (writes pause for an election)`, mode }];
   },
-  ...NO_STATE_UPDATES,
   onIntent: (state, step, { now }) =>
     withWork(withReplicaSet(state, step.replicaSet, { handedOverAt: now }), 'Switchover', ({ attempts }) => ({
       sentAt: now,
@@ -198,3 +200,28 @@ export const SWITCHOVER_STEP: StepDefinition<StepOf<'switchover'>> = {
   describe: () => ELECTION,
   neverResumed: true,
 };
+
+/** Steps down primaries for maintenance tasks with `--step-down`, regardless of maintenance windows. */
+export const planStepDown: Planner = (input) => {
+  const decisions = (input.observed.handOvers ?? []).flatMap((asked) => stepDown(input, asked) ?? []);
+  return verdict(decisions);
+};
+
+function stepDown(input: PlannerInput, { member, task, owner }: StepDownRequest): Decision | null {
+  const view = input.all.find((v) => v.member.name === member);
+  if (view === undefined) return null;
+  const members = input.all.filter((v) => v.member.replicaSet === view.member.replicaSet);
+  if (primaryOf(members) !== view) return null;
+  const { replicaSet } = view.member;
+  const busy = members.find((v) => isUnderWay(input, v.member));
+  if (busy !== undefined) {
+    const detail = `${member} will step down for task ${task} (owner ${owner}) when ${busy.member.name} is available`;
+    return wait('DisruptionInProgress', soon(input), detail, member);
+  }
+  if (electableSecondary(view, members) === null) {
+    const detail = `task ${task} (owner ${owner}) is waiting for ${member} to step down, but no electable secondary is caught up`;
+    return wait('NoElectableSecondary', soon(input), detail, member);
+  }
+  const purpose = ` for task ${task} (owner ${owner})`;
+  return backingOff(input, 'stepDown', replicaSet) ?? stepDownAction(view.member, 'HostMaintenance', purpose);
+}

@@ -1,4 +1,5 @@
 import { formatCount } from '../../../../base/units.ts';
+import { enforcedMechanisms } from '../../../../model/mongodb/mechanisms.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
 import { withholdsUsers } from '../../core/activity/restore.ts';
@@ -7,6 +8,7 @@ import type { Decision, Plan, Step } from '../../core/decisions.ts';
 import { primaryOf } from '../../core/interpret.ts';
 import { UNCONFIRMED } from '../../core/limits.ts';
 import { membersIn } from '../../core/memberIndex.ts';
+import { needsConfig } from '../../core/pendingChange.ts';
 import {
   about,
   act,
@@ -73,7 +75,6 @@ function systemUsers(input: PlannerInput, set: ReplicaSetState, hash: string): D
       { replicaSet: set.name },
       blocked(
         'CredentialRepairRequired',
-        'person',
         retry.message,
         manual(
           `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
@@ -84,7 +85,6 @@ function systemUsers(input: PlannerInput, set: ReplicaSetState, hash: string): D
   if (retry?.code === 'RoleRejected' && !isDue(retry, input.now))
     return blocked(
       'Refused',
-      'spec',
       retry.message,
       editSpec('correct the role in spec.security.roles', 'spec.security.roles'),
     );
@@ -135,14 +135,14 @@ export const planUsers: Planner = (input) => {
   const removed = drops(input, users).filter((u) => mayTry('dropUser', `${u.db}.${u.username}`));
   if (changed.length + removed.length === 0) return null;
   const endpoint = input.desired.sharded === null ? primaryOf(input.all) : workingRouter(input.all);
-  if (endpoint === null) return verdict([noEndpoint(input)], false);
+  if (endpoint === null) return verdict([noEndpoint(input)]);
   const via = endpoint.member.name;
   const steps = [
     ...changed.map((user): Step => ({ kind: 'applyUser', via, user, hash: userHash(user, input) })),
     ...removed.map(({ uid, username, db }): Step => ({ kind: 'dropUser', via, uid, username, db })),
   ];
   const because = changed.length > 0 ? 'UserChanged' : 'UserRemoved';
-  return verdict([act(because, steps, formatCount(steps.length, 'user'))], false);
+  return verdict([act(because, steps, formatCount(steps.length, 'user'))]);
 };
 
 /**
@@ -209,4 +209,19 @@ function drops(input: PlannerInput, users: readonly DesiredUser[]): State['users
       )
     );
   });
+}
+
+/** Null if the servers run with their default, which is every mechanism. */
+export const enablesMechanism = (desired: Desired, mechanism: string): boolean | null =>
+  enforcedMechanisms(desired.mongodConfig)?.split(',').includes(mechanism) ?? null;
+
+/**
+ * MongoDB stores credentials only for the mechanisms that are enabled when a password is set. Recording that
+ * SCRAM-SHA-1 has reached every member makes the planner set the passwords again.
+ */
+export function updateScramSha1(state: State, desired: Desired): State {
+  const enabled = enablesMechanism(desired, 'SCRAM-SHA-1') === true;
+  if (enabled === (state.scramSha1 === true)) return state;
+  const rolling = state.members.some((m) => m.stage === 'reloading' || needsConfig(state, m));
+  return enabled && rolling ? state : { ...state, scramSha1: enabled };
 }

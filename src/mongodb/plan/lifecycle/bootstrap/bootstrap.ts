@@ -1,12 +1,16 @@
 import { formatCount, formatList } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
-import type { Decision } from '../../core/decisions.ts';
+import { missingCertificate } from '../../core/certificates/missing.ts';
+import { goalHash } from '../../core/configInputs.ts';
+import type { Block, Decision, Step } from '../../core/decisions.ts';
 import {
+  hasUnacknowledgedConfig,
   initiated,
   type MemberView,
   primaryOf,
   replicaSetIds,
   runsAssignedConfig,
+  views,
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
 import {
@@ -14,6 +18,7 @@ import {
   act,
   backingOff,
   blocked,
+  blockForRetry,
   mergeActions,
   type Planner,
   type PlannerInput,
@@ -23,68 +28,50 @@ import {
   wait,
 } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
-import { pendingOf } from '../../core/state.ts';
-import { initialConfig, memberHost } from '../../core/topology.ts';
+import { pendingOf, withReplicaSet } from '../../core/state.ts';
+import { initialConfig, isBeforeInitiate, memberHost } from '../../core/topology.ts';
+import type { MemberState, Observed, State } from '../../core/types.ts';
+import { firstVersion } from '../../core/versions.ts';
+import { olderThanData } from '../provisioning/infrastructure.ts';
 
 /** Blocks if a member reports a different replicaSetId, or if all members have lost their data. */
-export const planIdentity: Planner = (input) => {
-  for (const set of input.state.replicaSets) {
-    const members = membersIn(input.all, set.name);
-    const ids = replicaSetIds(members, set.replicaSetId);
-    if (ids.length > 1) {
-      const who = members.filter(
-        (v) => v.database?.replicaSetId && v.database.replicaSetId !== set.replicaSetId,
-      );
-      const strays = who.map((v) => v.member.name);
-      const detail = `${formatList(strays)} ${strays.length === 1 ? 'belongs' : 'belong'} to another replica set called ${set.name}`;
-      return verdict(
-        [
-          about(
-            { members: strays },
-            blocked(
-              'SplitIdentity',
-              'person',
-              detail,
-              manual('stop that member and move its data directory elsewhere'),
-            ),
-          ),
-        ],
-        true,
-      );
-    }
-    const lost =
-      set.stage !== 'bootstrap' &&
-      members.length > 0 &&
-      members.every((v) => v.database?.initiated === false);
-    if (lost) {
-      const detail = `${set.name} was already initiated, but every member has an empty data directory`;
-      return verdict(
-        [
-          about(
-            { replicaSet: set.name, members: members.map((v) => v.member.name) },
-            blocked('ForeignData', 'person', detail, manual('restore the volumes'), recoverData()),
-          ),
-        ],
-        true,
-      );
-    }
+export const planIdentity: Planner = ({ state, all }) =>
+  verdict(
+    state.replicaSets.flatMap((set) => identityBlock(set, membersIn(all, set.name)) ?? []).slice(0, 1),
+    true,
+  );
+
+function identityBlock(set: ReplicaSetState, members: readonly MemberView[]): Block | null {
+  if (replicaSetIds(members, set.replicaSetId).length > 1) {
+    const strays = members
+      .filter((v) => v.database?.replicaSetId && v.database.replicaSetId !== set.replicaSetId)
+      .map((v) => v.member.name);
+    const detail = `${formatList(strays)} ${strays.length === 1 ? 'belongs' : 'belong'} to another replica set called ${set.name}`;
+    const remedy = manual('stop that member and move its data directory elsewhere');
+    return about({ members: strays }, blocked('SplitIdentity', detail, remedy));
   }
-  return null;
-};
+  const isEmpty = members.length > 0 && members.every((v) => v.database?.initiated === false);
+  if (set.stage === 'bootstrap' || !isEmpty) return null;
+  const detail = `${set.name} was already initiated, but every member has an empty data directory`;
+  return about(
+    { replicaSet: set.name, members: members.map((v) => v.member.name) },
+    blocked('ForeignData', detail, manual('restore the volumes'), recoverData()),
+  );
+}
+
+/** Acts on all new replica sets at once, and hides the later planners meanwhile. */
+const onNewSets =
+  (decide: (input: PlannerInput, set: ReplicaSetState) => Decision | null): Planner =>
+  (input) => {
+    const sets = input.state.replicaSets.filter(({ stage }) => stage === 'bootstrap');
+    return verdict(mergeActions(sets.map((set) => decide(input, set))), true);
+  };
 
 /** Initiates with all members at once, always through the same member, when all are running and uninitiated. */
-export const planInitiate: Planner = (input) => {
-  const decisions = mergeActions(bootstrapping(input).map((set) => initiate(input, set)));
-  return verdict(
-    decisions,
-    decisions.some((d) => d !== null),
-  );
-};
+export const planInitiate = onNewSets(initiate);
 
-const bootstrapping = (input: PlannerInput): readonly ReplicaSetState[] =>
-  input.desired.deleting !== null || input.desired.suspend
-    ? []
-    : input.state.replicaSets.filter((r) => r.stage === 'bootstrap');
+/** Creates the first user through the primary's localhost exception. */
+export const planFirstUser = onNewSets(firstUser);
 
 function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
   const members = input.all.filter((v) => v.member.replicaSet === set.name && v.member.stage !== 'removing');
@@ -108,7 +95,6 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
       { members: strangers },
       blocked(
         'ForeignData',
-        'person',
         detail,
         manual('move the existing data elsewhere; Belay initiates only empty members'),
       ),
@@ -131,15 +117,6 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
     `initiate ${set.name} with ${formatCount(members.length, 'member')}`,
   );
 }
-
-/** Creates the first user through the primary's localhost exception. */
-export const planFirstUser: Planner = (input) => {
-  const decisions = mergeActions(bootstrapping(input).map((set) => firstUser(input, set)));
-  return verdict(
-    decisions,
-    decisions.some((d) => d !== null),
-  );
-};
 
 function firstUser(input: PlannerInput, set: ReplicaSetState): Decision | null {
   const members = membersIn(input.all, set.name);
@@ -166,3 +143,70 @@ export function noPrimary(
   const detail = `${set.name} has no primary (${states})`;
   return { ...wait('WaitingForPrimary', soon(input), detail), replicaSet: set.name };
 }
+
+export function updateReplicaSets(state: State, observed: Observed): State {
+  let next = state;
+  const all = views(state, observed);
+  for (const set of state.replicaSets) {
+    const members = membersIn(all, set.name);
+    const ids = replicaSetIds(members, null);
+    if (
+      set.replicaSetId === null &&
+      ids.length === 1 &&
+      initiated(members) === true &&
+      primaryOf(members) !== null
+    ) {
+      next = withReplicaSet(next, set.name, { replicaSetId: ids[0] as string });
+    }
+    const fcv = primaryOf(members)?.database?.featureCompatibilityVersion ?? null;
+    if (fcv !== null && fcv !== set.fcv) next = withReplicaSet(next, set.name, { fcv });
+    const listed = all.some((v) => v.database?.router?.shards?.some((s) => s.name === set.name) === true);
+    if (!set.registered && set.role === 'shardServer' && listed)
+      next = withReplicaSet(next, set.name, { registered: true });
+  }
+  return next;
+}
+
+const isUninitiated = (input: PlannerInput, set: ReplicaSetState): boolean =>
+  isBeforeInitiate(set) &&
+  !input.all.some((v) => v.member.replicaSet === set.name && v.database?.initiated === true);
+
+/** Until initiation is sent, a change goes to all members at once, so that a wrong first spec can be corrected. */
+export const planChangedBeforeBootstrap: Planner = (input) => {
+  const { goal } = input.state;
+  if (goal === null) return null;
+  const fresh = new Set(
+    input.state.replicaSets.filter((set) => isUninitiated(input, set)).map((r) => r.name),
+  );
+  const versionOf = (m: MemberState): string => firstVersion(input.desired, input.state, m);
+  const given = input.state.members.filter(
+    (m) => m.activated !== null && m.stage !== 'removing' && fresh.has(m.replicaSet),
+  );
+  // A replica set starts on one version. Binaries come first, so that no member starts twice.
+  const redeploy = given.filter((m) => m.deployedVersion !== versionOf(m));
+  const stale = given.filter(
+    (m) => hasUnacknowledgedConfig(m) || m.activated?.configHash !== goalHash(goal, m),
+  );
+  const action = redeploy.length > 0 ? 'deploy' : 'publish';
+  const todo = (redeploy.length > 0 ? redeploy : stale).filter(
+    (m) => pendingOf(input.state, m.name) === null,
+  );
+  const held = todo.map(
+    (m) =>
+      (action === 'deploy' ? olderThanData(input, m) : missingCertificate(input, m)) ??
+      backingOff(input, action, m.name),
+  );
+  const help = todo.map((m) => blockForRetry(input, action, m.name));
+  const steps = todo
+    .filter((_, i) => held[i] === null)
+    .map((m): Step => {
+      const member = m.name;
+      return action === 'deploy'
+        ? { kind: 'deploy', member, version: versionOf(m) }
+        : { kind: 'publish', member, configVersion: input.state.configVersion + 1 };
+    });
+  const change = 'the spec changed before the replica set was initiated';
+  const go = steps.length > 0 ? act('ConfigurationChanged', steps, change) : null;
+  const settled = redeploy.length === 0 && stale.length === 0;
+  return settled ? null : { decisions: [go, ...held, ...help].filter((d) => d !== null), barrier: true };
+};

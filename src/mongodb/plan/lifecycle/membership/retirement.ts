@@ -4,10 +4,8 @@ import type { Decision, Reason } from '../../core/decisions.ts';
 import { isHealthy, isOutsideSet } from '../../core/interpret.ts';
 import { hasPendingChange } from '../../core/pendingChange.ts';
 import {
-  about,
   act,
   backingOff,
-  blocked,
   blockForRetry,
   type Planner,
   type PlannerInput,
@@ -18,12 +16,11 @@ import {
 import { pendingOf } from '../../core/state.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
-import { foreignVolume, removeByHand } from '../provisioning/ownership.ts';
-import { waitingToBeRemoved } from '../removal/removal.ts';
+import { foreignVolume } from '../provisioning/ownership.ts';
+import { foreignVolumeBlock, waitingToBeRemoved } from '../removal/removal.ts';
 
 /** Deletes the runtime, then the volume, of members that have left or never joined. */
 export const planRetirement: Planner = (input) => {
-  if (input.desired.deleting !== null || input.desired.suspend) return null;
   const { members, retired = [] } = input.state;
   const leaving = members.filter((m) => m.stage === 'removing');
   // Unreachable hosts are skipped. A replaced member is kept until its successor votes, which proves the removal committed.
@@ -47,7 +44,7 @@ export const planRetirement: Planner = (input) => {
             : 'ScaleDown',
         ),
     );
-  return verdict(decisions, false);
+  return verdict(decisions);
 };
 
 /** Dedicated runtimes are billed, so surplus ones that never started are deleted even while the others cannot start. */
@@ -59,7 +56,7 @@ export const planUnusedRuntimes: Planner = (input) => {
     .filter((m) => m.stage === 'removing' && m.deployedVersion === null)
     .filter((m) => pendingOf(state, m.name) === null && isOutsideSet(input, m))
     .flatMap((member) => takeDown(input, member, 'ScaleDown'));
-  return verdict(decisions, false);
+  return verdict(decisions);
 };
 
 /** A sole router is not restarted, so the remaining router gets its changes before the others leave. */
@@ -88,14 +85,8 @@ function takeDown(input: PlannerInput, member: MemberState, because: Reason): re
     return [wait('ObservationStale', soon(input), detail, member.name)];
   }
   const kind = member.serviceId !== null ? 'deleteRuntime' : 'deleteVolume';
-  const strange = kind === 'deleteVolume' ? foreignVolume(input, member) : null;
-  if (strange !== null)
-    return [
-      about(
-        { members: [member.name] },
-        blocked('OwnershipConflict', 'person', strange, removeByHand(member)),
-      ),
-    ];
+  const strange = kind === 'deleteVolume' ? foreignVolumeBlock(input, member) : null;
+  if (strange !== null) return [strange];
   const held = backingOff(input, kind, member.name) ?? awaitHost(input, member);
   const help = blockForRetry(input, kind, member.name);
   if (held !== null) return help === null ? [held] : [held, help];

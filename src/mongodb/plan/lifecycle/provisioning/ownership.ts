@@ -1,10 +1,10 @@
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../../protocol/facts.ts';
-import type { Decision, Step } from '../../core/decisions.ts';
+import type { Cluster } from '../../core/cluster.ts';
+import type { Block, Step } from '../../core/decisions.ts';
 import {
-  about,
   act,
-  blocked,
+  memberBlocked,
   onHost,
   type Planner,
   type PlannerInput,
@@ -45,20 +45,17 @@ export function conflict(
   input: PlannerInput,
   member: MemberState,
   services: readonly ServiceFacts[],
-): Extract<Decision, { kind: 'blocked' }> | null {
+): Block | null {
   const hostname = serviceHostname(input.desired, member.name);
   for (const service of services) {
     if (service.hostname !== hostname) continue;
     if (service.masked && member.serviceId !== service.id) {
-      return about(
-        { members: [member.name] },
-        blocked(
-          'OwnershipUnreadable',
-          'person',
-          `service ${hostname} exists, but its owner cannot be read`,
-          manual(
-            'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
-          ),
+      return memberBlocked(
+        member.name,
+        'OwnershipUnreadable',
+        `service ${hostname} exists, but its owner cannot be read`,
+        manual(
+          'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
         ),
       );
     }
@@ -68,33 +65,28 @@ export function conflict(
       service.id !== member.serviceId
     ) {
       const owner = service.owner === null ? 'has no owner marker' : 'belongs to another database';
-      return about(
-        { members: [member.name] },
-        blocked(
-          'OwnershipConflict',
-          'person',
-          `a ${service.kind} named ${hostname} exists and ${owner}`,
-          member.process === undefined
-            ? manual(
-                `move ${service.kind} ${service.id} elsewhere or choose another name; Belay does not adopt resources by name`,
-              )
-            : manual(
-                `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
-              ),
-        ),
+      return memberBlocked(
+        member.name,
+        'OwnershipConflict',
+        `a ${service.kind} named ${hostname} exists and ${owner}`,
+        member.process === undefined
+          ? manual(
+              `move ${service.kind} ${service.id} elsewhere or choose another name; Belay does not adopt resources by name`,
+            )
+          : manual(
+              `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
+            ),
       );
     }
   }
   return null;
 }
 
-export function isOwned(
-  { state }: Pick<PlannerInput, 'state'>,
-  member: MemberState,
+export const isOwned = (
+  { state }: Pick<Cluster, 'state'>,
+  { name }: { name: string },
   owner: OwnerMarker | null,
-): boolean {
-  return owner !== null && owner.clusterUid === state.uid && owner.member === member.name;
-}
+): boolean => owner?.clusterUid === state.uid && owner.member === name;
 
 /** Describes a member's volume that lacks its owner marker and so must not be deleted; otherwise null. */
 export function foreignVolume(
@@ -102,7 +94,7 @@ export function foreignVolume(
   member: MemberState,
 ): string | null {
   const listed = input.observed.services?.find((s) => s.kind === 'volume' && s.id === member.volumeId);
-  if (member.volumeId === null || listed === undefined || isOwned(input, member, listed.owner)) return null;
+  if (listed === undefined || isOwned(input, member, listed.owner)) return null;
   const whose = listed.owner === null ? 'has no readable owner marker' : "has another owner's marker";
   return `the volume of ${member.name}${onHost(input, member)} ${whose}, so it is not deleted`;
 }

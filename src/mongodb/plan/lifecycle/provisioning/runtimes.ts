@@ -59,7 +59,7 @@ export const planResources: Planner = (input) => {
     ready.length === 0
       ? null
       : act(reason, steps, `set the CPU and memory of ${ready.map((m) => m.name).join(', ')}`);
-  return verdict([go, ...held, ...todo.map((m) => blockForRetry(input, 'resize', m.name))], false);
+  return verdict([go, ...held, ...todo.map((m) => blockForRetry(input, 'resize', m.name))]);
 };
 
 /** Holds a rollout while a runtime is being resized or is too small for its new cache. */

@@ -23,14 +23,14 @@ import type { Desired, MemberState, State } from '../../core/types.ts';
  * those that may not fit, which only their host can determine, are tried first.
  */
 export const planVolumes: Planner = (input) => {
-  const { desired, state, observed } = input;
-  if (desired.deleting !== null || desired.suspend || !observed.capabilities.diskGrowth) return null;
+  const { state, observed } = input;
+  if (!observed.capabilities.diskGrowth) return null;
   const todo = state.members.filter((m) => sizeFor(input, m) !== null);
   if (todo.length === 0) return null;
   const small = todo.filter((m) => capacityFor(input, m) === 'none');
-  if (small.length > 0) return verdict([tooSmall(input, small)], false);
+  if (small.length > 0) return verdict([tooSmall(input, small)]);
   const doubtful = todo.filter((m) => capacityFor(input, m) === 'unsure');
-  return verdict(grow(input, doubtful.length > 0 ? doubtful : todo), false);
+  return verdict(grow(input, doubtful.length > 0 ? doubtful : todo));
 };
 
 function grow(input: PlannerInput, members: readonly MemberState[]): readonly (Decision | null)[] {
@@ -90,7 +90,6 @@ function tooSmall(input: PlannerInput, members: readonly MemberState[]): Decisio
     { members: members.map((m) => m.name) },
     blocked(
       'DiskFull',
-      'capacity',
       `${volumes} of ${who} cannot be expanded to ${wanted}: the ${disks} only ${hosts.join(', ')}; no volume is expanded until this is fixed`,
       editSpec(
         "expand the hosts' disks, or revert spec.storage.size to the current volume size",

@@ -29,7 +29,6 @@ function heldDeletion(input: PlannerInput): Decision {
   const cause = continuedLag(input)?.message ?? 'the upload failed, or the restorable range has ended';
   return blocked(
     'BackupCleanup',
-    'person',
     `the deletion waits, because the last writes are not archived: ${cause}`,
     manual('repair the storage or the members, and the deletion continues'),
     { ...KEEP, description: 'to lose those writes, repeat the deletion and keep the backups' },
@@ -39,18 +38,15 @@ function heldDeletion(input: PlannerInput): Decision {
 /** A member uploads its last writes when its goal no longer has the archive. */
 export const planLastUpload: Planner = (input) => {
   const { stoppingSince: since, holdsDeletion } = backupState(input.state).archive ?? {};
-  if (holdsDeletion)
-    return verdict([...(planBackupGoals(input)?.decisions ?? []), heldDeletion(input)], true);
+  const besideGoals = (decision: Decision) =>
+    verdict([...(planBackupGoals(input)?.decisions ?? []), decision], true);
+  if (holdsDeletion) return besideGoals(heldDeletion(input));
   if (since === undefined || Math.abs(input.now - since) >= LAST_UPLOAD_LIMIT) return null;
   const name = lastUploaders(input).find(isArchiving)?.member.name;
   if (name === undefined) return null;
-  const uploading = wait(
-    'SnapshotNotAcknowledged',
-    soon(input),
-    `${name} is archiving its last writes`,
-    name,
+  return besideGoals(
+    wait('SnapshotNotAcknowledged', soon(input), `${name} is archiving its last writes`, name),
   );
-  return verdict([...(planBackupGoals(input)?.decisions ?? []), uploading], true);
 };
 
 /** Needs only a host agent, so it also works for a suspended or broken database. */
@@ -85,7 +81,6 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
   if (needed !== undefined)
     return blocked(
       'BackupCleanup',
-      'person',
       `${needed.neededBy} needs backup ${needed.name}`,
       manual('wait for it to finish'),
       KEEP,
@@ -95,7 +90,6 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
   const failure = retryOf(input.state, 'purgeBackups', storage);
   return blocked(
     'BackupCleanup',
-    'person',
     `the backups on ${storage} could not be deleted: ${failure?.message}`,
     manual(
       failure?.code === 'AgentNotConnected'

@@ -2,8 +2,9 @@
 
 import { equalValues } from '../../../../base/equal.ts';
 import { HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
-import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
+import type { MongoDBStatus } from '../../../../model/index.ts';
 import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
+import { JOB_PHASES } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -16,34 +17,20 @@ import {
   hasBase,
   isSnapshot,
   isUnfinished,
+  lastGoodRun,
 } from './catalog/backups.ts';
-import { positionSummary } from './catalog/clockSkew.ts';
-import { backupEncryptionWarnings } from './catalog/encryption.ts';
-import { lostRanges } from './catalog/lostRanges.ts';
-import { withRange } from './catalog/rangeEnds.ts';
-import { rangeEndOf, restorableRanges } from './catalog/ranges.ts';
-import { compareEnds, endPointOf, timeOf, timeText } from './catalog/restorePoints.ts';
-import { lastGoodRun } from './catalog/scheduleResults.ts';
+import { backupEncryptionWarnings } from './catalog/problems.ts';
+import { lostRanges, positionSummary, rangeEndOf, restorableRanges } from './catalog/ranges.ts';
+import { compareEnds, endPointOf, timeOf, timeText, withRange } from './catalog/restorePoints.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { oplogMethod } from './methods.ts';
 import { METHOD_JOBS } from './methodTables.ts';
 import { activeBackup } from './plan.ts';
-import { isContinuous } from './policy.ts';
 import { queueReason } from './queue.ts';
 import { stallLimitOf } from './snapshots/snapshotLock.ts';
 import { alwaysStalling } from './snapshots/snapshots.ts';
-import { backupState } from './state.ts';
+import { backupState, isContinuous } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
-
-const PHASES: Readonly<Record<NonNullable<BackupStatus['state']>, Phase>> = {
-  Waiting: 'Pending',
-  Running: 'Reconciling',
-  Succeeded: 'Ready',
-  Failed: 'Failed',
-  Cancelled: 'Failed',
-  Missing: 'Failed',
-  Deleting: 'Deleting',
-};
 
 /** Adds the fields that every status has. The spec of a Backup never changes. */
 export const completeStatus = (status: Partial<BackupStatus>, deleting: boolean): BackupStatus => ({
@@ -51,7 +38,7 @@ export const completeStatus = (status: Partial<BackupStatus>, deleting: boolean)
   warnings: [],
   ...status,
   observedGeneration: 1,
-  phase: deleting ? 'Deleting' : PHASES[status.problem ? 'Failed' : (status.state ?? 'Waiting')],
+  phase: deleting ? 'Deleting' : JOB_PHASES[status.problem ? 'Failed' : (status.state ?? 'Waiting')],
 });
 
 export const backupStatuses = (input: PlannerInput, plan: Plan): readonly BackupRequest[] =>

@@ -1,17 +1,17 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
 
-import { formatDuration, type Millis } from '../../../../base/units.ts';
+import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import type { PlannerInput } from '../../core/planner.ts';
-import { withViews } from '../../core/planner.ts';
+import { type PlannerInput, withViews } from '../../core/planner.ts';
 import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { backupLeader } from '../backup/agents.ts';
+import { unprotectedWarning } from './contents.ts';
 import { resolveInterrupted } from './interrupted.ts';
 import { confirmKeptData, expireKeptData, safetySource } from './kept.ts';
 import { linkRestores } from './keptRecovery.ts';
@@ -24,7 +24,15 @@ import {
   withoutFailedMembers,
 } from './members.ts';
 import { wantsCheck } from './method.ts';
-import { switchMissedMembers } from './missedSwitch.ts';
+import {
+  followsOutcome,
+  includesStage,
+  isPast,
+  type PlannedStage,
+  remainingStages,
+  stagesOf,
+  unsavedOplogWarning,
+} from './methods.ts';
 import {
   CLEANUP_LIMIT,
   endExclusion,
@@ -34,25 +42,15 @@ import {
   withHoldUpdated,
   withRoutersStarted,
 } from './outcome.ts';
-import {
-  followsOutcome,
-  includesStage,
-  isPast,
-  type PlannedStage,
-  remainingStages,
-  stagesOf,
-  unsavedOplogWarning,
-} from './procedures.ts';
 import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
 import { keptBalancer, settingsNotes } from './settings.ts';
 import { preparationFailure, preparationOf, preparationPending } from './snapshots/preparation.ts';
 import { hasDataFiles } from './source.ts';
 import { isCheckRunning, jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { keptBy, recoveryUserOf, withActive, withRestore } from './state.ts';
-import { adoptNewerData, forgetLostVolumes } from './switch.ts';
+import { adoptNewerData, forgetLostVolumes, switchMissedMembers } from './switch.ts';
 import { trackExpiry } from './ttlExpiry.ts';
 import type { ActiveRestore, RestoreFailure, RestoreOutcome, RestoreStage } from './types.ts';
-import { unprotectedWarning } from './unprotected.ts';
 
 export function trackRestores(before: State, desired: Desired, observed: Observed, now: Millis): State {
   const inputOf = (state: State): PlannerInput => withViews({ state, desired, observed, now });
@@ -109,7 +107,7 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
     return nextStage(input, readsBalancer ? { ...restore, balancer: keptBalancer(input, restore) } : restore);
   }
   const failure = restore.damage ?? snapshotFailure(input, restore);
-  if (failure !== null) return fail(input, restore, failure, false);
+  if (failure !== null) return fail(input, restore, failure);
   const moved =
     (restore.stage === 'openSnapshot' ? withoutFailedMembers(input, restore) : null) ??
     (restore.stage === 'switchData' ? forgetLostVolumes(state) : null) ??
@@ -181,16 +179,18 @@ function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
     : withActive(input.state, { job: { ...job, accepted: true }, waitingSince: null });
 }
 
-const endJob = (input: PlannerInput, restore: ActiveRestore, report: BackupJobReport): State =>
-  report.state === 'succeeded'
-    ? nextStage(input, report.settings ? { ...restore, clusterSettings: report.settings } : restore)
-    : fail(input, restore, jobFailure(restore, report), report.state === 'unknown');
-
-/** The other jobs read no backup. */
-const jobFailure = ({ stage }: ActiveRestore, report: BackupJobReport): RestoreFailure => ({
-  message: report.message,
-  ...(stage === 'restoreData' && { cause: report.cause ?? UNKNOWN }),
-});
+function endJob(input: PlannerInput, restore: ActiveRestore, report: BackupJobReport): State {
+  const { state, message, settings, cause = UNKNOWN } = report;
+  if (state === 'succeeded')
+    return nextStage(input, settings ? { ...restore, clusterSettings: settings } : restore);
+  // The other jobs read no backup.
+  return fail(
+    input,
+    restore,
+    { message, ...(restore.stage === 'restoreData' && { cause }) },
+    state === 'unknown',
+  );
+}
 
 const LOST_HOSTS = 'a host that it needed was declared lost; another restore will use other hosts';
 /** After this many, a check still runs to its end, but no longer resets its stage's time limit. */
@@ -199,7 +199,7 @@ const CHECK_RESTARTS = 2;
 function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: string): State {
   const { state, now } = input;
   const { stage, waitingSince, outcome, restarts = 0 } = restore;
-  const { limit, tasks, busy } = STAGES[stage];
+  const { limit = 5 * MINUTE, tasks, busy } = STAGES[stage];
   const refused = state.retries.some((r) => r.action === stage && r.refused !== undefined);
   const awaitsMembers =
     restore.touched && outcome === undefined && !refused && membersAreWorking(input, restore);
@@ -215,12 +215,7 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
   if (outcome === undefined) {
     // A difference in the result may come from the backup, but also from the versions of the programs that restored it.
     if (refused)
-      return fail(
-        input,
-        restore,
-        { message: obstacle, ...(stage === 'checkResult' && { cause: UNKNOWN }) },
-        false,
-      );
+      return fail(input, restore, { message: obstacle, ...(stage === 'checkResult' && { cause: UNKNOWN }) });
     if (!overdue) return state;
     // The data is back, and the ordinary repairs can deal with a missing majority.
     if (stage === 'switchBack' && (restore.failure !== undefined || unopenedSet(input) === undefined))
@@ -230,7 +225,7 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
     return fail(input, restore, { message: why }, mayHaveStarted);
   }
   if (!overdue && (outcome.state === 'Succeeded' || now - outcome.at < CLEANUP_LIMIT)) return state;
-  if (STAGES[stage].optional) return fail(input, restore, { message: obstacle }, false);
+  if (STAGES[stage].optional) return fail(input, restore, { message: obstacle });
   if (tasks === undefined) return nextStage(input, restore);
   // Cleanup must not block the repair that it may be waiting for. Only a full restore makes it unnecessary.
   const superseded = queuedRestores(input).some(({ namespaces }) => namespaces.length === 0);
@@ -244,7 +239,7 @@ function fail(
   input: PlannerInput,
   restore: ActiveRestore,
   { message, cause }: RestoreFailure,
-  unknown: boolean,
+  unknown = false,
 ): State {
   const { stage, touched, failure } = restore;
   const problem = `could not ${STAGES[stage].description}: ${message}`;
@@ -259,7 +254,7 @@ function fail(
       remainingStages(restore).filter(followsOutcome),
     );
   // A rollback reads another backup, so its own failure says nothing about the requested one.
-  const firstCause = failure === undefined ? cause : failure.cause;
+  const firstCause = failure === undefined ? cause && { ...cause, message: problem } : failure.cause;
   const own: RestoreOutcome = {
     state: unknown ? 'Unknown' : 'Failed',
     message: unknown ? `lost track of ${STAGES[stage].job}: ${message}` : problem,
@@ -345,7 +340,7 @@ function nextStage(
   // The prepared members may have become unreachable since the restore began.
   const unprepared =
     stage === 'openSnapshot' && preparationPending(input, preparationOf(before, restore.uid));
-  if (unprepared) return fail(input, { ...restore, stage }, { message: unprepared }, false);
+  if (unprepared) return fail(input, { ...restore, stage }, { message: unprepared });
   const reachesSave = includesStage(remaining.slice(0, remaining.indexOf(next) + 1), 'saveOplog');
   const warning = reachesSave ? unsavedOplogWarning(input, restore) : null;
   let state = atStage(before, withWarning(restore, warning), stage);

@@ -5,19 +5,20 @@
 
 import { DAY } from '../../../../base/units.ts';
 import type { DataGoal } from '../../../../protocol/dataDirectory.ts';
+import { viewsOfSet } from '../../core/cluster.ts';
 import { assignedConfig } from '../../core/configInputs.ts';
 import { hasEnded, type MemberView, views } from '../../core/interpret.ts';
-import { runningOperations, withOperations } from '../../core/operations/running.ts';
-import type { EndedOperation } from '../../core/operations/types.ts';
+import { stopOperation } from '../../core/operations/queue.ts';
+import { runningOperations } from '../../core/operations/running.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { everyMember, plannedSet, retire, retryOf, withMember, withoutRetry } from '../../core/state.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { MemberStage, MemberState, State } from '../../core/types.ts';
-import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts';
+import { withMembersRecreated } from '../../lifecycle/membership/replacements.ts';
 import { withUnknownSwitch } from './interrupted.ts';
 import { withKeptData } from './kept.ts';
-import { withDataKeptOn } from './keptRecovery.ts';
+import { keptIdentity, withDataKeptOn, withoutSetIds } from './keptRecovery.ts';
 import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
 import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
@@ -98,9 +99,7 @@ const describeData = (input: PlannerInput): KeptDirectories => ({
   replicaSets: input.state.replicaSets,
   users: input.state.users,
   members: everyMember(input.state).map((member) => ({
-    name: member.name,
-    index: member.index,
-    host: memberHost(member),
+    ...keptIdentity(member),
     directory: directoryOf(member),
     // A member that lost its runtime is back at `planned`.
     hasData:
@@ -117,15 +116,13 @@ const describePrepared = (input: PlannerInput, preparation: Preparation, epoch: 
     .map((set) => ({ ...switchedSet(set, undefined), registered: set.role === 'shardServer' })),
   users: [],
   members: preparedMembers(input, preparation).map(({ member }) => ({
-    name: member.name,
-    index: member.index,
-    host: memberHost(member),
+    ...keptIdentity(member),
     directory: preparedDirectory(preparation),
     hasData: true,
   })),
 });
 
-export function switchedMember(input: PlannerInput, view: MemberView, data: DataGoal): MemberState {
+function switchedMember(input: PlannerInput, view: MemberView, data: DataGoal): MemberState {
   const { oplogSizeMB: _, excluded: __, resync: ___, ...member } = view.member;
   const keepsStage = member.activated === null || member.stage === 'removing';
   const stage = keepsStage ? member.stage : data.existing ? 'active' : 'healthy';
@@ -185,17 +182,11 @@ function settleMembers(input: PlannerInput, recreate: boolean): State {
 
 /** Their progress describes the replaced data. A password rotation is safe to cancel, because the users are reset. */
 function cancelOperations(state: State, { name }: ActiveRestore, { now }: PlannerInput): State {
-  const cancelled = runningOperations(state).map(
-    ({ uid, startedAt, completed }): EndedOperation => ({
-      uid,
-      startedAt,
-      completed,
-      state: 'Cancelled',
-      message: `superseded by restore ${name}`,
-      finishedAt: now,
-    }),
+  const how = { state: 'Cancelled', message: `superseded by restore ${name}` } as const;
+  return runningOperations(state).reduce(
+    (next, operation) => stopOperation(next, operation, how, now),
+    state,
   );
-  return { ...withOperations(state, []), ended: [...state.ended, ...cancelled] };
 }
 
 /** A member whose volume is gone from its host gets a new one. Null if there is none. */
@@ -235,14 +226,38 @@ export function adoptNewerData(input: PlannerInput): State {
       } as const;
       state = finish(endExclusion(withHold(state, active, outcome)), { ...active, touched: true }, outcome);
     } else state = withUnknownSwitch(state, generation);
-    const replicaSets = state.replicaSets.map(({ reconfigured: _, ...set }) => ({
-      ...set,
-      replicaSetId: null,
-    }));
+    const replicaSets = withoutSetIds(state);
     const others = (state.restore?.kept ?? []).filter(
       ({ directories }) => directories?.generation !== generation,
     );
     state = withRestore({ ...state, replicaSets }, { epoch, generation, restoredAt: now, kept: others });
   }
   return state;
+}
+
+/** A member that joined after the restore has no generation either, but it has the primary's `replicaSetId`. */
+function hasMissedSwitch(input: PlannerInput, { member, facts, database }: MemberView): boolean {
+  const { epoch = 0, generation = 0 } = input.state.restore ?? {};
+  if (!database?.replicaSetId || facts?.data?.generation === generation || (member.data?.epoch ?? 0) >= epoch)
+    return false;
+  const primary = viewsOfSet(input, member.replicaSet).find(
+    (view) => view.database?.writablePrimary && view.facts?.data?.generation === generation,
+  );
+  const currentId = primary?.database?.replicaSetId;
+  return currentId != null && currentId !== database.replicaSetId;
+}
+
+/** Members that were down during a restore of which a restored state has no record set the replaced data aside and join by initial sync, as they would have under the lost control plane. */
+export function switchMissedMembers(input: PlannerInput): State {
+  const { state, all, now } = input;
+  const { epoch = 0, active, hold } = state.restore ?? {};
+  if (state.restoredAtVersion === undefined || active !== undefined || hold !== undefined) return state;
+  const missed = all.filter((view) => hasMissedSwitch(input, view));
+  if (missed.length === 0) return state;
+  const members = all.map((view) =>
+    missed.includes(view)
+      ? switchedMember(input, view, emptyDirectory(state, view.member, epoch))
+      : view.member,
+  );
+  return withRestore({ ...state, members }, { keepAllUntil: now + DAY });
 }
