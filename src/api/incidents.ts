@@ -2,9 +2,10 @@
 
 import { z } from 'zod';
 import { DAY, MINUTE } from '../base/units.ts';
+import { type CrashStatus, crashSchema } from '../model/kinds/statusProblem.ts';
 import { parseDuration } from '../model/schema/quantity.ts';
 import { DATABASE, flagParameter, limit, lineParameter, routes, timeParameter } from './route.ts';
-import { items, list, named, object, text, timestamp } from './schema.ts';
+import { flag, integer, items, list, named, object, text, timestamp } from './schema.ts';
 
 const FIELDS = {
   id: text,
@@ -20,7 +21,10 @@ const FIELDS = {
   startedAt: timestamp,
   endedAt: timestamp.optional(),
   impact: text.describe('The worst effect.'),
-  cause: text,
+  millisWithoutWrites: integer
+    .optional()
+    .describe('The total time in which Belay saw writes fail or stall. Absent if it saw none.'),
+  cause: text.describe('The latest cause, followed by the earlier ones.'),
   alerts: list(text).describe('The types of its alerts.'),
   acknowledged: object({ at: timestamp, by: text, note: text.optional() }).optional(),
 };
@@ -29,6 +33,18 @@ export type Incident = z.output<typeof incident>;
 
 const details = named('IncidentDetails', {
   ...FIELDS,
+  current: object({
+    severity: FIELDS.severity,
+    problems: list(text),
+    remedies: list(object({ description: text, command: text.optional(), losesData: flag })).describe(
+      'Safest first.',
+    ),
+  })
+    .optional()
+    .describe('What is wrong at present, and what to do. Absent if Belay sees no fault of this incident.'),
+  crashes: list<CrashStatus>(crashSchema)
+    .optional()
+    .describe('The first crash of each member and kind, at most 10.'),
   timeline: list(
     object({
       at: timestamp,
@@ -39,6 +55,8 @@ const details = named('IncidentDetails', {
     }),
   ).describe('Oldest first. In a long one, an entry with the reason Omitted replaces the middle.'),
 });
+
+export type IncidentDetails = z.output<typeof details>;
 
 const silence = named('Silence', {
   namespace: text,

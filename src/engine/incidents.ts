@@ -9,6 +9,22 @@ export interface TimelineEntry {
   readonly message: string;
 }
 
+/** One thing that is wrong, with details such as the reason for an exit. */
+export interface Fault {
+  readonly message: string;
+  readonly notes: readonly string[];
+}
+
+/** The time in which a database was seen to refuse or stall writes. */
+export interface Downtime {
+  /** The total of the outages that have ended. */
+  readonly millis: Millis;
+  /** The start of the present outage. */
+  readonly since: Millis | null;
+  /** The time of the last event that is counted. */
+  readonly countedUntil: Millis;
+}
+
 export interface IncidentRecord {
   readonly id: string;
   readonly namespace: string;
@@ -21,6 +37,11 @@ export interface IncidentRecord {
   /** When it was opened or last became worse. */
   readonly worsenedAt: Millis;
   readonly worst: { readonly type: string; readonly impact: string; readonly cause: string };
+  /** Latest first. Earlier releases stored no faults, downtime or crashes. */
+  readonly faults?: readonly Fault[];
+  readonly downtime?: Downtime;
+  /** As the problems of the status reported them. */
+  readonly crashes?: readonly object[];
   readonly types: readonly string[];
   /** The tracker's state, or null once the incident is closed. */
   readonly tracked: object | null;

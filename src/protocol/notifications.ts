@@ -44,6 +44,8 @@ export interface Alert {
   readonly resolvedAt?: string;
   /** The problem was reported before, and still lasts. */
   readonly reminder?: true;
+  /** With grouping: how often this alert has been sent again for a new member or cause. */
+  readonly update?: number;
   /** The members' faults in detail, or else the cause of the incident. */
   readonly cause?: string;
   /** The effect, where it differs from the usual one of this type. */

@@ -32,7 +32,7 @@ export const remedySchema = z.strictObject({
 });
 export type RemedyStatus = DeepReadonly<z.output<typeof remedySchema>>;
 
-const crashSchema = z.strictObject({
+export const crashSchema = z.strictObject({
   member: z.string().describe('Member whose process ended.'),
   at: timestampText().describe("When it ended, by its host's clock."),
   exitCode: z.int().optional().describe('Exit code of the process.'),

@@ -1,8 +1,10 @@
 /** `belay incidents`, `belay incident` and `belay silence`. */
-import type { Incident } from '../../../api/incidents.ts';
+import type { Incident, IncidentDetails } from '../../../api/incidents.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, usage } from '../../../base/error.ts';
 import { DAY, formatLimit, formatMoment } from '../../../base/units.ts';
+import { crashText, impactText, shortTimeline, type TimelineRow } from '../../../model/display/incidents.ts';
+import { nextStepText } from '../../../model/display/summary.ts';
 import {
   type Context,
   databaseName,
@@ -12,7 +14,7 @@ import {
   structured,
 } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
-import { table } from '../../core/output.ts';
+import { inLine, table } from '../../core/output.ts';
 import { periodOf } from '../../core/time.ts';
 
 const durationOf = ({ startedAt, endedAt }: Incident, now: number): string =>
@@ -49,7 +51,7 @@ export async function listIncidents(
     incident.startedAt,
     durationOf(incident, context.now()),
     incident.state === 'Open' && incident.acknowledged ? 'Acknowledged' : incident.state,
-    incident.impact,
+    impactText(incident),
     incident.cause,
   ]);
   terminal.out(table(['ID', 'DATABASE', 'STARTED', 'DURATION', 'STATE', 'IMPACT', 'CAUSE'], rows));
@@ -69,34 +71,56 @@ export async function incidentFields(context: Context, database: string): Promis
   const silenced = silences?.items.find((each) => each.namespace === ns && each.database === database);
   if (silenced) fields.push(['Silenced', `until ${silenced.until}, by ${silenced.by}`]);
   for (const incident of incidents?.items ?? []) {
-    const { id, impact, startedAt, endedAt } = incident;
-    const time = endedAt ? `for ${durationOf(incident, context.now())} from` : 'since';
-    fields.push(['Incident', `${impact} ${time} ${startedAt}: ${belay(ns, 'incident', 'show', id)}`]);
+    const { id, startedAt, endedAt } = incident;
+    const time = endedAt ? `between ${startedAt} and ${endedAt}` : `since ${startedAt}`;
+    fields.push(['Incident', `${impactText(incident)} ${time}: ${belay(ns, 'incident', 'show', id)}`]);
   }
   return fields;
+}
+
+/** A heading with indented lines, or nothing. */
+const section = (heading: string, lines: readonly string[] = []): readonly string[] =>
+  lines.length === 0 ? [] : [[heading, ...lines.map((line) => `  ${inLine(line)}`)].join('\n')];
+
+const rowText = ({ message, count, lastAt }: TimelineRow): string =>
+  count === 1 ? message : `${message} (${count} times, last at ${lastAt})`;
+
+function sectionsOf(incident: IncidentDetails): readonly string[] {
+  const { current, crashes = [] } = incident;
+  const { rows, earlierChanges } = shortTimeline(incident);
+  return [
+    ...section('Wrong now', current?.problems),
+    ...section(
+      'Next steps',
+      current?.remedies.map((remedy) => nextStepText(remedy)),
+    ),
+    ...crashes.flatMap((crash) => section(`Crash at ${crash.at}`, [crashText(crash), ...crash.logLines])),
+    table(
+      ['TIME', 'SOURCE', 'REASON', 'MESSAGE'],
+      rows.map((row) => [row.at, row.source, row.reason, rowText(row)]),
+    ),
+    ...section(
+      'Changes before the incident',
+      earlierChanges.map((row) => `${row.at}  ${rowText(row)}`),
+    ),
+  ];
 }
 
 export async function showIncident(context: Context, name: string): Promise<void> {
   const params = { ns: context.namespace, name };
   const incident = await context.client.call('GET namespaces/{ns}/incidents/{name}', { params });
-  const { acknowledged: seen, endedAt = 'not yet', timeline } = incident;
+  const { acknowledged: seen, endedAt = 'not yet' } = incident;
   const facts = table(null, [
     ['Database:', `${incident.namespace}/${incident.database}`],
     ['State:', incident.state],
     ['Started:', incident.startedAt],
     ['Ended:', `${endedAt}, after ${durationOf(incident, context.now())}`],
-    ['Impact:', `${incident.impact} (${incident.severity})`],
+    ['Impact:', `${impactText(incident)} (${incident.severity})`],
     ['Cause:', incident.cause],
     ['Alerts:', incident.alerts.join(', ')],
     ...(seen ? [['Acknowledged:', `${seen.at} by ${seen.by}${seen.note ? `: ${seen.note}` : ''}`]] : []),
   ]);
-  const rows = timeline.map(({ at, source, reason, message }) => [at, source, reason, message]);
-  await printResult(
-    context,
-    incident,
-    `${facts}\n\n${table(['TIME', 'SOURCE', 'REASON', 'MESSAGE'], rows)}`,
-    name,
-  );
+  await printResult(context, incident, [facts, ...sectionsOf(incident)].join('\n\n'), name);
 }
 
 export async function acknowledge(context: Context, name: string, note: string | undefined): Promise<void> {

@@ -14,10 +14,13 @@ import type { MongoDBStatus } from '../../../model/index.ts';
 import { problemsIn } from '../../../model/kinds/statusProblem.ts';
 import { eventsFor } from '../../../mongodb/plan/status/events.ts';
 import { recordKey } from '../../core/records.ts';
+import { pagerDutyEvents } from '../notifications/pagerduty.ts';
 import { SILENCE_KIND } from '../notifications/silences.ts';
 import { summaryOf } from '../notifications/text.ts';
+import { millisWithoutWrites } from './downtime.ts';
 
 const OUTAGE = { 0: SILENT, 1: SILENT };
+const OUT_OF_MEMORY = { process: { ...DOWN.process, outOfMemory: true } };
 const QUIET = 6 * MINUTE;
 let fleet: NotifiedFleet;
 let last: MongoDBStatus | null;
@@ -177,10 +180,11 @@ test.each([
   expect(incident).toMatchObject({ startedAt, endedAt: near(endedAt), tracked: null });
   expect(messages()).toEqual(['NotWritable', 'Resolved NotWritable']);
   expect(timeline).toHaveLength(81);
+  expect(incident.downtime).toMatchObject({ millis: 20 * down * SECOND, since: null });
   expect([timeline[0]?.at, timeline[40]?.reason, timeline[80]?.at]).toEqual([startedAt, 'Omitted', endedAt]);
 });
 
-test('members that crash in turn are one incident, and a later crash is another', async () => {
+test('members that crash in turn are one incident with a message each, and a later crash is another', async () => {
   await chat();
   for (const member of [0, 1, 2, 0]) {
     await lasting(10 * SECOND, { [member]: DOWN });
@@ -188,8 +192,137 @@ test('members that crash in turn are one incident, and a later crash is another'
   }
   await fleet.clock.advance(QUIET);
   await lasting(MINUTE, { 0: DOWN });
-  expect(messages()).toEqual(['Degraded', 'Resolved Degraded', 'Degraded']);
+  expect(messages()).toEqual(['Degraded', 'Degraded', 'Degraded', 'Resolved Degraded', 'Degraded']);
   expect(await fleet.store.incidents({ limit: 9 })).toMatchObject([{ endedAt: null }, { tracked: null }]);
+});
+
+test('another member that fails in the quiet period is sent, and becomes the cause', async () => {
+  await chat();
+  await lasting(2 * MINUTE, { 1: SILENT });
+  await lasting(2 * MINUTE);
+  const { id } = await only();
+  await fleet.store.commit({ acknowledge: { id, value: { at: fleet.clock.now(), by: 'eve' } } });
+  for (let crashes = 0; crashes < 10; crashes++) {
+    await lasting(10 * SECOND, { 2: DOWN });
+    await lasting(40 * SECOND);
+  }
+  await fleet.clock.advance(QUIET);
+  expect(messages()).toEqual(['Degraded', 'Degraded', 'Resolved Degraded']);
+  const incident = await only();
+  expect(incident.worst.cause).toBe(
+    'orders-2 stopped unexpectedly (killed); before that, orders-1 is unreachable (host db2)',
+  );
+  expect(acknowledgementOf(incident)).toBeNull();
+  const keys = fleet.alerts.map((alert) =>
+    pagerDutyEvents('', 'test', alert).map((event) => Reflect.get(event, 'dedup_key')),
+  );
+  expect(new Set(keys.flat()).size).toBe(2);
+  expect(keys[2]).toEqual([keys[0], keys[1]].flat());
+  expect(fleet.alerts.filter((alert) => 'faults' in alert)).toEqual([]);
+});
+
+test.each([true, false])('a new cause of the same member is sent once (grouped: %s)', async (groupAlerts) => {
+  await chat({ groupAlerts });
+  for (const fault of [DOWN, OUT_OF_MEMORY, DOWN, OUT_OF_MEMORY]) await lasting(10 * SECOND, { 1: fault });
+  await lasting(3 * MINUTE, { 1: { state: 'RECOVERING' } }, notBlocked({ 1: { state: 'RECOVERING' } }));
+  expect(fleet.alerts.map(({ cause }) => cause)).toEqual([
+    'orders-1 stopped unexpectedly (killed)',
+    'orders-1 ran out of memory and was killed (killed)',
+  ]);
+  expect((await only()).worst.cause).toBe(
+    'orders-1 ran out of memory and was killed (killed); before that, orders-1 stopped unexpectedly',
+  );
+});
+
+test('the start of a member whose host is back is no new cause', async () => {
+  await chat();
+  await lasting(2 * MINUTE, { 1: SILENT });
+  await lasting(10 * SECOND, { 1: DOWN });
+  await lasting(QUIET);
+  expect(messages()).toEqual(['Degraded', 'Resolved Degraded']);
+});
+
+test('an outage that has ended hides neither another member nor a block', async () => {
+  await chat();
+  await lasting(2 * MINUTE, OUTAGE);
+  await lasting(MINUTE);
+  await lasting(10 * SECOND, { 2: DOWN });
+  const problems = [{ code: 'NoHosts', since: formatMoment(0), message: 'no host qualifies', remedies: [] }];
+  await lasting(2 * MINUTE, {}, { problems, conditions: [] });
+  expect(messages()).toEqual(['NotWritable', 'Degraded', 'Blocked']);
+  const incident = await only();
+  expect(incident.worst).toMatchObject({ type: 'NotWritable', cause: expect.stringMatching(/^no host/) });
+  expect(millisWithoutWrites(incident, fleet.clock.now())).toBe(2 * MINUTE);
+});
+
+test('after five updates, further causes wait for the quiet period, but the incident has them at once', async () => {
+  await chat();
+  const crashOf = (member: string): object => ({
+    health: {
+      ...statusWith({ 1: DOWN }).health,
+      problems: [{ cause: 'ProcessExited', members: [member], expected: false, message: member }],
+    },
+    problems: [
+      {
+        code: 'ProcessExited',
+        since: formatMoment(0),
+        message: member,
+        remedies: [],
+        details: { members: [member] },
+      },
+    ],
+    message: member,
+  });
+  for (let member = 0; member < 12; member++) await lasting(10 * SECOND, {}, crashOf(`m${member}`));
+  expect(fleet.alerts).toHaveLength(6);
+  expect((await only()).worst.cause).toMatch(/^m11; before that, m10/);
+  await fleet.clock.advance(2 * QUIET);
+  expect(fleet.alerts.slice(6)).toMatchObject([{ message: 'm11', update: 6 }]);
+});
+
+test('outages that are too short for an alert are counted while they last', async () => {
+  await lasting(2 * MINUTE, { 1: SILENT });
+  await lasting(12 * SECOND, OUTAGE);
+  expect(millisWithoutWrites(await only(), fleet.clock.now())).toBe(12 * SECOND);
+  await lasting(10 * MINUTE, { 1: SILENT });
+  expect(millisWithoutWrites(await only(), fleet.clock.now())).toBe(12 * SECOND);
+});
+
+test('an incident keeps the first log lines of a crash, although the member is back at once', async () => {
+  const crash = { member: 'orders-1', at: formatMoment(0), signal: 'SIGABRT' };
+  for (const logLines of [[], ['Too many open files'], ['a later error']]) {
+    const problems = statusWith({ 1: DOWN }).problems?.map((problem) => ({
+      ...problem,
+      details: { ...problem.details, crashes: [{ ...crash, logLines }] },
+    }));
+    await lasting(0, { 1: DOWN }, { problems });
+    await lasting(5 * SECOND);
+  }
+  await fleet.clock.advance(QUIET);
+  expect((await only()).crashes).toEqual([{ ...crash, logLines: ['Too many open files'] }]);
+});
+
+test('an open incident and its alert continue from release 0.4.0 without a message', async () => {
+  await chat();
+  await lasting(2 * MINUTE, OUTAGE);
+  await fleet.stop();
+  const asReleased = <T>(value: T): T =>
+    JSON.parse(JSON.stringify(value), (key, field) => {
+      if (['reported', 'faults', 'downtime', 'crashes', 'acknowledgement'].includes(key)) return undefined;
+      return key === 'causes' ? field.filter((cause: string) => !cause.includes('/')) : field;
+    });
+  const { uid: destination } = (await fleet.store.list({ kind: 'NotificationDestination' })).items[0]!
+    .metadata;
+  const { version, value } = (await fleet.store.loadState(destination))!;
+  await fleet.store.commit({
+    state: { uid: destination, version, value: asReleased(value) },
+    incidents: [asReleased(await only())],
+  });
+  await fleet.start('two');
+  await fleet.clock.advance(3 * MINUTE);
+  await lasting(2 * QUIET);
+  expect(messages()).toEqual(['NotWritable', 'Resolved NotWritable']);
+  expect(await only()).toMatchObject({ tracked: null, downtime: { millis: 5 * MINUTE } });
 });
 
 test('an incident that opens just after another has closed does not displace its resolution', async () => {

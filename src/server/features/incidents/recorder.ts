@@ -1,6 +1,7 @@
 /**
  * Stores the incidents of all databases. One control plane does this, under a lease, with the tracker and the grouping of
- * a destination that has the default thresholds. It reads and writes the store only when an alert changes.
+ * a destination that has the default thresholds. It reads and writes the store only when an alert changes,
+ * or the health or the crashes of a database with an open incident.
  */
 import { randomBytes } from 'node:crypto';
 import { equalValues } from '../../../base/equal.ts';
@@ -10,6 +11,7 @@ import type { IncidentRecord } from '../../../engine/incidents.ts';
 import { isChangeOf } from '../../../engine/informer.ts';
 import type { Reconciler } from '../../../engine/provider.ts';
 import type { StoredObject } from '../../../engine/store.ts';
+import type { CrashStatus } from '../../../model/kinds/statusProblem.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { batches } from '../metrics/exposition.ts';
 import { NOTHING } from '../notifications/conditions.ts';
@@ -17,7 +19,8 @@ import { groupedTransitions, groupOf } from '../notifications/grouping.ts';
 import { MAX_QUEUED, PACE, SWEEP_EVERY } from '../notifications/limits.ts';
 import { findingsOf, subjectOf } from '../notifications/notifier.ts';
 import { DEFAULT_LIMITS, type Limits } from '../notifications/settings.ts';
-import { identityOf, type OpenAlerts, Tracker } from '../notifications/tracker.ts';
+import { identityOf, type OpenAlerts, subjectOfKey, Tracker } from '../notifications/tracker.ts';
+import { crashesIn, withCrashes } from './crashes.ts';
 import { readActivity } from './timeline.ts';
 import { type Change, opened, updated } from './update.ts';
 
@@ -40,6 +43,10 @@ interface Stored {
 /** The state while this process holds the lease. */
 interface Watch {
   readonly tracker: Tracker;
+  /** The crashes that statuses have shown, by group. */
+  readonly crashes: Map<string, readonly CrashStatus[]>;
+  /** The groups whose incident must be stored even if its alerts are the same. Each change has its own symbol. */
+  readonly changed: Map<string, symbol>;
   since?: Millis;
   sweepAt: Millis;
   waking: boolean;
@@ -60,7 +67,13 @@ export class IncidentRecorder implements Reconciler {
       const watch = this.#watch;
       if (watch === null || !isChangeOf(change, 'MongoDB')) return;
       const database = change.after ?? change.before;
-      if (database === null || !this.#observe(watch, database, change.after) || watch.waking) return;
+      if (database === null) return;
+      // An outage that is too short for an alert still adds to the time without writes.
+      const group = groupOf(`NotWritable/${subjectOf(database)}`);
+      if (change.before?.status?.health?.state !== change.after?.status?.health?.state)
+        watch.changed.set(group, Symbol());
+      const alertsChanged = this.#observe(watch, database, change.after);
+      if ((!alertsChanged && watch.changed.size === 0) || watch.waking) return;
       watch.waking = true;
       clock.at(clock.now() + PACE, () => {
         watch.waking = false;
@@ -77,7 +90,14 @@ export class IncidentRecorder implements Reconciler {
     const { engine, store, clock, quietPeriod } = this.#deps;
     const fence = engine.leases.fence(KEY);
     if (fence === null) return null;
-    this.#watch ??= { tracker: new Tracker(quietPeriod), sweepAt: 0, waking: false, stored: null };
+    this.#watch ??= {
+      tracker: new Tracker(quietPeriod),
+      crashes: new Map(),
+      changed: new Map(),
+      sweepAt: 0,
+      waking: false,
+      stored: null,
+    };
     const watch = this.#watch;
     if (clock.now() >= watch.sweepAt) await this.#sweep(watch);
     const { alerts: before, ids } = watch.stored ?? (await this.#load());
@@ -88,23 +108,34 @@ export class IncidentRecorder implements Reconciler {
     const { open, alerts, nextAt } = groupedTransitions(watch.tracker, before, now, {
       room: MAX_QUEUED,
       maxOpen: Infinity,
+      promptUpdates: Infinity,
     });
+    const changed = new Map(watch.changed);
+    const groups = Map.groupBy(Object.keys({ ...before, ...open }), groupOf);
+    for (const group of watch.crashes.keys())
+      if (!groups.has(group) && watch.tracker.present(subjectOfKey(group)).length === 0)
+        watch.crashes.delete(group);
     const firing = Map.groupBy(
       alerts.filter(({ state }) => state === 'firing'),
       ({ key }) => groupOf(key),
     );
     const incidents: IncidentRecord[] = [];
-    for (const [group, keys] of Map.groupBy(Object.keys({ ...before, ...open }), groupOf)) {
-      if (keys.every((key) => equalValues(before[key], open[key]))) continue;
+    for (const [group, keys] of groups) {
+      if (!changed.has(group) && keys.every((key) => equalValues(before[key], open[key]))) continue;
       const tracked = Object.fromEntries(keys.flatMap((key) => (open[key] ? [[key, open[key]]] : [])));
-      const change = { tracked, fired: firing.get(group) ?? [], watchedSince: watch.since, now };
+      const crashes = watch.crashes.get(group) ?? [];
+      const change = { tracked, fired: firing.get(group) ?? [], crashes, watchedSince: watch.since, now };
       const incident = await this.#updated(group, ids.get(group), change);
-      if (incident.tracked === null) ids.delete(group);
-      else ids.set(group, incident.id);
+      if (incident.tracked === null) {
+        ids.delete(group);
+        watch.crashes.delete(group);
+      } else ids.set(group, incident.id);
       incidents.push(incident);
     }
     if (incidents.length > 0) await store.commit({ fence, incidents });
     watch.stored = { alerts: open, ids };
+    for (const [group, change] of changed)
+      if (watch.changed.get(group) === change) watch.changed.delete(group);
     return incidents.length > 0 ? clock.now() + PACE : Math.min(watch.sweepAt, nextAt);
   }
 
@@ -145,8 +176,15 @@ export class IncidentRecorder implements Reconciler {
     watch.sweepAt = clock.now() + SWEEP_EVERY;
   }
 
-  #observe({ tracker }: Watch, database: StoredObject, current: StoredObject<'MongoDB'> | null): boolean {
+  #observe(watch: Watch, database: StoredObject, current: StoredObject<'MongoDB'> | null): boolean {
+    for (const { category, crash } of crashesIn(current?.status?.problems)) {
+      const group = `${category}/${subjectOf(database)}`;
+      const crashes = withCrashes(watch.crashes.get(group), [crash]);
+      if (equalValues(crashes, watch.crashes.get(group))) continue;
+      watch.crashes.set(group, crashes);
+      watch.changed.set(group, Symbol());
+    }
     const findings = current === null ? NOTHING : findingsOf(this.#deps, current, LIMITS);
-    return tracker.observe(subjectOf(database), findings, this.#deps.clock.now());
+    return watch.tracker.observe(subjectOf(database), findings, this.#deps.clock.now());
   }
 }

@@ -1,18 +1,30 @@
-import { INCIDENTS, type Incident, type Silence, silenceMillis } from '../../../api/incidents.ts';
+import {
+  INCIDENTS,
+  type Incident,
+  type IncidentDetails,
+  type Silence,
+  silenceMillis,
+} from '../../../api/incidents.ts';
 import type { ResponseOf } from '../../../api/route.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { ignoring, notFound } from '../../../base/error.ts';
-import { formatMoment } from '../../../base/units.ts';
+import { formatMoment, type Millis } from '../../../base/units.ts';
 import { acknowledgementOf, type StoredIncident } from '../../../engine/incidents.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
+import { blocksOf } from '../../../model/display/summary.ts';
 import { alertInfo } from '../../../model/kinds/alertTypes.ts';
+import { safestFirst } from '../../../model/remedies/remedy.ts';
 import { namespacesWith } from '../../../security/grants.ts';
 import { recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Call, type CallOf, type Endpoint, implement } from '../../http/route.ts';
+import { findingsOf } from '../notifications/notifier.ts';
+import { DEFAULT_LIMITS } from '../notifications/settings.ts';
 import { isActive, SILENCE_KIND } from '../notifications/silences.ts';
+import { crashesOf } from './crashes.ts';
+import { millisWithoutWrites } from './downtime.ts';
 import { readActivity, timelineWith } from './timeline.ts';
 
 export const incidentRoutes = (deps: ApiDeps): readonly Endpoint[] =>
@@ -27,7 +39,14 @@ export const incidentRoutes = (deps: ApiDeps): readonly Endpoint[] =>
         ...entry,
         at: formatMoment(entry.at),
       }));
-      return { ...present(incident), timeline };
+      const current = currentOf(deps, incident);
+      const crashes = crashesOf(incident);
+      return {
+        ...present(incident, deps.clock.now()),
+        ...(current && { current }),
+        ...(crashes.length > 0 && { crashes }),
+        timeline,
+      };
     },
     acknowledgeIncident: async (call) => {
       const incident = await find(deps, call);
@@ -35,7 +54,7 @@ export const incidentRoutes = (deps: ApiDeps): readonly Endpoint[] =>
       const at = Math.max(deps.clock.now(), incident.worsenedAt);
       const value = { at, by: call.identity?.name ?? '', ...call.body };
       await deps.store.commit({ acknowledge: { id: incident.id, value } });
-      return present({ ...incident, acknowledgement: value });
+      return present({ ...incident, acknowledgement: value }, deps.clock.now());
     },
     listSilences: async (call) => {
       const namespaces = namespacesWith(call.identity, 'viewer');
@@ -54,9 +73,34 @@ export const incidentRoutes = (deps: ApiDeps): readonly Endpoint[] =>
     },
   });
 
-function present(incident: StoredIncident): Incident {
+/** The findings of the incident's category, worst first. They include faults that are too recent for an alert. */
+function currentOf(deps: ApiDeps, incident: StoredIncident): IncidentDetails['current'] {
+  const { namespace, database: name, uid, category, tracked } = incident;
+  const database = deps.informer.get({ kind: 'MongoDB', namespace, name });
+  if (tracked === null || database?.metadata.uid !== uid) return undefined;
+  const found = findingsOf(deps, database, DEFAULT_LIMITS)
+    .found.filter(({ type }) => alertInfo(type).category === category)
+    .sort((a, b) => alertInfo(b.type).rank - alertInfo(a.type).rank);
+  const [worst] = found;
+  if (worst === undefined) return undefined;
+  // The alert names only the first block.
+  const messages = found.flatMap(({ type, message }) =>
+    type === 'Blocked' ? blocksOf(database.status ?? {}).map((block) => block.message) : message,
+  );
+  const remedies = new Map(
+    found.flatMap((finding) => finding.remedies).map((one) => [one.command ?? one.description, one]),
+  );
+  return {
+    severity: alertInfo(worst.type).severity,
+    problems: [...new Set(messages)],
+    remedies: safestFirst([...remedies.values()]),
+  };
+}
+
+function present(incident: StoredIncident, now: Millis): Incident {
   const { id, namespace, database, category, startedAt, endedAt, tracked, worst, types } = incident;
   const acknowledged = acknowledgementOf(incident);
+  const downtime = millisWithoutWrites(incident, now);
   return {
     id,
     namespace,
@@ -67,6 +111,7 @@ function present(incident: StoredIncident): Incident {
     startedAt: formatMoment(startedAt),
     ...(endedAt !== null && { endedAt: formatMoment(endedAt) }),
     impact: worst.impact,
+    ...(downtime > 0 && { millisWithoutWrites: downtime }),
     cause: worst.cause,
     alerts: types,
     ...(acknowledged && { acknowledged: { ...acknowledged, at: formatMoment(acknowledged.at) } }),
@@ -74,7 +119,7 @@ function present(incident: StoredIncident): Incident {
 }
 
 async function list(
-  { store }: ApiDeps,
+  { store, clock }: ApiDeps,
   call: CallOf<typeof INCIDENTS.listIncidents>,
   namespaces: readonly string[] | undefined,
 ): Promise<ResponseOf<typeof INCIDENTS.listIncidents>> {
@@ -91,7 +136,7 @@ async function list(
   });
   const last = found.length > limit ? found[limit - 1] : undefined;
   return {
-    items: found.slice(0, limit).map(present),
+    items: found.slice(0, limit).map((incident) => present(incident, clock.now())),
     continue: last ? `${last.startedAt}-${last.id}` : null,
   };
 }

@@ -2,18 +2,21 @@
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { IncidentRecord, TimelineEntry } from '../../../engine/incidents.ts';
 import type { Store } from '../../../engine/store.ts';
-import { journalTarget, stepName } from '../../../mongodb/plan/core/stepNames.ts';
+import { GOAL_STEP, journalTarget, stepName } from '../../../mongodb/plan/core/stepNames.ts';
 import { shortened } from '../notifications/text.ts';
 
 /** The entries kept at each end of a long timeline. */
 const KEPT = 40;
 const MAX_MESSAGE = 250;
 const ROWS_READ = 200;
-const MARGIN: Millis = 10 * SECOND;
+/** Events this close to an incident belong to it. */
+export const MARGIN: Millis = 10 * SECOND;
 /** A change of the spec can take this long to cause a fault. */
 const CHANGE_MARGIN: Millis = 30 * MINUTE;
 /** These events of the phase repeat the event before them. */
 const REPEATS = ['Reconciling', 'Degraded'];
+/** These steps follow any recovery, and say nothing about it unless they fail. */
+const ROUTINE_STEPS = ['applyUser', 'discardData', GOAL_STEP];
 const OMITTED = {
   source: 'event',
   type: 'Normal',
@@ -33,6 +36,7 @@ export async function readActivity(store: Store, uid: string): Promise<readonly 
       const { at, step, target, reason, outcome } = entry;
       if (outcome === null || outcome.kind === 'superseded') return [];
       const done = outcome.kind === 'done';
+      if (done && ROUTINE_STEPS.includes(step)) return [];
       // The target of a backup job names its task.
       const action = step === 'pbmJob' ? target : `${stepName(step)} ${journalTarget(entry)}`;
       const message = `${action}${done ? '' : ` (${outcome.kind}: ${outcome.message})`}`;

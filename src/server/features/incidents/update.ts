@@ -1,14 +1,18 @@
 /** How an incident follows its alerts. Pure. */
 import type { Millis } from '../../../base/units.ts';
-import type { IncidentRecord, TimelineEntry } from '../../../engine/incidents.ts';
+import type { Fault, IncidentRecord, TimelineEntry } from '../../../engine/incidents.ts';
 import { alertInfo } from '../../../model/kinds/alertTypes.ts';
+import type { CrashStatus } from '../../../model/kinds/statusProblem.ts';
 import type { Alert } from '../../../protocol/notifications.ts';
-import { shortened } from '../notifications/text.ts';
-import { identityOf, type OpenAlerts } from '../notifications/tracker.ts';
+import { faultTexts, shortened } from '../notifications/text.ts';
+import { identityOf, type OpenAlerts, type TrackedAlert } from '../notifications/tracker.ts';
+import { crashesOf, withCrashes } from './crashes.ts';
+import { downtimeOf } from './downtime.ts';
 import { timelineWith } from './timeline.ts';
 
 const FAULTS = ['MemberUnhealthy', 'MemberUnreachable', 'NotWritable', 'Degraded'];
 const RECOVERIES = ['MemberHealthy', 'Writable', 'Ready'];
+const MAX_FAULTS = 10;
 
 const worstOf = ({
   type,
@@ -27,6 +31,7 @@ export const opened = (id: string, uid: string, alert: Alert, now: Millis): Inci
   endedAt: null,
   worsenedAt: now,
   worst: worstOf(alert),
+  faults: [],
   types: [],
   tracked: {},
   timeline: [],
@@ -36,7 +41,8 @@ export interface Change {
   /** The incident's alerts. Without any, it is closed. */
   readonly tracked: OpenAlerts;
   /** The firing alerts that are reported now. */
-  readonly fired: readonly Alert[];
+  readonly fired: readonly TrackedAlert[];
+  readonly crashes: readonly CrashStatus[];
   readonly activity: readonly TimelineEntry[];
   /** When this control plane had first looked at every database. */
   readonly watchedSince: Millis;
@@ -62,19 +68,43 @@ function periodOf(
   return { startedAt, endedAt: end <= watchedSince && recovery > start ? Math.min(end, recovery) : end };
 }
 
+/** The cause begins with the alert's faults, and the earlier ones follow. The impact is that of the worst alert. */
+function withAlert(old: IncidentRecord, alert: TrackedAlert, { tracked, now }: Change): IncidentRecord {
+  const { rank } = alertInfo(alert.type);
+  const rise = rank - alertInfo(old.worst.type).rank;
+  const known = old.faults ?? [{ message: old.worst.cause, notes: [] }];
+  const latest = alert.faults ?? [{ message: alert.message, notes: [] }];
+  const isAmong = (faults: readonly Fault[], { message }: Fault): boolean =>
+    faults.some((fault) => fault.message === message);
+  const isNew = latest.some((fault) => !isAmong(known, fault));
+  const worsenedAt = rise >= 0 || isNew ? now : old.worsenedAt;
+  // A block, for example, only restates the fault of a member.
+  const followsFromWorse =
+    alert.faults === undefined &&
+    Object.entries(tracked).some(
+      ([key, { endedAt }]) => endedAt === undefined && alertInfo(identityOf(key).type).rank > rank,
+    );
+  if (followsFromWorse || (!isNew && rise <= 0)) return { ...old, worsenedAt };
+  const earlier = known.filter((fault) => !isAmong(latest, fault));
+  const faults = [...latest, ...earlier].slice(0, MAX_FAULTS).map(({ message, notes }) => ({
+    message,
+    notes: notes.slice(0, MAX_FAULTS).map((note) => shortened(note)),
+  }));
+  const texts = faultTexts(faults);
+  const periods = [texts.slice(0, latest.length), texts.slice(latest.length)].filter(
+    ({ length }) => length > 0,
+  );
+  const cause = shortened(periods.map((period) => period.join('; ')).join('; before that, '));
+  return { ...old, worsenedAt, faults, worst: { ...(rise > 0 ? worstOf(alert) : old.worst), cause } };
+}
+
 export function updated(old: IncidentRecord, change: Change): IncidentRecord {
   const { tracked, fired, activity, now } = change;
   const keys = Object.keys(tracked);
-  let { worst, worsenedAt } = old;
-  for (const alert of fired) {
-    const rise = alertInfo(alert.type).rank - alertInfo(worst.type).rank;
-    if (rise >= 0) worsenedAt = now;
-    if (rise <= 0) continue;
-    const next = worstOf(alert);
-    const before = next.cause.includes(worst.cause) ? '' : `; before that, ${worst.cause}`;
-    worst = { ...next, cause: shortened(next.cause + before) };
-  }
-  const incident = { ...old, ...periodOf(old, change) };
+  const incident = {
+    ...fired.reduce((record, alert) => withAlert(record, alert, change), old),
+    ...periodOf(old, change),
+  };
   const entries = fired.map(
     ({ type: reason, message, cause = message }): TimelineEntry => ({
       at: now,
@@ -85,12 +115,14 @@ export function updated(old: IncidentRecord, change: Change): IncidentRecord {
     }),
   );
   const timeline = timelineWith(incident, [...activity, ...entries]);
+  const { worst, category } = incident;
   // An election is too short for an alert of its own.
   const interrupted = worst.type === 'Degraded' && timeline.some(({ reason }) => reason === 'NotWritable');
   return {
     ...incident,
-    worsenedAt,
     worst: interrupted ? { ...worst, impact: 'writes interrupted' } : worst,
+    ...(category === 'Availability' && { downtime: downtimeOf(incident, [...old.timeline, ...activity]) }),
+    crashes: withCrashes(crashesOf(old), change.crashes),
     types: [...new Set([...old.types, ...keys.map((key) => identityOf(key).type)])],
     tracked: keys.length === 0 ? null : tracked,
     timeline,

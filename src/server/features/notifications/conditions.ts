@@ -5,13 +5,13 @@ import type { StoredObject } from '../../../engine/store.ts';
 import { urgentRemedies } from '../../../model/display/summary.ts';
 import { ALERT_TYPES, type AlertType } from '../../../model/kinds/alertTypes.ts';
 import { isWritable } from '../../../model/kinds/health.ts';
-import { PROBLEMS, problemInfo } from '../../../model/kinds/problemTable.ts';
+import { PROBLEMS, type ProblemCode, problemInfo } from '../../../model/kinds/problemTable.ts';
 import { selftestOf } from '../../../model/kinds/selftest.ts';
 import { messagesOf, problemsIn, reasonOf, type StatusProblem } from '../../../model/kinds/statusProblem.ts';
 import { safestFirst } from '../../../model/remedies/remedy.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
-import type { Alert, AlertRemedy } from '../../../protocol/notifications.ts';
+import type { AlertRemedy } from '../../../protocol/notifications.ts';
 import {
   backUp,
   conditionOf,
@@ -24,19 +24,21 @@ import {
 import type { Measured } from './measurements.ts';
 import { type CheckResults, databaseProblems } from './serverProblems.ts';
 import { DEFAULT_LIMITS, type Limits } from './settings.ts';
-import { detailsOf } from './text.ts';
+import { detailsOf, type HealthDetails } from './text.ts';
 
 export interface Finding {
   readonly type: AlertType;
   /** A new cause of a reported problem, such as a second failed member, is reported too. */
   readonly cause: string;
+  /** The ways in which a member has failed. A new one is reported too, once it has lasted as long. */
+  readonly kinds?: readonly string[];
   /** How long it must last. With 0 it is reported even if it has already ended. */
   readonly after: Millis;
   /** When it began, if the status says so. */
   readonly since?: Millis;
   /** Occurrences that are too short for an alert add up. */
   readonly cumulative?: boolean;
-  readonly details?: Pick<Alert, 'cause' | 'impact'>;
+  readonly details?: HealthDetails;
   readonly message: string;
   readonly remedies: readonly AlertRemedy[];
 }
@@ -168,6 +170,23 @@ const healthReport = (database: Database): Pick<Finding, 'message' | 'details' |
   remedies: faultRemedies(database),
 });
 
+/** A member passes through these while it recovers from any fault. */
+const RECOVERY_STAGES: readonly string[] = [
+  'AgentNotConnected',
+  'Starting',
+  'InitialSync',
+  'NotReplicating',
+  'Lagging',
+] satisfies readonly ProblemCode[];
+
+/** A crash or a lost host also ends the process. The start that follows is therefore not a new fault. */
+function kindsOf(problem: StatusProblem): readonly string[] {
+  const { code } = problem;
+  if (RECOVERY_STAGES.includes(code)) return [];
+  const endsProcess = delayOf(problem) === 0 || code === 'HostUnreachable' || code === 'VolumeMissing';
+  return [...new Set([code, ...(endsProcess ? ['ProcessExited'] : [])])];
+}
+
 /** Each faulty member is a cause. The alert lasts until every member is healthy. */
 const degraded: Rule = (database, type, problems) => {
   const { health, members } = database.status;
@@ -179,7 +198,7 @@ const degraded: Rule = (database, type, problems) => {
       const after = delayOf(problem) === 0 ? 0 : database.limits.degradedFor;
       const { members: names = [] } = problem.details ?? {};
       const causes = names.length > 0 ? names : [conditionOf(database, 'Ready')?.reason ?? reasonOf(problem)];
-      const report = healthReport(database);
+      const report = { ...healthReport(database), kinds: names.length > 0 ? kindsOf(problem) : [] };
       return causes.map((cause) => ({ type, cause, after, cumulative: after > 0, ...report }));
     });
   return [...found, type];

@@ -9,6 +9,8 @@ export const FIRE_AFTER: Millis = MINUTE;
 export const RESOLVE_AFTER: Millis = 20 * SECOND;
 /** By default, a fault that recurs within this time continues its incident. */
 export const QUIET_PERIOD: Millis = 5 * MINUTE;
+/** With grouping, an alert is sent at once for this many new causes, and then at most once in a quiet period. */
+export const PROMPT_UPDATES = 5;
 /** Problems that begin within this time share a notification. */
 export const GROUP_WAIT: Millis = 5 * SECOND;
 /** How long a member's fault waits for the alert of the outage that followed it. */
@@ -46,6 +48,7 @@ export const DELIVERIES_KEPT = 10;
 export const MAX_QUEUED = 300;
 export const MAX_REJECTED = 100;
 export const MAX_OPEN = 10_000;
-export const MAX_CAUSES = 20;
+export const MAX_CAUSES = 60;
+export const MAX_REPORTED_CAUSES = 300;
 export const MAX_REMEDIES = 6;
 export const MAX_TEXT = 600;

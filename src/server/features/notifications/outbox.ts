@@ -70,7 +70,9 @@ export function withTransitions(
   // A reminder adds nothing to an alert that the receiver has yet to get.
   const waits = (key: string): boolean =>
     [...(outbox.sending?.alerts ?? []), ...outbox.queue].some((alert) => alert.key === key);
-  const alerts = transitions.alerts.filter(({ key, reminder }) => !reminder || !waits(key));
+  const alerts = transitions.alerts
+    .filter(({ key, reminder }) => !reminder || !waits(key))
+    .map(({ faults: _, ...alert }) => alert);
   const { open } = transitions;
   if (alerts.length === 0) return equalValues(open, outbox.open) ? outbox : { ...outbox, open };
   const firing = new Set(alerts.filter(({ state }) => state === 'firing').map(({ key }) => key));

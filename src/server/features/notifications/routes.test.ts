@@ -4,7 +4,7 @@ import { PAGERDUTY_EVENT, ROUTING_KEY } from '../../../../test/support/pagerduty
 import { type Receiver, startReceiver, URL_SECRET } from '../../../../test/support/receiver.ts';
 import { secret } from '../../../base/secret.ts';
 import type { Alert } from '../../../protocol/notifications.ts';
-import { pagerDutyEvent } from './pagerduty.ts';
+import { pagerDutyEvents } from './pagerduty.ts';
 import { parseSmtpUrl } from './smtpUrl.ts';
 import { sendWebhook, slackText } from './webhook.ts';
 
@@ -125,7 +125,7 @@ test('PagerDuty gets a documented event, and its routing key appears nowhere', a
 
 test('an event keeps to the limits of PagerDuty, and only its resolution has the same key', () => {
   const event = (installation: string, given: Alert) =>
-    PAGERDUTY_EVENT.parse(pagerDutyEvent(ROUTING_KEY, installation, given));
+    PAGERDUTY_EVENT.parse(pagerDutyEvents(ROUTING_KEY, installation, given)[0]);
   for (const name of ['orders', 'x'.repeat(253)]) {
     const firing = { ...alert(name, `a\r\n${'😀'.repeat(600)}`), startedAt: '2026-03-02T09:14:05Z' };
     const { dedup_key, payload } = event('one', firing);

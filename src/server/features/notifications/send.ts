@@ -2,7 +2,7 @@
 import type { Secret } from '../../../base/secret.ts';
 import type { Notification } from '../../../protocol/notifications.ts';
 import { sendEmail } from './email.ts';
-import { pagerDutyEvent } from './pagerduty.ts';
+import { pagerDutyEvents } from './pagerduty.ts';
 import type { Settings } from './settings.ts';
 import { request, type SendFailure, sendWebhook } from './webhook.ts';
 
@@ -28,10 +28,11 @@ export const send: Send = async ({ settings, url, routingKey, installation }, no
       return request(url);
     case 'pagerduty':
       if (routingKey === null) return { message: 'its routing key is missing; set it again' };
-      for (const alert of notification.alerts) {
-        const failure = await request(url, pagerDutyEvent(routingKey.reveal(), installation, alert));
-        if (failure !== null) return failure;
-      }
+      for (const alert of notification.alerts)
+        for (const event of pagerDutyEvents(routingKey.reveal(), installation, alert)) {
+          const failure = await request(url, event);
+          if (failure !== null) return failure;
+        }
       return null;
   }
 };

@@ -1,4 +1,5 @@
 /** Alerts as plain text. Pure. */
+import type { Fault } from '../../../engine/incidents.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { isMemberProblem } from '../../../model/kinds/health.ts';
 import type { Alert, AlertRemedy, Notification } from '../../../protocol/notifications.ts';
@@ -23,19 +24,35 @@ export const shortened = (text: string, length: number = MAX_TEXT): string =>
   (text.length > length ? `${text.slice(0, length)}…` : text).toWellFormed();
 
 /** The unplanned problems, with what the status message leaves out: why processes ended, and which hosts are silent. */
-export function detailsOf({ health, members }: MongoDBStatus): Pick<Alert, 'cause' | 'impact'> {
-  const causes = (health?.problems ?? [])
+const faultsOf = ({ health, members }: MongoDBStatus): readonly Fault[] =>
+  (health?.problems ?? [])
     .filter(({ expected }) => !expected)
     .map((problem) => {
       const silent = problem.cause === 'HostUnreachable' || problem.cause === 'AgentNotConnected';
       const notes = members
         .filter(({ name }) => isMemberProblem(problem) && problem.members.includes(name))
         .flatMap(({ failure, hostName }) => (silent && hostName ? `host ${hostName}` : (failure ?? [])));
-      return notes.length === 0 ? problem.message : `${problem.message} (${[...new Set(notes)].join(', ')})`;
+      return { message: problem.message, notes: [...new Set(notes)] };
     });
+
+/** One text for each fault. A note that several faults share is shown with the first. */
+export const faultTexts = (faults: readonly Fault[]): readonly string[] =>
+  faults.map(({ message, notes }, index) => {
+    const shown = faults.slice(0, index).flatMap((fault) => fault.notes);
+    const own = notes.filter((note) => !shown.includes(note));
+    return own.length === 0 ? message : `${message} (${own.join(', ')})`;
+  });
+
+/** What the alerts about members and outages add to their message. Only incidents use the faults. */
+export interface HealthDetails extends Pick<Alert, 'cause' | 'impact'> {
+  readonly faults?: readonly Fault[];
+}
+
+export function detailsOf(status: MongoDBStatus): HealthDetails {
+  const faults = faultsOf(status);
   return {
-    ...(causes.length > 0 && { cause: shortened(causes.join('; ')) }),
-    ...(health?.writes === 'Unknown' && { impact: 'writes may have stopped' }),
+    ...(faults.length > 0 && { faults, cause: shortened(faultTexts(faults).join('; ')) }),
+    ...(status.health?.writes === 'Unknown' && { impact: 'writes may have stopped' }),
   };
 }
 

@@ -13,7 +13,7 @@ import {
   QUIET_PERIOD,
   RESOLVE_AFTER,
 } from './limits.ts';
-import { shortened } from './text.ts';
+import { type HealthDetails, shortened } from './text.ts';
 
 /** `KIND/NAMESPACE/NAME` */
 export type Subject = string;
@@ -21,7 +21,7 @@ export type Subject = string;
 /** The reported problems, by alert key. */
 export type OpenAlerts = Readonly<Record<string, OpenAlert>>;
 
-interface OpenAlert {
+export interface OpenAlert {
   readonly at: Millis;
   readonly causes: readonly string[];
   /** When a critical problem was last reported. */
@@ -30,6 +30,12 @@ interface OpenAlert {
   readonly endedAt?: Millis;
   /** With grouping: a worse alert was sent in its place. */
   readonly unsent?: true;
+  /** With grouping: the causes that need no further message, as `TYPE/CAUSE`. */
+  readonly reported?: readonly string[];
+  /** With grouping: how often it was sent again for a new cause, and when. */
+  readonly updates?: { readonly count: number; readonly at: Millis };
+  /** With grouping: a new cause waits for the next update. */
+  readonly held?: true;
 }
 
 export interface Options {
@@ -41,8 +47,25 @@ export interface Options {
   readonly remindEvery?: Millis | null;
 }
 
+/** Each kind of a finding is timed as a cause of its own. */
+interface Tracked extends Finding {
+  /** For a kind, the cause of its finding. */
+  readonly parent?: string;
+}
+
+const withKinds = (finding: Finding): readonly Tracked[] => [
+  finding,
+  ...(finding.kinds ?? []).map((kind) => ({
+    ...finding,
+    cause: `${finding.cause}/${kind}`,
+    parent: finding.cause,
+  })),
+];
+
+export type TrackedAlert = Alert & HealthDetails;
+
 interface Timed {
-  readonly finding: Finding;
+  readonly finding: Tracked;
   readonly startedAt: Millis;
   readonly dueAt: Millis;
 }
@@ -54,7 +77,7 @@ interface Ended {
 
 export interface Transitions {
   readonly open: OpenAlerts;
-  readonly alerts: readonly Alert[];
+  readonly alerts: readonly TrackedAlert[];
   /** When the next one is due, unless the findings change. */
   readonly nextAt: Millis;
 }
@@ -68,7 +91,7 @@ export function identityOf(
   return { key, type, severity: alertInfo(type).severity, kind, namespace, name };
 }
 
-const firingAlert = (key: string, { message, remedies, details }: Finding, since: Millis): Alert => ({
+const firingAlert = (key: string, { message, remedies, details }: Finding, since: Millis): TrackedAlert => ({
   ...identityOf(key),
   state: 'firing',
   message: shortened(message),
@@ -79,7 +102,12 @@ const firingAlert = (key: string, { message, remedies, details }: Finding, since
   startedAt: formatMoment(since),
 });
 
-export const resolvedAlert = (key: string, from: Millis, to: Millis, { exists }: Options): Alert => ({
+export const resolvedAlert = (
+  key: string,
+  { at, updates }: OpenAlert,
+  to: Millis,
+  { exists }: Options,
+): Alert => ({
   ...identityOf(key),
   state: 'resolved',
   message:
@@ -87,8 +115,9 @@ export const resolvedAlert = (key: string, from: Millis, to: Millis, { exists }:
       ? 'it was suspended or deleted, or this destination no longer covers it'
       : alertInfo(identityOf(key).type).resolution,
   remedies: [],
-  startedAt: formatMoment(from),
+  startedAt: formatMoment(at),
   resolvedAt: formatMoment(to),
+  ...(updates && { update: updates.count }),
 });
 
 /** The warnings that belong to an outage are noticed at other times than it, and go into its notification. */
@@ -121,7 +150,9 @@ export class Tracker {
   }
 
   /** True if an alert may fire or resolve as a result. */
-  observe(subject: Subject, { found, undecided }: Findings, now: Millis): boolean {
+  observe(subject: Subject, findings: Findings, now: Millis): boolean {
+    const { undecided } = findings;
+    const found = findings.found.flatMap(withKinds);
     const before = this.#current.get(subject);
     this.#settledAt ??= now + RESOLVE_AFTER;
     for (const timed of before?.found ?? []) {
@@ -187,10 +218,21 @@ export class Tracker {
   }
 
   /** One alert for each present cause that is due. */
-  firing(key: string, since: Millis, now: Millis): readonly Alert[] {
+  firing(key: string, since: Millis, now: Millis): readonly TrackedAlert[] {
     return this.#found(key).flatMap(({ finding, dueAt }) =>
-      dueAt > now ? [] : firingAlert(key, finding, since),
+      dueAt > now || finding.parent !== undefined ? [] : firingAlert(key, finding, since),
     );
+  }
+
+  /** What is wrong with a subject at present, whether it is due or not. */
+  present(subject: Subject): readonly Finding[] {
+    return this.#current.get(subject)?.found.map(({ finding }) => finding) ?? [];
+  }
+
+  /** Earlier releases stored a member without the kind of its fault. An upgrade must not report that fault again. */
+  #wasReportedWithoutKind({ finding: { parent }, startedAt }: Timed, stored: OpenAlert | undefined): boolean {
+    if (parent === undefined || stored === undefined || startedAt >= (this.#settledAt ?? 0)) return false;
+    return stored.causes.includes(parent) && !stored.causes.some((cause) => cause.startsWith(`${parent}/`));
   }
 
   /** The end of the last occurrence that was too short to fire. Infinite during any occurrence. */
@@ -203,10 +245,11 @@ export class Tracker {
   transitions(before: OpenAlerts, now: Millis, options: Options): Transitions {
     const { room, maxOpen = MAX_OPEN, remindEvery = null, isSilenced = () => false } = options;
     const open = { ...before };
-    const alerts = new Map<string, Alert>();
+    const alerts = new Map<string, TrackedAlert>();
     let count = Object.keys(open).length;
     let nextAt = Number.POSITIVE_INFINITY;
-    const fire = (key: string, { finding, startedAt, dueAt }: Timed): void => {
+    const fire = (key: string, timed: Timed): void => {
+      const { finding, startedAt, dueAt } = timed;
       const known = open[key];
       if (known?.causes.includes(finding.cause)) return;
       if (dueAt > now) nextAt = Math.min(nextAt, dueAt);
@@ -226,6 +269,7 @@ export class Tracker {
       // Members that fail together are noticed seconds apart, and the first alert already names them all.
       const last = this.#fired.get(key);
       if (last?.message === finding.message && before[key]?.causes.includes(last.cause)) return;
+      if (this.#wasReportedWithoutKind(timed, before[key])) return;
       this.#fired.set(key, finding);
       alerts.set(key, firingAlert(key, finding, at));
     };
@@ -251,8 +295,7 @@ export class Tracker {
     };
 
     for (const [key, known] of Object.entries(open)) {
-      const { at, endedAt } = known;
-      if (endedAt !== undefined) continue;
+      if (known.endedAt !== undefined) continue;
       const identity = identityOf(key);
       const current = this.#current.get(subjectOfKey(key));
       const [lasting] = this.#found(key);
@@ -269,7 +312,7 @@ export class Tracker {
       if (now < since + RESOLVE_AFTER) nextAt = Math.min(nextAt, since + RESOLVE_AFTER);
       else if (alerts.size < room && !alerts.has(key)) {
         delete open[key];
-        alerts.set(key, resolvedAlert(key, at, since, options));
+        alerts.set(key, resolvedAlert(key, known, since, options));
       }
     }
     for (const key of this.#clearSince.keys()) if (!before[key] && !open[key]) this.#clearSince.delete(key);

@@ -1,0 +1,30 @@
+/** Adds up the time without writes from a database's events. Pure. */
+import type { Millis } from '../../../base/units.ts';
+import type { Downtime, IncidentRecord, TimelineEntry } from '../../../engine/incidents.ts';
+import { MARGIN } from './timeline.ts';
+
+/** An outage that turns into planned work, such as a restore, ends without the event Writable. */
+const ENDS = ['Writable', 'Ready', 'Suspended'];
+
+const ended = ({ millis, since }: Downtime, at: Millis): Downtime => ({
+  millis: millis + Math.max(0, at - (since ?? at)),
+  since: null,
+  countedUntil: at,
+});
+
+/** Counts each event once. The total is stored, because a long incident outlasts its events. */
+export function downtimeOf(
+  { downtime, startedAt, endedAt }: IncidentRecord,
+  entries: readonly TimelineEntry[],
+): Downtime {
+  let total = downtime ?? { millis: 0, since: null, countedUntil: startedAt - MARGIN };
+  for (const { at, source, reason } of entries.toSorted((a, b) => a.at - b.at)) {
+    if (source !== 'event' || at <= total.countedUntil || at > (endedAt ?? Infinity) + MARGIN) continue;
+    if (reason === 'NotWritable') total = { ...total, since: total.since ?? at, countedUntil: at };
+    else if (total.since !== null && ENDS.includes(reason)) total = ended(total, at);
+  }
+  return endedAt !== null && total.since !== null && total.since <= endedAt ? ended(total, endedAt) : total;
+}
+
+export const millisWithoutWrites = ({ downtime, endedAt }: IncidentRecord, now: Millis): Millis =>
+  downtime === undefined ? 0 : Math.round(ended(downtime, endedAt ?? now).millis);
