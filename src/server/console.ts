@@ -9,22 +9,14 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
+import { CONSOLE_ROUTES } from '../api/consolePages.ts';
 import { MINUTE } from '../base/units.ts';
 import { contentSecurityPolicy } from './http/securityHeaders.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** The routes of src/web/App.tsx. */
-export const PAGES = [
-  '/',
-  '/new',
-  '/adopt',
-  '/databases/*',
-  '/incidents',
-  '/incidents/*',
-  '/hosts',
-  '/notifications',
-  '/tokens',
-  '/audit',
+/** A wildcard replaces the parameters, so that the console itself explains an incomplete address. */
+export const PAGES: readonly string[] = [
+  ...new Set(CONSOLE_ROUTES.map((route) => route.replace(/:.*/, '*'))),
 ];
 const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript',

@@ -2,10 +2,11 @@ import { Button, Menu, useComputedColorScheme, useMantineColorScheme } from '@ma
 import { useMutation } from '@tanstack/react-query';
 import { Component, lazy, type ReactNode, Suspense } from 'react';
 import { Link, Route, Switch, useLocation } from 'wouter';
+import { CONSOLE_ROUTES, type ConsoleRoute } from '../api/consolePages.ts';
 import { useGet } from './api/client.ts';
 import { IdentityContext, signOut, useCan, useIdentity } from './api/session.ts';
 import { Hosts } from './hosts/Hosts.tsx';
-import { IncidentPage, Incidents } from './incidents/Incidents.tsx';
+import { Incidents } from './incidents/Incidents.tsx';
 import logo from './logo.svg';
 import { Audit } from './pages/Audit.tsx';
 import { Fleet } from './pages/Fleet.tsx';
@@ -19,6 +20,29 @@ import { Empty, Failure, Loaded, Loading, Notice, SmallButton } from './ui/parts
 const Database = lazy(async () => ({ default: (await import('./database/Database.tsx')).Database }));
 const Adopt = lazy(async () => ({ default: (await import('./adopt/Adopt.tsx')).Adopt }));
 const NewDatabase = lazy(async () => ({ default: (await import('./change/Change.tsx')).NewDatabase }));
+const IncidentPage = lazy(async () => ({
+  default: (await import('./incidents/IncidentPage.tsx')).IncidentPage,
+}));
+
+type Params = Readonly<Record<string, string | undefined>>;
+
+const VIEWS: Readonly<Record<ConsoleRoute, (params: Params) => ReactNode>> = {
+  '/': () => <Fleet />,
+  '/new': () => <NewDatabase />,
+  '/adopt': () => <Adopt />,
+  '/databases/:namespace/:name/:tab?': ({ namespace = '', name = '', tab }) => (
+    <Database key={`${namespace}/${name}`} namespace={namespace} name={name} tab={tab} />
+  ),
+  '/incidents': () => <Incidents />,
+  '/incidents/:namespace/:id': ({ namespace = '', id = '' }) => (
+    <IncidentPage namespace={namespace} id={id} />
+  ),
+  '/hosts': () => <Hosts />,
+  '/notifications': () => <Notifications />,
+  '/production': () => <Production />,
+  '/tokens': () => <Tokens />,
+  '/audit': () => <Audit />,
+};
 
 export function App({ signInError }: { signInError: Error | null }): ReactNode {
   const session = useGet('GET session', {}, 3000);
@@ -45,41 +69,11 @@ export function App({ signInError }: { signInError: Error | null }): ReactNode {
         <Boundary>
           <Suspense fallback={<Loading />}>
             <Switch>
-              <Route path="/">
-                <Fleet />
-              </Route>
-              <Route path="/new">
-                <NewDatabase />
-              </Route>
-              <Route path="/adopt">
-                <Adopt />
-              </Route>
-              <Route path="/databases/:namespace/:name/:tab?">
-                {({ namespace, name, tab }) => (
-                  <Database key={`${namespace}/${name}`} namespace={namespace} name={name} tab={tab} />
-                )}
-              </Route>
-              <Route path="/incidents">
-                <Incidents />
-              </Route>
-              <Route path="/incidents/:namespace/:id">
-                {({ namespace, id }) => <IncidentPage namespace={namespace} id={id} />}
-              </Route>
-              <Route path="/hosts">
-                <Hosts />
-              </Route>
-              <Route path="/notifications">
-                <Notifications />
-              </Route>
-              <Route path="/production">
-                <Production />
-              </Route>
-              <Route path="/tokens">
-                <Tokens />
-              </Route>
-              <Route path="/audit">
-                <Audit />
-              </Route>
+              {CONSOLE_ROUTES.map((route) => (
+                <Route key={route} path={route}>
+                  {(params: Params) => VIEWS[route](params)}
+                </Route>
+              ))}
               <Route>
                 <Empty title="This page does not exist" />
               </Route>

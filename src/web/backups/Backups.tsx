@@ -1,6 +1,7 @@
 import { Button } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
+import { navigate } from 'wouter/use-browser-location';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import { isProblem } from '../../model/display/summary.ts';
 import { timeLostWith } from '../../mongodb/plan/preview/lostTime.ts';
@@ -25,7 +26,8 @@ import {
   Table,
 } from '../ui/parts.tsx';
 import { CreateBackup } from './CreateBackup.tsx';
-import { Recovery } from './Recovery.tsx';
+import { RecoveryTimeline } from './RecoveryTimeline.tsx';
+import { pointsOf, restoreUrl } from './restoreChoice.ts';
 import { Schedules } from './Schedules.tsx';
 import { Storages } from './Storages.tsx';
 import { snapshotCost } from './snapshots.ts';
@@ -116,10 +118,40 @@ function Summary({ database }: DatabaseProps): ReactNode {
   );
 }
 
+function Recovery({
+  database,
+  backups,
+  drills,
+}: DatabaseProps & { backups: readonly Backup[]; drills: readonly RestoreDrill[] }): ReactNode {
+  const { operate } = useRights(database);
+  const points = pointsOf(database, backups);
+  if (points.length === 0) return null;
+  return (
+    <Card
+      title="Recovery timeline"
+      actions={
+        operate && (
+          <Button size="xs" component={Link} href={restoreUrl(database)}>
+            Restore…
+          </Button>
+        )
+      }
+    >
+      <RecoveryTimeline
+        database={database}
+        points={points}
+        drills={drills}
+        choose={(moment) => operate && navigate(restoreUrl(database, moment))}
+      />
+    </Card>
+  );
+}
+
 function BackupList({ database, backups }: DatabaseProps & { backups: readonly Backup[] }): ReactNode {
   const { operate } = useRights(database);
   const [deleting, setDeleting] = useState<Backup>();
   const lost = deleting && timeLostWith(deleting, backups);
+  const restorable = new Set(pointsOf(database, backups).map(({ name }) => name));
   const [creating, setCreating] = useState(false);
   const cancel = useAction(({ metadata }: Backup) =>
     call('POST namespaces/{ns}/backups/{name}/cancel', at(metadata)),
@@ -180,7 +212,19 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
                 <SmallButton onClick={() => cancel.mutate(backup)}>Cancel</SmallButton>
               ) : (
                 !backup.metadata.deletionTimestamp && (
-                  <SmallButton onClick={() => setDeleting(backup)}>Delete</SmallButton>
+                  <>
+                    {restorable.has(backup.metadata.name) && (
+                      <Button
+                        size="xs"
+                        variant="default"
+                        component={Link}
+                        href={restoreUrl(database, { kind: 'backup', backup: backup.metadata.name })}
+                      >
+                        Restore…
+                      </Button>
+                    )}
+                    <SmallButton onClick={() => setDeleting(backup)}>Delete</SmallButton>
+                  </>
                 )
               )),
         }}

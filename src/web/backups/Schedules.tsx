@@ -10,14 +10,15 @@ import type { BackupStorage } from '../api/types.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Ago, Card, Empty, SmallButton, Table } from '../ui/parts.tsx';
+import { cronText } from './cronText.ts';
 import { canSnapshot, snapshotAdvice } from './snapshots.ts';
 
 const PATH = 'spec.backup.schedules';
 const PRESETS = [
-  { name: 'nightly', cron: '0 2 * * *', keep: 7, text: 'Daily at 02:00 UTC' },
-  { name: 'weekly', cron: '0 3 * * 0', keep: 4, text: 'Sundays at 03:00 UTC' },
-  { name: 'hourly', cron: '0 * * * *', keep: 24, text: 'Every hour' },
-  { name: 'monthly', cron: '0 4 1 * *', keep: 12, text: 'Monthly on the 1st at 04:00 UTC' },
+  { name: 'nightly', cron: '0 2 * * *', keep: 7 },
+  { name: 'weekly', cron: '0 3 * * 0', keep: 4 },
+  { name: 'hourly', cron: '0 * * * *', keep: 24 },
+  { name: 'monthly', cron: '0 4 1 * *', keep: 12 },
 ] as const;
 export const BACKUP_METHODS: Readonly<Record<string, string>> = {
   snapshot: 'An incremental copy of the data files.',
@@ -79,9 +80,7 @@ export function ScheduleFields({
         />
         <TextInput
           label="Runs"
-          description={
-            PRESETS.find(({ cron }) => cron === schedule['cron'])?.text ?? 'A cron expression, in UTC'
-          }
+          description={cronText(textAt(schedule, 'cron') ?? '') ?? 'A cron expression, in UTC'}
           list="crons"
           {...bind('cron')}
         />
@@ -111,8 +110,8 @@ export function ScheduleFields({
     <>
       {schedules.map(row)}
       <datalist id="crons">
-        {PRESETS.map(({ cron, text }) => (
-          <option key={cron} value={cron} label={text} />
+        {PRESETS.map(({ cron }) => (
+          <option key={cron} value={cron} label={cronText(cron) ?? cron} />
         ))}
       </datalist>
       <div>
@@ -146,7 +145,7 @@ export function Schedules({ database }: DatabaseProps): ReactNode {
         empty={<Empty title="No backup is scheduled" />}
         columns={{
           Name: ({ name }) => name,
-          Runs: ({ cron }) => PRESETS.find((preset) => preset.cron === cron)?.text ?? <code>{cron}</code>,
+          Runs: ({ cron }) => cronText(cron) ?? <code>{cron}</code>,
           Method: ({ type }) => type,
           Keep: ({ name, keep }) => (name === DAILY_SCHEDULE ? `For ${windowOf(spec)}` : keep),
           Storage: ({ storage = main }) => storage,

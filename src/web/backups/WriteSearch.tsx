@@ -7,7 +7,7 @@ import { DAY, HOUR, type Millis, SECOND } from '../../base/units.ts';
 import { at, call } from '../api/client.ts';
 import type { MongoDB } from '../api/types.ts';
 import { utc } from '../ui/format.ts';
-import { Failure, SmallButton, Table } from '../ui/parts.tsx';
+import { Failure, Pill, SmallButton, Table } from '../ui/parts.tsx';
 
 export type Write = DestructiveWrites['items'][number];
 
@@ -55,9 +55,11 @@ export function useWriteSearch({ metadata }: MongoDB, end: Millis): Search {
 
 export function WriteSearch({
   search: { report, error, running, start },
+  chosen,
   choose,
 }: {
   search: Search;
+  chosen: Write | undefined;
   choose: (write: Write) => void;
 }): ReactNode {
   const [period, setPeriod] = useState('Last hour');
@@ -90,12 +92,14 @@ export function WriteSearch({
         rowKey={describeWrite}
         empty={null}
         columns={{
-          Began: ({ time }) => utc(time),
+          'Began (UTC)': ({ time }) => utc(time),
           Write: ({ kind }) => kind,
           Collection: ({ namespace }) => namespace,
           Documents: ({ count }) => count,
           Recovery: (write) =>
-            write.backup ? (
+            chosen && describeWrite(write) === describeWrite(chosen) ? (
+              <Pill tone="info">Selected</Pill>
+            ) : write.backup ? (
               <SmallButton onClick={() => choose(write)}>Select the moment before</SmallButton>
             ) : (
               'No earlier snapshot'

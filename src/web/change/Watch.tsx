@@ -5,7 +5,7 @@ import { type ReactNode, useEffect } from 'react';
 import { formatCount } from '../../base/units.ts';
 import { needsAttention, nextSteps, summarize } from '../../model/display/summary.ts';
 import type { MongoDB } from '../api/types.ts';
-import { NextSteps } from '../database/Status.tsx';
+import { NextSteps } from '../database/Remedies.tsx';
 import { Topology } from '../database/Topology.tsx';
 import { labelTone } from '../ui/format.ts';
 import { Card, Loaded, Notice, SmallButton, State } from '../ui/parts.tsx';
@@ -65,7 +65,7 @@ export function Watch({ database, run }: { database: MongoDB; run: Run }): React
                         <div key={text}>{text}</div>
                       ))}
                     </Notice>
-                    <NextSteps steps={nextSteps(database)} />
+                    <NextSteps database={database} steps={nextSteps(database)} />
                   </>
                 ) : (
                   <Notice tone="info" title={counted}>

@@ -9,6 +9,7 @@ import { WatchActions } from '../adopt/Adoption.tsx';
 import { at, hasStatus, useGet } from '../api/client.ts';
 import type { ObjectName } from '../api/types.ts';
 import { Backups } from '../backups/Backups.tsx';
+import { Restore } from '../backups/Restore.tsx';
 import { Change } from '../change/Change.tsx';
 import { YamlEditor } from '../change/YamlEditor.tsx';
 import { Metrics } from '../metrics/Metrics.tsx';
@@ -68,8 +69,10 @@ function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
   const { operate } = useRights(database);
   const watched = isWatched(database);
   const tabs = watched ? WATCHED_TABS : [...TABS.keys()].filter((name) => operate || name !== 'logs');
-  const current = tabs.includes(tab) ? tab : 'overview';
-  const Tab = TABS.get(current)!;
+  // The guided restore belongs to the tab of the backups.
+  const section = tab === 'restore' ? 'backups' : tab;
+  const current = tabs.includes(section) ? section : 'overview';
+  const Tab = tab === 'restore' && current === 'backups' ? Restore : TABS.get(current)!;
   return (
     <>
       <PageHeader

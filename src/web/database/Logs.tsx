@@ -6,7 +6,7 @@ import { useSearchParams } from 'wouter';
 import { HOUR, MINUTE } from '../../base/units.ts';
 import { attributeLines, readableEntry } from '../../protocol/logEntry.ts';
 import { at, call, queries } from '../api/client.ts';
-import { utc } from '../ui/format.ts';
+import { inputTime } from '../ui/format.ts';
 import { Empty, Loaded, Loading } from '../ui/parts.tsx';
 import type { DatabaseProps } from './rights.ts';
 import './queries.css';
@@ -76,7 +76,6 @@ async function readMore(selection: Selection): Promise<Tail> {
   return { ...page, lines: range ? all.slice(0, KEPT_LINES) : all.slice(-KEPT_LINES) };
 }
 
-const inputTime = (at: number): string => utc(at).replace(' ', 'T');
 const epoch = (input: string): string | undefined =>
   Date.parse(`${input}Z`) >= 0 ? String(Date.parse(`${input}Z`)) : undefined;
 
@@ -89,9 +88,14 @@ export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNo
   const [typed, setTyped] = useState('');
   const [filter] = useDebouncedValue(typed, 200);
   const [kind, setKind] = useState('All lines');
-  const [period, setPeriod] = useState('Latest lines');
-  const [from, setFrom] = useState('');
-  const [to, setTo] = useState('');
+  // A remedy links to the lines around a crash.
+  const linked = (name: string): string => {
+    const time = Date.parse(params.get(name) ?? '');
+    return Number.isNaN(time) ? '' : inputTime(time);
+  };
+  const [from, setFrom] = useState(linked('since'));
+  const [to, setTo] = useState(linked('until'));
+  const [period, setPeriod] = useState(from === '' ? 'Latest lines' : 'Time range');
   const [follow, setFollow] = useState(true);
   const isLatest = PERIODS[period] === 0;
   const log = { ...at(metadata).params, member: member ?? '' };

@@ -1,23 +1,16 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
-import {
-  isProblem,
-  isShown,
-  isSummarized,
-  needsAttention,
-  nextSteps,
-  summarize,
-} from '../../model/display/summary.ts';
+import { problemOverview } from '../../model/display/problems.ts';
+import { isProblem, summarize } from '../../model/display/summary.ts';
 import type { Condition } from '../../model/index.ts';
 import { Adoption } from '../adopt/Adoption.tsx';
 import { DatabaseIncidents } from '../incidents/DatabaseIncidents.tsx';
 import { databaseUrl, labelTone, type Tone, words } from '../ui/format.ts';
-import { Ago, Card, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
+import { Ago, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
+import { Problems } from './Problems.tsx';
+import { NextSteps } from './Remedies.tsx';
 import type { DatabaseProps } from './rights.ts';
-import { Findings, NextSteps } from './Status.tsx';
 import { Topology } from './Topology.tsx';
-
-const SEE_ABOVE = <span className="muted">see above</span>;
 
 function toneOf(condition: Condition): Tone {
   if (isProblem(condition)) return condition.type === 'Blocked' ? 'blocked' : 'bad';
@@ -26,11 +19,9 @@ function toneOf(condition: Condition): Tone {
 }
 
 export function Overview({ database }: DatabaseProps): ReactNode {
-  const { conditions = [], problems = [] } = database.status ?? {};
-  const summary = summarize(database);
-  const { label, message, details, warnings } = summary;
-  const urgent = needsAttention(label);
-  const warningList = <Findings title="Warnings" tone="warn" texts={warnings} />;
+  const { conditions = [] } = database.status ?? {};
+  const { label, message } = summarize(database);
+  const { steps, faults, warnings } = problemOverview(database);
   return (
     <>
       {label !== 'Ready' && (
@@ -44,28 +35,14 @@ export function Overview({ database }: DatabaseProps): ReactNode {
           </Notice>
         </div>
       )}
-      {!urgent && warningList}
-      <NextSteps steps={nextSteps(database)} />
-      <Findings title="Details" tone={labelTone(label)} texts={details} />
-      {problems.length > 0 && (
-        <Card title="Problems">
-          <Table
-            rows={problems}
-            rowKey={({ code, subject, message }) => `${code} ${subject} ${message}`}
-            empty={null}
-            columns={{
-              Code: ({ code }) => <code>{code}</code>,
-              Details: (problem) => (isShown(summary, problem) ? SEE_ABOVE : problem.message),
-              Since: ({ since }) => <Ago time={since} />,
-            }}
-          />
-        </Card>
-      )}
+      <NextSteps database={database} steps={steps} />
+      <Problems title="Problems" database={database} problems={faults} />
       <Adoption database={database} />
       <Topology database={database} />
-      {urgent && warningList}
+      <Problems title="Warnings" database={database} problems={warnings} />
       <DatabaseIncidents of={database.metadata} recent />
-      <Card title="Conditions">
+      <details className="card">
+        <summary>Conditions, as scripts and Kubernetes read them</summary>
         <Table
           rows={conditions}
           rowKey={({ type }) => type}
@@ -74,12 +51,11 @@ export function Overview({ database }: DatabaseProps): ReactNode {
             Condition: ({ type }) => <span className="nowrap">{words(type)}</span>,
             Status: (condition) => <Pill tone={toneOf(condition)}>{condition.status}</Pill>,
             Reason: ({ reason }) => <code>{reason}</code>,
-            Details: (condition) =>
-              isSummarized({ problems }, summary, condition) ? SEE_ABOVE : condition.message,
+            Details: (condition) => condition.message,
             Since: ({ lastTransitionTime }) => <Ago time={lastTransitionTime} />,
           }}
         />
-      </Card>
+      </details>
     </>
   );
 }

@@ -46,11 +46,20 @@ export function Topology({ database }: DatabaseProps): ReactNode {
       </Menu.Dropdown>
     </Menu>
   );
+  // Without a primary no member counts as healthy, not even one that has no fault of its own.
+  const lacksPrimary = ({ name, replicaSet, state }: MemberStatus): boolean =>
+    state === 'SECONDARY' &&
+    replicaSets.some((set) => set.name === replicaSet && set.primary === undefined) &&
+    health?.problems.every((problem) => !problem.members.includes(name)) === true;
+  const waitingVoters = (set: string): number =>
+    members.filter((member) => member.replicaSet === set && member.votes !== 0 && lacksPrimary(member))
+      .length;
   const cards = (group: readonly MemberStatus[]): ReactNode => (
     <ul className="members">
       {group.map((member) => (
         <Member
-          tone={toneOf(member, health)}
+          tone={lacksPrimary(member) ? 'good' : toneOf(member, health)}
+          waiting={lacksPrimary(member) && member.health !== 'healthy'}
           key={member.name}
           member={member}
           note={memberNote(database, summary, member)}
@@ -80,14 +89,19 @@ export function Topology({ database }: DatabaseProps): ReactNode {
           {cards(routers)}
         </div>
       )}
-      {replicaSets.map(({ name, role = 'replica', voters = 0, healthyVoters = 0, majority = 0 }) => (
+      {replicaSets.map(({ name, role = 'replica', voters = 0, healthyVoters = 0, majority = 0, primary }) => (
         <div className="set" key={name}>
           <div>
             <h3>
               {ROLES[role]} <span className="muted">{name}</span>
             </h3>
             {voters > 0 && (
-              <Votes voters={voters} healthyVoters={healthyVoters} needed={majority} state="healthy" />
+              <Votes
+                voters={voters}
+                needed={majority}
+                healthyVoters={Math.max(healthyVoters, waitingVoters(name))}
+                state={primary === undefined ? 'up' : 'healthy'}
+              />
             )}
           </div>
           {cards(members.filter((member) => member.replicaSet === name && member.role !== 'router'))}
@@ -106,7 +120,6 @@ function toneOf(
 ): Tone {
   if (stage === 'suspended' || stage === 'planned') return 'neutral';
   if (health === 'healthy') return state === 'PRIMARY' ? 'info' : 'good';
-  // A survivor of a lost majority is unhealthy, but has no fault of its own.
   const isFaulty = overall?.problems.some(({ expected, members }) => !expected && members.includes(name));
   return (isFaulty ?? (stage === 'active' && maintenance === undefined)) ? 'bad' : 'warn';
 }
@@ -114,11 +127,14 @@ function toneOf(
 function Member({
   member,
   tone,
+  waiting,
   note,
   menu,
 }: {
   member: MemberStatus;
   tone: Tone;
+  /** It only lacks a primary. */
+  waiting: boolean;
   note: string | undefined;
   menu: ReactNode;
 }): ReactNode {
@@ -141,7 +157,7 @@ function Member({
     member.votes === 0 && 'non-voting',
     member.hidden && 'hidden',
     secondaryDelaySecs && `delayed ${formatDuration(secondaryDelaySecs * 1000)}`,
-    member.health === 'unhealthy' && stage === 'active' && 'unhealthy',
+    member.health === 'unhealthy' && stage === 'active' && !waiting && 'unhealthy',
   ];
   return (
     <li data-tone={tone} aria-label={name}>
@@ -153,13 +169,15 @@ function Member({
         <Pill tone={tone}>
           {state ?? (stage === 'active' ? member.health : (STAGES[stage ?? ''] ?? stage))?.toUpperCase()}
         </Pill>
-        {state === 'SECONDARY' && (
+        {state === 'SECONDARY' && !waiting && (
           <span className="small">lag {lagMillis === undefined ? 'unknown' : formatDuration(lagMillis)}</span>
         )}
       </div>
       <div className="muted small">{facts.filter(Boolean).join(' · ')}</div>
       {progressPercent !== undefined && <Progress aria-label="Initial sync" value={progressPercent} />}
-      {note && <div className="small">{note}</div>}
+      {(waiting || note) && (
+        <div className="small">{waiting ? 'Running, and waiting for a primary' : note}</div>
+      )}
       {lastSeen && (
         <div className="small">
           Last seen <Ago time={lastSeen} />

@@ -1,70 +1,140 @@
+/** The production checklist, with its failures first. */
 import type { ReactNode } from 'react';
-import type { ProductionCheck } from '../../api/production.ts';
-import { MINUTE } from '../../base/units.ts';
+import { Link } from 'wouter';
+import type { ProductionCheck, ProductionReport } from '../../api/production.ts';
+import { formatCount, MINUTE } from '../../base/units.ts';
 import { useGet } from '../api/client.ts';
-import { Card, Copyable, Loaded, PageHeader, Pill, SmallButton, Table } from '../ui/parts.tsx';
+import { capitalize, words } from '../ui/format.ts';
+import { Card, Copyable, Loaded, PageHeader, Pill, SmallButton } from '../ui/parts.tsx';
+import { type Fix, fixesOf } from './fixes.ts';
 
-const RESULTS = {
-  passed: <Pill tone="good">Passed</Pill>,
-  failed: <Pill tone="bad">Failed</Pill>,
-  warning: <Pill tone="warn">Warning</Pill>,
+const FIXES_SHOWN = 3;
+/** The pages on which a check's fixes can also be made. */
+const PAGES: Readonly<Record<string, readonly [href: string, text: string]>> = {
+  hosts: ['/hosts', 'Open the hosts'],
+  databases: ['/', 'Open the databases'],
+  alerts: ['/notifications', 'Open the notifications'],
 };
 
-const details = ({ requirement, findings, omitted }: ProductionCheck): ReactNode => (
-  <div className="stack">
-    <div>{requirement}</div>
-    {findings.map(({ message, fix, command }) => (
-      <div key={message + fix}>
-        <strong>{message}</strong>
-        <div className="muted small">Fix: {fix}</div>
-        {command !== undefined && <Copyable text={command} />}
-      </div>
-    ))}
-    {omitted > 0 && <div>And {omitted} more. Fix these, and check again.</div>}
-  </div>
-);
+const titleOf = (id: string): string => words(id.replaceAll('-', ' '));
+
+const withResult = (
+  { checks }: ProductionReport,
+  wanted: ProductionCheck['result'],
+): readonly ProductionCheck[] => checks.filter(({ result }) => result === wanted);
 
 export function Production(): ReactNode {
-  const report = useGet('GET production-checks', {}, MINUTE);
+  const query = useGet('GET production-checks', {}, MINUTE);
+  const { data: report } = query;
   return (
     <>
       <PageHeader
         title="Production checklist"
-        badge={report.data && RESULTS[report.data.passed ? 'passed' : 'failed']}
+        badge={
+          report &&
+          (report.passed ? (
+            <Pill tone="good">Passed</Pill>
+          ) : (
+            <Pill tone="bad">
+              {withResult(report, 'failed').length} of {report.checks.length} checks failed
+            </Pill>
+          ))
+        }
         actions={
-          <SmallButton loading={report.isFetching} onClick={() => void report.refetch()}>
+          <SmallButton loading={query.isFetching} onClick={() => void query.refetch()}>
             Check again
           </SmallButton>
         }
       >
         The checks of <code>belay doctor --production</code>.
       </PageHeader>
-      <Loaded query={report}>
-        {({ checks, unchecked }) => (
-          <>
-            <Card title="Checks">
-              <Table
-                rows={checks}
-                rowKey={({ id }) => id}
-                pageSize={checks.length}
-                empty={null}
-                columns={{
-                  Check: ({ id }) => id,
-                  Result: ({ result }) => RESULTS[result],
-                  Requirement: details,
-                }}
-              />
-            </Card>
-            <Card title="Belay cannot check these">
-              <ul>
-                {unchecked.map((text) => (
-                  <li key={text}>{text}</li>
-                ))}
-              </ul>
-            </Card>
-          </>
-        )}
-      </Loaded>
+      <Loaded query={query}>{(loaded) => <Report report={loaded} />}</Loaded>
     </>
   );
 }
+
+function Report({ report }: { report: ProductionReport }): ReactNode {
+  const failed = withResult(report, 'failed');
+  const advice = withResult(report, 'warning');
+  const passed = withResult(report, 'passed');
+  const fixes = fixesOf([...failed, ...advice]);
+  const list = (checks: readonly ProductionCheck[]): ReactNode => (
+    <ul className="problems">
+      {checks.map((check) => (
+        <Check key={check.id} check={check} fixes={fixes.get(check.id) ?? []} />
+      ))}
+    </ul>
+  );
+  const recommendations = advice.reduce((sum, { findings, omitted }) => sum + findings.length + omitted, 0);
+  return (
+    <>
+      {failed.length > 0 && <Card title="Failed checks">{list(failed)}</Card>}
+      {advice.length > 0 && (
+        <details className="card">
+          <summary>{formatCount(recommendations, 'recommendation')}</summary>
+          {list(advice)}
+        </details>
+      )}
+      <details className="card">
+        <summary>{formatCount(passed.length, 'check')} passed</summary>
+        <ul>
+          {passed.map(({ id, requirement }) => (
+            <li key={id}>{capitalize(requirement)}</li>
+          ))}
+        </ul>
+      </details>
+      <Card title="Belay cannot check these">
+        <ul className="plain">
+          {report.unchecked.map((text) => (
+            <li key={text}>{text}</li>
+          ))}
+        </ul>
+      </Card>
+    </>
+  );
+}
+
+function Check({ check, fixes }: { check: ProductionCheck; fixes: readonly Fix[] }): ReactNode {
+  const { id, requirement, result, omitted } = check;
+  const [href, text] = PAGES[id] ?? [];
+  return (
+    <li data-tone={result === 'failed' ? 'bad' : 'warn'}>
+      <div className="spread">
+        <div>
+          <strong>{titleOf(id)}</strong>{' '}
+          {result === 'failed' && <span className="muted">Needed: {requirement}</span>}
+        </div>
+        {href && <Link href={href}>{text}</Link>}
+      </div>
+      <Fixes fixes={fixes.slice(0, FIXES_SHOWN)} />
+      {fixes.length > FIXES_SHOWN && (
+        <details>
+          <summary>{fixes.length - FIXES_SHOWN} more</summary>
+          <Fixes fixes={fixes.slice(FIXES_SHOWN)} />
+        </details>
+      )}
+      {omitted > 0 && <div>And {omitted} more. Fix these, and check again.</div>}
+    </li>
+  );
+}
+
+const Fixes = ({ fixes }: { fixes: readonly Fix[] }): ReactNode => (
+  <ul className="remedies">
+    {fixes.map(({ messages, descriptions, command, shownUnder }) => (
+      <li key={messages.join()}>
+        <div>
+          {messages.map((message) => (
+            <div key={message}>{message}</div>
+          ))}
+          {descriptions.map((text) => (
+            <div key={text} className="muted small">
+              Fix: {text}
+            </div>
+          ))}
+        </div>
+        {command && <Copyable text={command} />}
+        {shownUnder && <div className="muted small">The command is above, under {titleOf(shownUnder)}.</div>}
+      </li>
+    ))}
+  </ul>
+);

@@ -45,5 +45,8 @@ export const words = (code: string): string =>
 export const utc = (time: string | number): string =>
   new Date(time).toISOString().slice(0, 19).replace('T', ' ');
 
+/** The value of a datetime-local input, in UTC. */
+export const inputTime = (time: string | number): string => utc(time).replace(' ', 'T');
+
 export const databaseUrl = ({ namespace, name }: ObjectName, tab = ''): string =>
   `/databases/${namespace}/${name}${tab && `/${tab}`}`;

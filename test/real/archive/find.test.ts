@@ -44,12 +44,14 @@ test('a mark in the console gets the collection back with its last insert', asyn
   const [browser, errors] = [await launchBrowser(), [] as string[]];
   onTestFinished(() => browser.close());
   const page = await openDatabase(browser, stack.server, 'shop', errors);
-  await page.goto('/databases/default/shop/backups');
+  await page.goto('/databases/default/shop/restore');
+  await page.getByRole('radio', { name: 'One collection' }).check();
+  await page.getByRole('radio', { name: 'Just before a mistake' }).check();
   await page.getByRole('button', { name: 'Find drops and bursts' }).click();
   // The marks of one second cover each other.
   await page.getByTitle(/^delete of shop.orders/).dispatchEvent('click');
   expect(await inspect(page, 'find')).toEqual([]);
-  await page.getByRole('button', { name: 'Get collection back…' }).click();
+  await page.getByRole('button', { name: 'Review the plan…' }).click();
   await page.getByRole('button', { name: 'Apply plan' }).click();
   await page.getByText(/^Complete$/).waitFor({ timeout: stack.patience });
   expect([(await contents(db))['shop.orders_restored'], errors]).toEqual([range(201), []]);

@@ -364,9 +364,11 @@ test('one collection is restored from a snapshot under another name', { timeout:
   await new Backups(orders).take('before', { type: 'snapshot' });
   await inShop((shop) => shop.dropCollection('items'));
   await page.goto('/databases/default/orders/backups');
+  await row('before').getByRole('link', { name: 'Restore…' }).click();
+  await page.getByRole('radio', { name: 'One collection' }).check();
   await page.getByLabel('Collection', { exact: true }).fill('shop.items');
   await check('collection-form');
-  await button('Get collection back…').click();
+  await button('Review the plan…').click();
   await sees('new collection shop.items_restored', dialog());
   await check('collection-plan');
   await submit('Apply plan');

@@ -105,6 +105,9 @@ test('a damaged secondary is Degraded', async () => {
   kill(pid);
   await expect.poll(async () => (await stored()).status, { timeout: 120_000 }).toHaveProperty('blocks');
   await expectCauseAndAction('Degraded');
+  await page.getByRole('link', { name: 'Open the log' }).first().click();
+  await page.getByRole('log').getByText('WiredTiger.wt').first().waitFor();
+  await page.goBack();
 });
 
 test('a lost majority is Down, and leads the list of databases', async () => {
@@ -112,6 +115,13 @@ test('a lost majority is Down, and leads the list of databases', async () => {
   for (const pid of frozen) kill(pid, 'SIGSTOP');
   await expectCauseAndAction('Down');
   expect(new Set(colors.values()).size).toBe(colors.size);
+  const topology = page.getByRole('region', { name: 'Topology' });
+  await topology.getByText('Running, and waiting for a primary').waitFor();
+  await topology.getByText('1 of 3 voters up').waitFor();
+  await page.getByRole('region', { name: 'Incidents of the last week' }).getByRole('link').first().click();
+  await page.getByText('Wrong now').waitFor();
+  await page.getByRole('region', { name: 'What to do' }).locator('code').first().waitFor();
+  errors.push(...(await inspect(page, 'incident-down')));
   await stack.apply(new Database(stack, 'audit', { type: 'Standalone' }).document());
   await stack.untilReady('audit');
   await page.getByRole('link', { name: 'Databases', exact: true }).click();

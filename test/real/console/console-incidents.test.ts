@@ -1,6 +1,7 @@
 /** The controls of the incident pages. test/real/health/night.test.ts reads them after real faults. */
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { CONSOLE_ROUTES } from '../../../src/api/consolePages.ts';
 import { HOUR } from '../../../src/base/units.ts';
 import { systemClock } from '../../../src/server/core/clock.ts';
 import { openStore } from '../../../src/store/open.ts';
@@ -9,7 +10,7 @@ import { Database } from '../../support/database.ts';
 import { Stack } from '../../support/stack.ts';
 import { incident, OPEN } from '../../support/store/incident-suite.ts';
 
-test('events are filtered, a database is silenced and an incident is acknowledged', async () => {
+test('events are filtered, a database is silenced, an incident is acknowledged, and every page can be reloaded', async () => {
   const [stack, browser] = await Promise.all([Stack.start({ agents: [] }), launchBrowser()]);
   onTestFinished(() => browser.close().then(() => stack.stop()));
   for (const members of [3, 5, 3, 5])
@@ -44,5 +45,24 @@ test('events are filtered, a database is silenced and an incident is acknowledge
   expect.soft(await inspect(page, 'incidents')).toEqual([]);
   await page.getByRole('button', { name: 'End silence' }).click();
   await page.getByText('is silenced until').waitFor({ state: 'detached' });
+
+  await page.goto('/databases/default/orders');
+  await page.getByRole('link', { name: 'Backups', exact: true }).waitFor();
+  const links = await page.getByRole('navigation').getByRole('link').all();
+  const values: Record<string, string> = {
+    ':namespace': 'default',
+    ':name': 'orders',
+    ':tab?': 'restore',
+    ':id': 'a1',
+  };
+  const addresses = new Set([
+    ...CONSOLE_ROUTES.map((route) => route.replace(/:[^/]+/g, (name) => values[name] ?? name)),
+    ...(await Promise.all(links.map(async (link) => String(await link.getAttribute('href'))))),
+  ]);
   expect(errors).toEqual([]);
+  for (const address of addresses) {
+    expect((await page.goto(address))?.status(), address).toBe(200);
+    await page.getByRole('heading', { level: 1 }).waitFor();
+    expect(await page.getByText(/^This page (does not exist|could not be shown)$/).count(), address).toBe(0);
+  }
 });

@@ -173,6 +173,9 @@ test('the topology follows a failover', async () => {
     await sees('one more failure can stop them');
     await sees(`belay restart orders --member ${primary!.name} -n default`, region('What to do'));
     await check('overview');
+    await button(`Restart ${primary!.name}…`, region('What to do')).click();
+    await sees(`Restart ${primary!.name}`, page.getByRole('dialog'));
+    await page.keyboard.press('Escape');
     await link('Metrics').click();
     await sees('Replication lag');
     await check('metrics');
@@ -272,13 +275,15 @@ test('a clone has the data of the chosen moment', async () => {
   await page.getByLabel('Time (UTC)').fill(moment.toISOString().slice(0, 19).replace(/:00$/, ''));
   await check('backups');
 
-  await button('Restore in place…').click();
+  await page.getByRole('radio', { name: 'In place' }).check();
+  await button('Review the plan…').click();
   await sees('Data is replaced');
   expect(await button('Apply plan').isDisabled()).toBe(true);
   await check('restore');
   await page.keyboard.press('Escape');
 
-  await button('Clone…').click();
+  await page.getByRole('radio', { name: 'Into a new database' }).check();
+  await button('Review the plan…').click();
   await page.getByLabel('Members', { exact: true }).fill('1');
   await button('Create database').click();
   await sees(/^Complete$/);

@@ -176,9 +176,11 @@ test('the CLI shows each fault once, with its cause, times and elections', async
     expect.soft(table.split('\n').find((line) => line.startsWith(found!.id))).toMatch(cause);
     expect.soft(Math.abs(Date.parse(found!.startedAt) - start), shown).toBeLessThan(TOLERANCE);
     expect.soft(Math.abs(Date.parse(found!.endedAt!) - end), shown).toBeLessThan(TOLERANCE);
+    // The table has one row for equal entries.
+    const complete = await stack.run('incident', 'show', found!.id, '-o', 'json');
     if (cause.source.includes('stopped'))
       expect
-        .soft(shown.match(/PrimaryElected/g)?.length, shown)
+        .soft(complete.match(/PrimaryElected/g)?.length, shown)
         .toBeGreaterThanOrEqual(database === 'carts' ? 3 : 1);
   }
 });
@@ -200,13 +202,13 @@ test('the console shows the same', async () => {
     await page.getByRole('region', { name: 'Timeline' }).waitFor();
     const times = [startedAt, endedAt].map((time) => time.replace('T', ' ').replace('Z', ''));
     expect((await page.locator('.stat strong').allTextContents()).slice(0, 2)).toEqual(times);
-    expect(await page.locator('.notice').textContent()).toContain(cause);
+    expect(await page.getByRole('region', { name: 'What happened' }).textContent()).toContain(cause);
     await page.goBack();
   }
   expect(errors).toEqual([]);
 });
 
-test('each incident has one opening and one closing mail, apart from an escalation', async () => {
+test('each incident has one opening and one closing mail, apart from an escalation or another member', async () => {
   await stack.until(
     async () => / 0 +0 /.test(await stack.run('notifications', 'list')),
     'every mail is sent',
@@ -216,14 +218,14 @@ test('each incident has one opening and one closing mail, apart from an escalati
     expect(sections.pop()).toMatch(new RegExp(`^Belay installation \\S+ at ${stack.server.url}$`));
     for (const section of sections) expect.soft(section).toContain(`${stack.server.url}/incidents/default/`);
   }
-  for (const { id, cause, severity } of await incidents()) {
+  for (const { id, database, cause, severity } of await incidents()) {
+    // Up to three members of carts crashed in turn.
+    const opening = database === 'carts' ? '(Degraded ){1,3}' : '(Degraded|BackupFailing) ';
     const own = mails.flatMap((sections) => sections.find((section) => section.includes(id)) ?? []);
     expect
       .soft(own.map((section) => /^\w+/.exec(section)).join(' '))
       .toMatch(
-        severity === 'critical'
-          ? /^(Degraded )?NotWritable Resolved$/
-          : /^(Degraded|BackupFailing) Resolved$/,
+        severity === 'critical' ? /^(Degraded )?NotWritable Resolved$/ : new RegExp(`^${opening}Resolved$`),
       );
     expect.soft(own.at(-1)).toContain(cause);
   }

@@ -1,0 +1,16 @@
+/** The console's routes. The console must have a view for each, and the server answers each with the console's page. */
+export const CONSOLE_ROUTES = [
+  '/',
+  '/new',
+  '/adopt',
+  '/databases/:namespace/:name/:tab?',
+  '/incidents',
+  '/incidents/:namespace/:id',
+  '/hosts',
+  '/notifications',
+  '/production',
+  '/tokens',
+  '/audit',
+] as const;
+
+export type ConsoleRoute = (typeof CONSOLE_ROUTES)[number];

@@ -1,0 +1,110 @@
+// @module-tag restore
+/** The guided restore in Chromium, on a database with a recovery window. The tests build on each other. */
+import type { Browser, Locator, Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { startWithoutPbm } from '../../support/archive.ts';
+import { Backups } from '../../support/backups.ts';
+import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
+import { Database } from '../../support/database.ts';
+import { contents, searchableDatabase } from '../../support/mistakes.ts';
+import { insert, ONE_MEMBER } from '../../support/restores.ts';
+import { SNAPSHOT } from '../../support/snapshots.ts';
+import { LONG, type Stack } from '../../support/stack.ts';
+
+const errors: string[] = [];
+let stack: Stack;
+let browser: Browser;
+let page: Page;
+let shop: Database;
+/** Between the second document and the third. The backup `first` has only the first. */
+let moment: Date;
+
+beforeAll(async () => {
+  stack = await startWithoutPbm();
+  shop = await searchableDatabase(stack, ONE_MEMBER);
+  const backups = new Backups(shop);
+  await insert(shop, 'shop.orders', [1]);
+  await backups.take('first', SNAPSHOT);
+  await insert(shop, 'shop.orders', [2]);
+  moment = new Date(Math.ceil(Date.now() / 1000) * 1000 + 1000);
+  await stack.until(() => Date.now() > moment.getTime() + 1000, 'the next second');
+  await insert(shop, 'shop.orders', [3]);
+  await backups.untilSummary(({ restorable }) => restorable.some(({ to }) => new Date(to) > moment));
+  browser = await launchBrowser();
+  page = await openDatabase(browser, stack.server, 'shop', errors);
+}, LONG);
+afterEach(async ({ task }) => {
+  if (task.result?.state === 'fail') console.error(await page.locator('body').ariaSnapshot());
+  expect(errors.splice(0)).toEqual([]);
+});
+afterAll(() => Promise.all([browser?.close(), stack?.stop()]));
+
+const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
+const radio = (name: string): Locator => page.getByRole('radio', { name, exact: true });
+const check = async (name: string): Promise<unknown> => errors.push(...(await inspect(page, name)));
+const untilComplete = (): Promise<void> => page.getByText(/^Complete$/).waitFor({ timeout: stack.patience });
+
+async function restoreFromRow(): Promise<void> {
+  await page.goto('/databases/default/shop/backups');
+  const row = page
+    .getByRole('region', { name: 'Backups', exact: true })
+    .getByRole('row', { name: /^first / });
+  await row.getByRole('link', { name: 'Restore…' }).click();
+}
+
+test("a backup's row restores one of its collections, also after a reload", { timeout: LONG }, async () => {
+  await restoreFromRow();
+  await page.reload();
+  await radio('One collection').check();
+  expect(await button('Review the plan…').isDisabled()).toBe(true);
+  await page.getByLabel('Collection', { exact: true }).fill('shop.orders');
+  await check('restore-collection');
+  await button('Review the plan…').click();
+  await button('Apply plan').click();
+  await untilComplete();
+  expect(await contents(shop)).toEqual({ 'shop.orders': [1, 2, 3], 'shop.orders_restored': [1] });
+});
+
+test("a backup's row restores into a new database", { timeout: LONG }, async () => {
+  await restoreFromRow();
+  await page.getByLabel('Name of the new database').fill('copy');
+  await button('Review the plan…').click();
+  await button('Create database').click();
+  await untilComplete();
+  expect(await contents(new Database(stack, 'copy', {}))).toEqual({ 'shop.orders': [1] });
+});
+
+test('a time outside the range is refused, and one within it is restored in place', {
+  timeout: LONG,
+}, async () => {
+  await page.goto('/databases/default/shop/backups');
+  const restore = page
+    .getByRole('region', { name: 'Recovery timeline' })
+    .getByRole('link', { name: 'Restore…' });
+  await restore.waitFor();
+  await check('restore-backups');
+  await restore.click();
+  await radio('A point in time').check();
+  await page.getByLabel('Time (UTC)').fill('2020-01-01T00:00');
+  await page.getByText('shop cannot be restored to 2020-01-01').waitFor();
+  expect(await button('Review the plan…').isDisabled()).toBe(true);
+  await page.getByLabel('Time (UTC)').fill(moment.toISOString().slice(0, 19).replace(/:00$/, ''));
+  await radio('In place').check();
+  await check('restore-time');
+  await button('Review the plan…').click();
+  await page.getByLabel('Type shop to confirm').fill('shop');
+  await button('Apply plan').click();
+  await untilComplete();
+  expect(await contents(shop)).toEqual({ 'shop.orders': [1, 2] });
+});
+
+test('the checklist counts its failures, and shows each command once', async () => {
+  await page.getByRole('link', { name: 'Checklist' }).click();
+  const failed = page.getByRole('region', { name: 'Failed checks' }).locator('.problems > li');
+  await failed.first().waitFor();
+  await page.getByText(new RegExp(`^${await failed.count()} of \\d+ checks failed$`)).waitFor();
+  const commands = await page.locator('.copyable code').allTextContents();
+  expect(commands.filter((command) => command === 'belay host token --setup')).toHaveLength(1);
+  expect(commands).toEqual([...new Set(commands)]);
+  await check('checklist');
+});
