@@ -335,6 +335,20 @@ test('an incident that opens just after another has closed does not displace its
   expect(fleet.alerts.map(({ incident }) => incident)).toEqual([first?.id, first?.id, second?.id]);
 });
 
+test('an alert that joins a notification at the last moment links to its incident', async () => {
+  await chat();
+  const commit = fleet.store.commit.bind(fleet.store);
+  fleet.store.commit = async (batch) => {
+    if (batch.incidents)
+      await new Promise<void>((resolve) => fleet.clock.at(fleet.clock.now() + 900, resolve));
+    return commit(batch);
+  };
+  await fleet.report('shop/carts', statusWith({ 0: DOWN }));
+  await fleet.clock.advance(4500);
+  await lasting(MINUTE, { 0: DOWN });
+  expect(fleet.alerts.map(({ incident }) => incident)).toEqual([expect.any(String), expect.any(String)]);
+});
+
 test('a fault that outlasts an outage is reported, and so is the next outage', async () => {
   await chat();
   await lasting(2 * MINUTE, OUTAGE);

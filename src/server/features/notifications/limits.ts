@@ -13,6 +13,8 @@ export const QUIET_PERIOD: Millis = 5 * MINUTE;
 export const PROMPT_UPDATES = 5;
 /** Problems that begin within this time share a notification. */
 export const GROUP_WAIT: Millis = 5 * SECOND;
+/** An alert that joins a notification at the last moment delays it this long, so that its incident is stored. */
+export const LINK_WAIT: Millis = 2 * SECOND;
 /** How long a member's fault waits for the alert of the outage that followed it. */
 export const OUTAGE_WAIT: Millis = 30 * SECOND;
 /** The least time between writes of a destination's state, and between its requests. Slack allows one a second. */

@@ -24,7 +24,7 @@ import { DESTINATION_KIND, deliver } from './destinations.ts';
 import { groupedTransitions, ungrouped } from './grouping.ts';
 import { beatTime, withBeatEnded, withBeatStarted, withheld } from './heartbeat.ts';
 import { withLinks, withoutAcknowledgedReminders } from './incidentLinks.ts';
-import { MAX_QUEUED, PACE, SWEEP_EVERY } from './limits.ts';
+import { GROUP_WAIT, LINK_WAIT, MAX_QUEUED, PACE, SWEEP_EVERY } from './limits.ts';
 import { type Measured, Measurements, type ReadRows } from './measurements.ts';
 import {
   EMPTY_OUTBOX,
@@ -61,6 +61,8 @@ interface Owned {
   limits: Limits;
   readonly tracker: Tracker;
   sweepAt: Millis;
+  /** When an alert was last queued. */
+  queuedAt?: Millis;
   /** A reconcile is already scheduled for a changed finding. */
   waking: boolean;
   /** Null if it must be loaded. */
@@ -150,10 +152,13 @@ export class Notifier implements Reconciler {
       : owned.tracker.transitions(ungrouped(outbox.open), now, options);
     const alerts = await withoutAcknowledgedReminders(store, transitions.alerts);
     outbox = withTransitions(outbox, { ...transitions, alerts }, now, grouped);
-    if (sendTime(outbox, generation) <= now) outbox = await this.#withNext(outbox, destination);
+    if (alerts.length > 0) owned.queuedAt = now;
+    const dueAt = sendTime(outbox, generation);
+    const linkedAt = outbox.sending === null ? (owned.queuedAt ?? 0) + LINK_WAIT : 0;
+    const sendAt = Math.max(dueAt, Math.min(linkedAt, dueAt + GROUP_WAIT));
+    if (sendAt <= now) outbox = await this.#withNext(outbox, destination);
     await this.#save(owned, fence, outbox);
-    if (sendTime(outbox, generation) > now)
-      return Math.min(owned.sweepAt, transitions.nextAt, sendTime(outbox, generation));
+    if (sendAt > now) return Math.min(owned.sweepAt, transitions.nextAt, sendAt);
     if (engine.leases.holds(fence)) await this.#save(owned, fence, await this.#attempt(owned, outbox));
     return clock.now() + PACE;
   }
