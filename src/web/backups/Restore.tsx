@@ -209,9 +209,7 @@ function When({
           maw={620}
           value={moment.backup}
           data={[
-            ...(cursor === undefined && !points.some(({ name }) => name === moment.backup)
-              ? [moment.backup]
-              : []),
+            ...(points.some(({ name }) => name === moment.backup) ? [] : [moment.backup]),
             ...points.map(({ name, type, at }) => ({
               value: name,
               label: `${utc(at)} UTC: ${name} (${type})`,
