@@ -65,9 +65,19 @@ const RESOURCES: readonly Resource[] = [
             .string()
             .optional()
             .describe(healthSchema.shape.state.description ?? ''),
+          summary: z
+            .string()
+            .optional()
+            .describe(
+              'DataMissing, DataAtRisk or Deleting, if one of them applies although the state is Healthy.',
+            ),
         })
         .optional()
         .describe('Whether the database serves applications, whatever change is in progress.'),
+      problemSummary: z
+        .string()
+        .optional()
+        .describe('The codes of the most urgent problems, for the column PROBLEMS.'),
       problems: z
         .array(
           statusProblemSchema
@@ -80,7 +90,8 @@ const RESOURCES: readonly Resource[] = [
     }),
     native: flatMongodbJsonSchema(),
     columns: { Version: '.status.version', Type: '.spec.type' },
-    addedColumns: { Health: '.status.health.state' },
+    // A column shows the first field that exists.
+    addedColumns: { Health: ".status.health['summary','state']", Problems: '.status.problemSummary' },
     rules: [{ rule: 'self.type == oldSelf.type', fieldPath: '.type', message: 'cannot be changed' }],
     scale: { specReplicasPath: '.spec.members', statusReplicasPath: '.status.members' },
   },

@@ -21,7 +21,7 @@ const events = (reason: string) =>
   belay.kubectl('get', 'events', `--field-selector=reason=${reason}`, '-o=jsonpath={.items[*].type}');
 
 test('a lost majority is Down, not Available, and a Warning Event', async () => {
-  expect(await belay.kubectl('get', 'mdb')).toMatch(/AGE +HEALTH\norders +Running .* Healthy/);
+  expect(await belay.kubectl('get', 'mdb')).toMatch(/AGE +HEALTH +PROBLEMS\norders +Running .* Healthy/);
   await untilAvailable('True');
   const signal = async (name: string): Promise<void> => {
     for (const pod of ['orders-1', 'orders-2'])

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { MongoDB } from '../../model/index.ts';
 import { allowsShardRemoval } from '../../model/kinds/shards.ts';
-import { mapAt } from '../../model/schema/paths.ts';
+import { listAt, mapAt } from '../../model/schema/paths.ts';
 import { ApiError } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { architectureOf } from '../plan/architecture.ts';
@@ -158,6 +158,8 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
 
   const plan = planWorkloads(database, context.pods, agent, observed);
   copyDiagnosis(scope, observed.goal);
+  if (plan.blockedScaleUp !== undefined)
+    scope.status['remedies'] = [plan.blockedScaleUp.remedy, ...listAt(scope.status, 'remedies')];
   Object.assign(scope.status, {
     projectId: project.id,
     link: isBelay ? baseUrl : `${baseUrl}/v2/${project.id}`,
@@ -185,7 +187,9 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     runningGeneration: resource.metadata.generation,
     configuredSettings: isBelay ? undefined : unlessEmpty(configuredSettings(database, true)),
   });
-  return plan.outcome;
+  return resource.metadata.deletionTimestamp === undefined
+    ? plan.outcome
+    : { ...plan.outcome, message: DELETION_HELD };
 }
 
 function reportVersions(scope: Scope, database: Database, observed: Observed): void {

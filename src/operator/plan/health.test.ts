@@ -74,3 +74,40 @@ test('an Event has the first remedy, but never a part of its command', () => {
   expect(withRemedy('down', remedies)).toContain('continue alone (can lose data): kubectl create -f -');
   expect(withRemedy('x'.repeat(950), remedies)).toMatch(/x\. See status\.remedies$/);
 });
+
+const DATA_MISSING = { type: 'DataMissing', status: 'True', reason: 'StartedEmpty', message: '' };
+const problems = (...codes: readonly string[]) => codes.map((code) => ({ code, since: '', message: '' }));
+
+test.each([
+  [{ health: healthy, problems: problems('NoBackup', 'BackupsStarting') }, undefined, undefined],
+  [{ health: healthy, problems: problems('ArchiveUploadFailing') }, undefined, 'ArchiveUploadFailing'],
+  [
+    { health: healthy, conditions: [DATA_MISSING], problems: problems('StartedEmpty') },
+    'DataMissing',
+    'DataMissing',
+  ],
+  [{ health: healthy, risks: [{}], problems: problems('DataAtRisk') }, 'DataAtRisk', 'DataAtRisk'],
+  [{ health: down, risks: [{}], problems: problems('MajorityLost') }, undefined, 'DataAtRisk,MajorityLost'],
+  [
+    { health: down, problems: problems('Lagging', 'Stalled', 'DiskSpaceLow', 'NoPrimary') },
+    undefined,
+    'NoPrimary,Lagging,Stalled,+1',
+  ],
+])('the columns for %j are %s and %s', (fields, summary, problemSummary) => {
+  const status = statusOf(resourceOf(), ready('Running'), fields, 0);
+  expect(status).toMatchObject({ health: { state: fields.health.state, summary }, problemSummary });
+  const recovered = { conditions: [], risks: [], problems: [] };
+  expect(statusOf({ ...resourceOf(), status }, ready('Running'), recovered, 0)).toMatchObject({
+    health: { summary: undefined },
+    problemSummary: undefined,
+  });
+});
+
+test('a MongoDB that waits for its deletion does not show as Healthy', () => {
+  const resource = resourceOf();
+  const metadata = { ...resource.metadata, deletionTimestamp: '1970-01-01T00:00:00Z' };
+  expect(statusOf({ ...resource, metadata }, ready('Running'), { health: healthy }, 0)).toMatchObject({
+    health: { state: 'Healthy', summary: 'Deleting' },
+    problemSummary: 'Deleting',
+  });
+});

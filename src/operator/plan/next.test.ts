@@ -78,6 +78,26 @@ const claimTemplate = (fields: Loose): Loose => ({
 const volume = (storage: string): Loose => ({ persistence: { single: { storage } } });
 
 test.each([
+  ['old old old new repelled', 3, 'set spec.members to 3, wait'],
+  ['new repelled repelled', 1, undefined],
+  ['old unschedulable unschedulable', 1, undefined],
+  ['old old repelled', 3, undefined],
+])('with the pods %s after %i members, the advice is: %s', (states, members, advice) => {
+  const db = database({ members: states.split(' ').length }, { members });
+  const pods = states.split(' ').map((state, ordinal) => {
+    const scheduled = state === 'old' || state === 'new';
+    const message =
+      state === 'repelled' ? "didn't satisfy existing pods anti-affinity rules" : 'Insufficient cpu';
+    const condition = scheduled ? { status: 'True' } : { status: 'False', reason: 'Unschedulable', message };
+    return merge(pod(db.name, ordinal, state === 'old' ? 'old' : 'new', scheduled), {
+      status: { conditions: [{ type: 'PodScheduled', ...condition }] },
+    });
+  });
+  const { blockedScaleUp } = plan(db, { ...settled(db), pods });
+  expect(blockedScaleUp?.outcome.message).toEqual(advice && expect.stringContaining(advice));
+});
+
+test.each([
   [{ type: 'Standalone', members: null }, ['db-svc', 'db 1']],
   [{ service: 'front' }, ['front', 'db 3']],
   [SHARDED, ['db-cs', 'db-sh', 'db-svc', 'db-config 3', 'db-0 3', 'db-1 3', 'db-mongos 2']],

@@ -24,6 +24,7 @@ import { isDeleting, type KubeObject, type Manifest, STATEFULSET_LABEL } from '.
 import { hasDataAtRoot } from './opsManagerPod.ts';
 import { isObserved, isRunning, isUpdated, type NotReady, notReady } from './pods.ts';
 import { planRollout, type Rollout, type Workload } from './rollout.ts';
+import { type BlockedScaleUp, blockedScaleUp } from './scaleUp.ts';
 import { servicesOf } from './services.ts';
 import type { Claim, StatefulSet } from './shapes.ts';
 import { type AgentSettings, type PodDefaults, statefulSetOf } from './statefulSet.ts';
@@ -53,6 +54,7 @@ interface Plan {
   readonly resizing: readonly string[];
   /** The outdated pods that stay because of their claims. */
   readonly holds: readonly Hold[];
+  readonly blockedScaleUp: BlockedScaleUp | undefined;
   readonly outcome: Outcome;
 }
 
@@ -140,6 +142,7 @@ export function planWorkloads(
     notReady: sets.flatMap((set) => set.notReady),
     resizing: sets.flatMap(({ resizing }) => resizing),
     holds: sets.flatMap(({ holds }) => holds),
+    blockedScaleUp: workloads.flatMap((workload) => blockedScaleUp(database, workload) ?? [])[0],
   };
   return { ...plan, outcome: outcomeOf(database, plan, observed) };
 }
@@ -199,6 +202,7 @@ function outcomeOf(database: Database, plan: Omit<Plan, 'outcome'>, observed: Ob
     scaleDownHold(database, observed) ??
     (hold?.needsUser ? `The rollout is held: ${hold.message}` : undefined);
   if (refusal !== undefined) return failed(CLAIM_TERMINATING, `${refusal}. See status.remedies`);
+  if (plan.blockedScaleUp !== undefined) return plan.blockedScaleUp.outcome;
   const [first] = plan.notReady;
   const [error] = plan.notReady.flatMap(({ errors }) => errors);
   const waiting =

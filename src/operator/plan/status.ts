@@ -1,6 +1,7 @@
 /** The outcome of a reconcile and the status that reports it. */
 import { formatMoment, type Millis } from '../../base/units.ts';
 import type { Loose } from '../../model/schema/paths.ts';
+import { columnFields } from './columns.ts';
 import { availability, healthIn } from './health.ts';
 import { reportedIn } from './reported.ts';
 import { riskCondition } from './risks.ts';
@@ -35,7 +36,7 @@ function progressType({ phase, reason, ready }: Outcome): 'Reconciling' | 'Stall
 
 /** Equal inputs give a status equal to the stored one, whatever the time. */
 export function statusOf(
-  { metadata, status }: Resource,
+  { kind, metadata, status }: Resource,
   outcome: Outcome,
   fields: Loose,
   now: Millis,
@@ -57,9 +58,15 @@ export function statusOf(
   const risk = riskCondition({ ...status, ...fields });
   const reported = reportedIn({ ...status, ...fields }).conditions;
   const missing = reported.find((one) => one.type === 'DataMissing' && one.status === 'True');
+  const dangers = [
+    missing && 'DataMissing',
+    risk && 'DataAtRisk',
+    metadata.deletionTimestamp && 'Deleting',
+  ].flatMap((danger) => danger || []);
   return {
     ...status,
     ...fields,
+    ...(kind === 'MongoDB' && columnFields({ ...status, ...fields }, dangers)),
     phase,
     message: message ?? missing?.message,
     observedGeneration,

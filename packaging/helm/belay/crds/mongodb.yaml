@@ -18,7 +18,8 @@ spec:
         - {name: Version, type: string, jsonPath: .status.version}
         - {name: Type, type: string, jsonPath: .spec.type}
         - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
-        - {name: Health, type: string, jsonPath: .status.health.state}
+        - {name: Health, type: string, jsonPath: ".status.health['summary','state']"}
+        - {name: Problems, type: string, jsonPath: .status.problemSummary}
         - {name: Message, type: string, jsonPath: .status.message, priority: 1}
       schema:
         openAPIV3Schema:
@@ -449,6 +450,8 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                   properties:
                     state: {description: "Down: writes fail or stall. Interrupted: the same, as planned. Unknown: too few members report. Degraded: writes work despite a fault. Inactive: not created yet, suspended or being deleted.", type: string}
+                    summary: {description: "DataMissing, DataAtRisk or Deleting, if one of them applies although the state is Healthy.", type: string}
+                problemSummary: {description: "The codes of the most urgent problems, for the column PROBLEMS.", type: string}
                 problems:
                   description: Everything that is wrong with the database.
                   type: array

@@ -73,6 +73,8 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
 {{- /* Deleting a watched namespace deletes the operator's Role in it before the finalizers are removed. */}}
 {{- define "belay.rules.finalizers" }}
   - {apiGroups: [mongodb.com], resources: [mongodb, mongodbusers], verbs: [list, watch, patch]}
+  # A protected MongoDB outlasts its pods there, and must not keep its last status.
+  - {apiGroups: [mongodb.com], resources: [mongodb/status], verbs: [update]}
   - {apiGroups: [belay.dev], resources: ["*"], verbs: [list, watch, patch]}
   - {apiGroups: [""], resources: [namespaces], resourceNames: {{ include "belay.watched" . }}, verbs: [get]}
 {{- end }}
@@ -107,7 +109,7 @@ metadata:
   name: {{ include "belay.globalName" . }}
 spec:
   matchConstraints:
-    resourceRules: [{apiGroups: [mongodb.com, belay.dev], apiVersions: ["*"], operations: [UPDATE], resources: ["*"]}]
+    resourceRules: [{apiGroups: [mongodb.com, belay.dev], apiVersions: ["*"], operations: [UPDATE], resources: ["*/*"]}]
   matchConditions:
     - name: operator
       expression: request.userInfo.username == '{{ include "belay.operatorUser" . }}'

@@ -137,6 +137,17 @@ test('missing data is reported, and none of it expires, until it is restored', (
   expect(f.expired()).toEqual(['old']);
 });
 
+test('a backup that its storage rejects is not the first remedy for missing data', () => {
+  const f = new BackupFixture();
+  const point = { directory: 'earlier', backup: 'old', uid: 'old-uid', time: f.now, replaysOplog: false };
+  search(f, { kind: 'done', result: { recoveryPoints: [point] } });
+  f.storage = { findings: [{ uid: 'old-uid', problem: 'wrong password' }] };
+  const cause = expect.stringContaining('backup old cannot be restored: wrong password');
+  expect(missingDataProblems(f.scene())).toMatchObject([
+    { message: cause, remedies: [{ description: cause }, { backup: 'old' }, { action: 'AcceptDataLoss' }] },
+  ]);
+});
+
 test('no backup is advised while earlier data is missing', () => {
   const f = new BackupFixture();
   const noBackup = expect.objectContaining({ code: 'NoBackup' });

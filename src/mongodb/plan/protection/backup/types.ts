@@ -285,6 +285,8 @@ export interface StorageSearch {
 export interface RecoveryPoint {
   readonly directory: string;
   readonly backup: string;
+  /** Of the Backup. Absent in the state of 0.4.0. */
+  readonly uid?: string;
   readonly time: Millis;
   readonly replaysOplog: boolean;
   /** Restores the writes of the last second too, which `time` leaves out. */

@@ -12,7 +12,7 @@ import { viewsOfSet } from '../../core/cluster.ts';
 import { type MemberView, primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
 import { workOf, workText } from '../../core/memberWork.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { pendingOf } from '../../core/state.ts';
+import { pendingOf, retryOf } from '../../core/state.ts';
 import { configRow, DEFAULT_SETTINGS, isRouter, memberHost, wantedMember } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { keptBy, keptFor, withActive, withRestore } from './state.ts';
@@ -95,10 +95,13 @@ const isWorking = (view: MemberView): boolean =>
 export const membersAreWorking = (input: PlannerInput, restore: ActiveRestore): boolean =>
   participants(input, restore).some(isWorking);
 
+const lacksVolume = ({ state }: PlannerInput, { member }: MemberView): boolean =>
+  retryOf(state, 'import', member.name)?.code === 'VolumeNotFound';
+
 function stillStarting(input: PlannerInput, restore: ActiveRestore): MemberView | undefined {
-  const starting = participants(input, restore).filter(
-    (view) => !hasStarted(input, view) && !isUnreachable(input, view) && !keepsFailing(view),
-  );
+  const starting = participants(input, restore)
+    .filter((view) => !hasStarted(input, view))
+    .filter((view) => !isUnreachable(input, view) && !keepsFailing(view) && !lacksVolume(input, view));
   const overdue = input.now - (restore.waitingSince ?? input.now) >= START_LIMIT;
   return starting.find(isWorking) ?? (overdue ? undefined : starting[0]);
 }

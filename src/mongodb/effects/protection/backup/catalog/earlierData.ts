@@ -27,10 +27,11 @@ export async function findEarlierData(work: Work, { storages }: StepOf<'findEarl
   for (const { directory, backups } of histories.slice(0, MAX_OFFERED)) {
     const best = bestOf(backups);
     if (best === undefined) continue;
-    await importBackup(work.store, best.listed);
+    const object = (await importBackup(work.store, best.listed)) ?? best.listed.existing;
     recoveryPoints.push({
       directory,
       backup: best.name,
+      ...(object && { uid: object.metadata.uid }),
       time: reachOf(best),
       replaysOplog: hasOplog(best),
       ...(best.status.latest && { position: best.status.latest.position }),

@@ -1,7 +1,7 @@
 /** Reports a database in pods that began without the data that was backed up under its name. */
 
 import { formatMoment, type Millis } from '../../../../../base/units.ts';
-import type { Remedy } from '../../../../../model/remedies/remedy.ts';
+import { manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
 import { runningBackup } from '../../../core/activity/backup.ts';
 import type { OperationRule } from '../../../core/operations/rule.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
@@ -51,13 +51,25 @@ export function remedyTargetOf({ time, replaysOplog, position }: Omit<RecoveryPo
   return replaysOplog ? { time: formatMoment(time) } : {};
 }
 
-export function missingDataProblems({
-  state,
-  desired,
-}: Pick<PlannerInput, 'state' | 'desired'>): readonly ProblemDraft[] {
+/** Why the last check of its storage rejected the backup. The search itself has no password, and reads no data. */
+function rejectionOf({ observed }: PlannerInput, { uid = '' }: RecoveryPoint): string | undefined {
+  const storages = [...(observed.backup?.storages.values() ?? [])];
+  if (storages.some(({ missing }) => missing.includes(uid))) return 'its files are gone from the storage';
+  return storages.flatMap(({ findings = [] }) => findings).find((finding) => finding.uid === uid)?.problem;
+}
+
+export function missingDataProblems(input: PlannerInput): readonly ProblemDraft[] {
+  const { state, desired } = input;
   const { source, missing } = state.earlierData ?? {};
   if (missing === undefined) return [];
   const start = source ? `from a backup in ${source.directory}` : 'empty';
+  const rejections = missing.flatMap((point) => {
+    const cause = rejectionOf(input, point);
+    return cause === undefined ? [] : `backup ${point.backup} cannot be restored: ${cause}`;
+  });
+  const repairs = rejections.map((rejection) =>
+    manual(`before a restore, correct this or choose another backup of the BackupStorage: ${rejection}`),
+  );
   const restores = missing.map(
     (point): Remedy => ({
       action: 'RestoreBackup',
@@ -66,12 +78,13 @@ export function missingDataProblems({
       description: `replace the current data with the data in ${describeHistory(point)}`,
     }),
   );
+  const next = rejections[0] ?? 'restore it or accept the loss, as status.remedies shows';
   return [
     {
       conditionStatus: 'True',
       code: source ? 'StartedFromOtherData' : 'StartedEmpty',
-      message: `${desired.name} started ${start}, although its earlier data is backed up in ${missing.map(describeHistory).join(' and ')}; restore it or accept the loss, as status.remedies shows`,
-      remedies: [...restores, ACCEPT],
+      message: `${desired.name} started ${start}, although its earlier data is backed up in ${missing.map(describeHistory).join(' and ')}; ${next}`,
+      remedies: [...repairs, ...restores, ACCEPT],
     },
   ];
 }

@@ -4,11 +4,13 @@ import { GIB, HOUR, MIB, MINUTE } from '../../../../../base/units.ts';
 import type { MemberFacts } from '../../../../../protocol/facts.ts';
 import type { RecoveryReport } from '../../../../../protocol/recovery.ts';
 import { oplogDamaged, UNRELATED } from '../../../../../protocol/restoreCause.ts';
-import { withMember } from '../../../core/state.ts';
+import { withFailure, withMember } from '../../../core/state.ts';
+import type { State } from '../../../core/types.ts';
 import { previewRestore } from '../../../preview/restore.ts';
 import { acceptRestore } from '../accept.ts';
+import { openingPending } from '../members.ts';
 import { restoreStatus } from '../status.ts';
-import type { Preparation, RestoreRequest, RestoreSource } from '../types.ts';
+import type { ActiveRestore, Preparation, RestoreRequest, RestoreSource } from '../types.ts';
 import { preparationNotes, replayNotes } from './method.ts';
 import { preparedDirectory, requestIdOf } from './preparation.ts';
 
@@ -142,6 +144,20 @@ test.each([
   expect(restore?.reopening).toEqual([{ name: 'orders', gone: [config.members[2]?.host] }]);
   expect(restore?.active?.warnings).toEqual([expect.stringContaining('orders-2 joins by initial sync')]);
   expect(members.map(({ data }) => data?.directory)).toEqual([epoch + 1, epoch + 1, epoch]);
+});
+
+test('a restore does not wait for a member that has lost its volume', () => {
+  const f = new Fixture();
+  f.next();
+  f.report([1, 2]);
+  f.report([0], FAILED);
+  f.next();
+  const input = f.scene();
+  const pending = (state: State): string | null =>
+    openingPending({ ...input, state }, state.restore?.active as ActiveRestore);
+  expect(pending(input.state)).toBe('orders-0 has not started');
+  const lost = withFailure(input.state, 'import', 'orders-0', 'VolumeNotFound', 'it is gone', f.now);
+  expect(pending(lost)).toBe('orders-1 has not started');
 });
 
 test('an interrupted job is sent again, a limited number of times', () => {
