@@ -271,6 +271,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/hostOperations/', 'creating, changing and deleting services and volumes'],
     ['features/commands/', 'commands on replica sets, shards and users'],
     ['features/shardRemoval/', 'inspecting, draining and removing shards'],
+    ['features/stuckWork/', 'index builds and chunk migrations that cannot finish'],
     ['features/monitor/', 'metrics, logs, slow queries and current operations'],
     ['features/profiler/', "borrowing and restoring a member's profiler"],
     ['features/settings/', 'changes without restarts'],

@@ -23,6 +23,7 @@ import {
   unchecked,
   union,
 } from './schema.ts';
+import { stuckWorkFacts } from './stuckWork.ts';
 
 /** The one process an agent supervises for a service. */
 const processFacts = union('kind', {
@@ -125,6 +126,8 @@ const indexBuild = object({
   /** Only the primary knows the database; a secondary reports the collection's name alone. */
   namespace: text,
   indexes: list(text),
+  /** The member has scanned the collection, and only applies the latest writes. Absent for older agents. */
+  draining: flag.exactOptional(),
 });
 export type IndexBuild = z.output<typeof indexBuild>;
 
@@ -339,6 +342,8 @@ export const memberFacts = object({
   data: dataFacts.exactOptional(),
   expiry: expiryFacts.exactOptional(),
   exposure: exposureFacts.exactOptional(),
+  /** Absent if there is none, and for older agents. */
+  stuckWork: stuckWorkFacts.exactOptional(),
   /** Spec fields in effect on the running process. Absent for older agents, which cannot resize an oplog either. */
   enforced: object({
     authenticationModes: flag,

@@ -18,6 +18,10 @@ const unshardedCollection = object({
 });
 export type UnshardedCollection = z.output<typeof unshardedCollection>;
 
+/** Indexes of a sharded collection that the shard `to` lacks, although it has documents of that collection. */
+const indexDifference = object({ collection: text, to: text, indexes: list(text) });
+export type IndexDifference = z.output<typeof indexDifference>;
+
 export const drainFacts = object({
   /** All shards of the cluster. The other fields concern only those that were asked for. */
   shards: list(object({ name: text, draining: flag })),
@@ -35,8 +39,9 @@ export const drainFacts = object({
   /** `23:00 to 06:00`, in the time zone of the config servers. */
   balancerWindow: text.exactOptional(),
   lastMigrationAt: time.exactOptional(),
-  /** Of a migration after the last that succeeded. */
-  migrationError: text.exactOptional(),
+  /** Both are looked for only on shards that do not drain yet. Absent for older agents. */
+  missingIndexes: list(indexDifference).exactOptional(),
+  withoutShardKeyIndex: list(text).exactOptional(),
   /** A remaining shard has yet to delete its old copy of a range that must move. */
   orphans: object({ shard: text, collection: text, delaySeconds: number }).exactOptional(),
   /** Collections that were written directly to a shard. No router sees them, and nothing moves them. */

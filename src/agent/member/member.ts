@@ -40,6 +40,7 @@ import { endSamplingOn, removeSamples } from '../features/profiler/members.ts';
 import { MemberExpiry } from '../features/settings/memberExpiry.ts';
 import { MemberSettings } from '../features/settings/memberSettings.ts';
 import { ShardDrain } from '../features/shardRemoval/drain.ts';
+import { StuckWorkWatch } from '../features/stuckWork/watch.ts';
 import { MemberBackups } from './backups.ts';
 import { MemberCertificate } from './certificate.ts';
 import { MemberCommands, type RunOptions } from './commands.ts';
@@ -95,6 +96,7 @@ export class Member {
   readonly #limits: MemberLimits;
   readonly #commands: MemberCommands;
   readonly drain: ShardDrain;
+  readonly #stuckWork: StuckWorkWatch;
   #config: MemberGoalConfig | null = null;
   /** The last config before a switch of data directories, whose credentials the process accepts. */
   #outgoing: MemberGoalConfig | null = null;
@@ -252,6 +254,14 @@ export class Member {
     this.drain = new ShardDrain(clock, () =>
       this.#config && this.#ownsPort(this.#config) ? this.#config : null,
     );
+    this.#stuckWork = new StuckWorkWatch({
+      clock,
+      log,
+      clients: this.#clients,
+      observer: this.#observer,
+      config: () => this.#config,
+      changed: () => this.#report(),
+    });
     this.#commands = new MemberCommands({
       drain: this.drain,
       clock,
@@ -311,6 +321,7 @@ export class Member {
       ...this.#assigned,
       ...this.#backups.facts,
       ...this.#expiry.facts,
+      ...this.#stuckWork.facts,
       ...this.#supervisor.killed,
       ...this.#supervisor.crash,
       ...(this.#work.facts && { work: this.#work.facts }),
@@ -557,6 +568,7 @@ export class Member {
     if (this.#resources.refreshMemory()) this.#report();
     if (this.#observer.facts?.kind === 'reachable') {
       void this.#settings.profileNewDatabases();
+      this.#stuckWork.look();
       void this.#expiry.apply();
     }
     const { pid } = this.#supervisor;
@@ -580,6 +592,7 @@ export class Member {
     this.#supervisor.close();
     this.#work.close();
     this.#limits.close();
+    this.#stuckWork.close();
     this.#observer.stop();
     this.#clients.clear();
     return unlocked;

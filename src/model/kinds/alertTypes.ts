@@ -22,6 +22,7 @@ const ALERTS = {
   NotWritable: ['critical', 'Availability', 2, 'writes stopped', 'the database accepts writes again'],
   ReplicationLag: ['warning', 'Availability', 1, 'secondary behind', 'no member lags by more than the threshold'],
   Blocked: ['warning', 'Availability', 0, 'changes blocked', 'reconciliation is no longer blocked'],
+  WorkStuck: ['warning', 'WorkStuck', 0, 'index build or balancing stuck', 'no index build or chunk migration is stuck'],
   BackupFailing: ['warning', 'Backup', 1, 'backup failed', 'backups are no longer failing'],
   BackupOverdue: ['warning', 'Backup', 0, 'backup overdue', 'no backup is overdue'],
   ArchiveOplogRunningOut: ['critical', 'Archive', 1, 'restorable range at risk', 'the oplog is no longer about to overwrite entries that are not archived'],

@@ -290,6 +290,8 @@ const WARNINGS = {
   }),
   ...group({ ...WARNING, category: 'Changes' }, {
     ShardRemoval: ['A shard is being drained, with effects on backups or on the spec.', { severity: 'info' }],
+    IndexBuildWaiting: ['An index build waits for the vote of a member that is not working on it.', { alert: 'WorkStuck', delay: 2 * MINUTE }],
+    MigrationsFailing: ["A collection's chunk migrations keep aborting.", { event: true, alert: 'WorkStuck', delay: 2 * MINUTE }],
     OplogHistory: 'After the takeover, change streams cannot resume from an earlier time.',
     DirectClients: 'Clients connect directly to members that an adoption removes.',
     AdoptionFinding: 'An adoption changes something for the users of the replica set, as named in details.reason.',

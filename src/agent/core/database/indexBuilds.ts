@@ -21,17 +21,18 @@ export async function readIndexBuilds(client: MongoClient): Promise<readonly Ind
         },
       },
       { $sort: { opid: 1 } },
-      { $project: { command: 1, ns: 1 } },
+      { $project: { command: 1, ns: 1, msg: 1 } },
       { $limit: MAX_REPORTED },
     ],
     cursor: {},
     maxTimeMS: 1_000,
   });
-  return (reply['cursor'].firstBatch as Document[]).map(({ command = {}, ns }) => ({
+  return (reply['cursor'].firstBatch as Document[]).map(({ command = {}, ns, msg = '' }) => ({
     namespace:
       command.$db && command.createIndexes ? `${command.$db}.${command.createIndexes}` : ns || 'a collection',
     indexes: ((command.indexes ?? []) as Document[]).flatMap(({ name }) =>
       typeof name === 'string' ? name : [],
     ),
+    ...(msg.includes('draining') && { draining: true }),
   }));
 }

@@ -51,23 +51,16 @@ const LOG_ENTRIES = 1_000;
 export async function lastMigration(
   router: MongoClient,
   shards: readonly string[],
-): Promise<Pick<DrainFacts, 'lastMigrationAt' | 'migrationError'>> {
-  const projection = { what: 1, time: 1, ns: 1, 'details.from': 1, 'details.errmsg': 1 };
+): Promise<Pick<DrainFacts, 'lastMigrationAt'>> {
+  const projection = { what: 1, time: 1, 'details.from': 1 };
   const log = await readConfig(
     router,
     'changelog',
     {},
     { sort: { $natural: -1 }, limit: LOG_ENTRIES, projection },
   );
-  const own = log.filter(
-    ({ what, details }) => what.startsWith('moveChunk.') && shards.includes(details?.from),
-  );
-  const committed = own.find(({ what }) => what === 'moveChunk.commit')?.['time'];
-  const failed = own.find(({ time, details }) => details.errmsg && time > (committed ?? 0));
-  return {
-    ...(committed && { lastMigrationAt: Number(committed) }),
-    ...(failed && { migrationError: `${failed['ns']}: ${failed['details'].errmsg}`.slice(0, 500) }),
-  };
+  const last = log.find(({ what, details }) => what === 'moveChunk.commit' && shards.includes(details?.from));
+  return last === undefined ? {} : { lastMigrationAt: Number(last['time']) };
 }
 
 export async function blockingOrphans(

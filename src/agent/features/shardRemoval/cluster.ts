@@ -5,6 +5,7 @@ import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { dropClient, internalLogin, memberEndpoint, openClient } from '../../core/database/mongo.ts';
 
 export const BOUNDED = { timeoutMS: MINUTE };
+export const NAMESPACE_NOT_FOUND = 26;
 
 export const readConfig = (
   client: MongoClient,
@@ -23,6 +24,7 @@ export class ClusterReader {
   readonly #clients: MongoClient[] = [];
   readonly router: MongoClient;
 
+  /** On a config server, `router` is that server, which has the same `config` database. */
   constructor(config: MemberGoalConfig) {
     this.#config = config;
     this.router = this.#open();

@@ -10,7 +10,8 @@ import {
 import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../protocol/shardRemoval.ts';
 import { unless } from '../../core/database/commandContext.ts';
 import { blockingOrphans, chunkBytes, collectionsOn, lastMigration, strandedZones } from './chunks.ts';
-import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
+import { BOUNDED, type ClusterReader, NAMESPACE_NOT_FOUND, readConfig } from './cluster.ts';
+import { compareIndexes } from './indexes.ts';
 import type { Measurements } from './measurements.ts';
 
 const idsOf = (documents: readonly Document[]): string[] =>
@@ -36,6 +37,12 @@ export async function inspectShards(
   const unsharded = contents
     .flatMap(({ movable }) => movable)
     .sort((a, b) => Number(b.tracked) - Number(a.tracked) || b.bytes - a.bytes);
+  // Once a shard drains, its failing migrations show these faults, at less cost.
+  const indexes = await Promise.all(
+    leaving.map((shard, i) =>
+      compareIndexes(cluster, shard['draining'] ? [] : (contents[i]?.sharded ?? []), shard, staying),
+    ),
+  );
   const window = (await readConfig(router, 'settings', { _id: 'balancer' }))[0]?.['activeWindow'];
   const progress = sharded.length > 0 && {
     ...(await optional(lastMigration(router, names))),
@@ -51,6 +58,8 @@ export async function inspectShards(
     unbalanced: idsOf(
       sharded.filter(({ noBalance, permitMigrations }) => noBalance || permitMigrations === false),
     ),
+    missingIndexes: indexes.flatMap(({ missingIndexes }) => missingIndexes),
+    withoutShardKeyIndex: indexes.flatMap(({ withoutShardKeyIndex }) => withoutShardKeyIndex),
     ...(window && { balancerWindow: `${window.start} to ${window.stop}` }),
     ...progress,
     collectionCount: unsharded.length + sum(contents.map(({ unmovable }) => unmovable)),
@@ -166,7 +175,6 @@ async function sizeOf(primary: MongoClient, namespace: string): Promise<number> 
   );
   return Number(rows?.[0]?.size ?? 0);
 }
-const NAMESPACE_NOT_FOUND = 26;
 
 /** Other shards would wait forever for a coordinator that has been deleted. */
 async function workOf(primary: MongoClient, shard: string): Promise<Contents['work']> {

@@ -2,7 +2,7 @@
 
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/mode.ts';
-import { shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
+import { migrationProblems, shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
 import { isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
@@ -22,6 +22,7 @@ import { driftWarnings } from './liveConfig.ts';
 import { memoryStatusWarnings } from './memory.ts';
 import { overcommitWarnings } from './space.ts';
 import { unappliedFields } from './unappliedFields.ts';
+import { waitingBuildProblems } from './waitingBuilds.ts';
 
 interface WarningInput {
   readonly observed: Observed;
@@ -43,6 +44,8 @@ export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
     ...problemsOf('MemorySize', memoryStatusWarnings(desired, state, observed)),
     ...cleanupWarnings(input),
     ...problemsOf('ShardRemoval', shardRemovalWarnings(input)),
+    ...migrationProblems(input),
+    ...waitingBuildProblems(input),
     ...keptDataWarnings(input),
     ...restartWarnings(input),
     ...expiryWarnings(input),

@@ -9,12 +9,20 @@ import {
 } from '../../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { DrainFacts } from '../../../../protocol/shardRemoval.ts';
+import type { FailingMigration } from '../../../../protocol/stuckWork.ts';
 import { runningBackup } from '../../core/activity/backup.ts';
 import { leavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Block, Wait } from '../../core/decisions.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import { blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
+import {
+  describeFailure,
+  explainMissingIndexes,
+  explainShardKeyIndex,
+  failingMigrations,
+  needsUser,
+} from '../balancer/failingMigrations.ts';
 import { hasDrainCommands, type Recipient } from './moves.ts';
 
 /** Copied data is at first less compact than its source. */
@@ -83,6 +91,42 @@ export function settingBlocks(
   ];
 }
 
+const MAX_INDEX_BLOCKS = 5;
+
+/** The migrations off the leaving shards that keep aborting. */
+function failingInDrain(input: PlannerInput): readonly FailingMigration[] {
+  const leaving = leavingShards(input).map(({ name }) => name);
+  return failingMigrations(input).filter(({ from }) => leaving.includes(from));
+}
+
+/** The migrations that `migrationBlocks` reports. */
+export const blockingMigrations = (input: PlannerInput): readonly FailingMigration[] =>
+  input.observed.drain?.facts?.chunks ? failingInDrain(input).filter(needsUser) : [];
+
+/** Before a drain, the migrations that would fail. During it, those that do. */
+export function migrationBlocks(
+  input: PlannerInput,
+  { missingIndexes = [], withoutShardKeyIndex = [] }: DrainFacts,
+): readonly Block[] {
+  const foreseen = [
+    ...withoutShardKeyIndex.map(explainShardKeyIndex),
+    ...missingIndexes.map(explainMissingIndexes),
+  ];
+  const failing = blockingMigrations(input).map((migration) => describeFailure(input, migration));
+  const blocks = (foreseen.length > 0 ? foreseen : failing)
+    .slice(0, MAX_INDEX_BLOCKS)
+    .map(({ cause, remedies }) => cannotRemove(input, cause, ...remedies));
+  const others = [...withoutShardKeyIndex, ...missingIndexes.map(({ collection }) => collection)].slice(
+    MAX_INDEX_BLOCKS,
+  );
+  if (others.length === 0) return blocks;
+  const cause = `the indexes of more collections would stop their migrations: ${formatList([...new Set(others)])}`;
+  return [
+    ...blocks,
+    cannotRemove(input, cause, manual('give each collection the same indexes on all shards')),
+  ];
+}
+
 /** Routers report a start of the balancer with a delay. */
 const wasJustStarted = ({ state: { balancerSet, backup }, now }: PlannerInput): boolean =>
   [balancerSet?.on && balancerSet.at, backup?.idleSince].some(
@@ -109,7 +153,8 @@ export const orphanText = ({ shard, collection, delaySeconds }: NonNullable<Drai
 export const windowText = (window: string): string => `the balancer runs only from ${window}`;
 
 export function chunkWait(input: PlannerInput, facts: DrainFacts): Wait {
-  const { chunks, chunkBytes, balancerWindow, orphans, migrationError } = facts;
+  const { chunks, chunkBytes, balancerWindow, orphans } = facts;
+  const [failing] = failingInDrain(input);
   const size = chunkBytes === undefined ? '' : ` with ${formatBytes(chunkBytes)}`;
   const backup = runningBackup(input.state);
   const detail = [
@@ -117,7 +162,7 @@ export function chunkWait(input: PlannerInput, facts: DrainFacts): Wait {
     input.state.balancer !== null && 'the balancer is stopped until the rolling change has finished',
     backup !== null && isBalancerOff(input) && `the balancer is stopped during backup ${backup}`,
     balancerWindow && windowText(balancerWindow),
-    orphans ? orphanText(orphans) : migrationError && `the last migration failed: ${migrationError}`,
+    orphans ? orphanText(orphans) : failing && describeFailure(input, failing).cause,
   ];
   return {
     ...wait(

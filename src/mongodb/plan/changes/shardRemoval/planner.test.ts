@@ -89,6 +89,11 @@ test.each<[Partial<DrainFacts>, string]>([
   [{ unbalanced: ['shop.a'] }, 'balancing is disabled for shop.a'],
   [{ diskBytes: 18 * GIB }, 'is free on events-s0 and events-s1'],
   [{ unregistered: ['own.notes'] }, 'directly written collections own.notes'],
+  [
+    { missingIndexes: [{ collection: 'shop.a', to: S0, indexes: ['a_1'] }] },
+    'events-s0 lacks the index a_1 of shop.a',
+  ],
+  [{ withoutShardKeyIndex: ['shop.a'] }, 'shop.a has no index on its shard key'],
   [{ shards: [] }, 'MongoDB lists no other shard'],
 ])('no drain starts with %j', (facts, cause) => {
   expect(planOf(clusterOf({ draining: [], facts }))).toMatchObject({
@@ -113,7 +118,6 @@ const failure = { move, message: 'no space', count: 1, ageMillis: 0 };
 const windows = [{ cron: '0 12 * * *', timeZone: 'UTC', durationMillis: HOUR, text: 'noon' }];
 
 test.each<[string, Case]>([
-  ['the last migration failed: too big', { facts: { chunks: 1, migrationError: 'too big' } }],
   ['moving database shop', { facts: { moving: move } }],
   ['database shop needs about', { facts: { ...SHOP, databases: [{ name: 'shop', bytes: 9 * GIB }] } }],
   ['still coordinates', { facts: { coordinator: S2 } }],

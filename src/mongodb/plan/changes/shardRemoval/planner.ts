@@ -27,7 +27,14 @@ import {
   recipients,
   retryDelay,
 } from './moves.ts';
-import { cannotRemove, chunkWait, leavingText, settingBlocks, spaceBlock } from './obstacles.ts';
+import {
+  cannotRemove,
+  chunkWait,
+  leavingText,
+  migrationBlocks,
+  settingBlocks,
+  spaceBlock,
+} from './obstacles.ts';
 import type { ShardRemovalStep } from './types.ts';
 
 export const planShardRemoval: Planner = (input) =>
@@ -83,7 +90,11 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
   );
   // Only before a drain, because files do not shrink when their documents leave.
   const noSpace = next && !drains(next) && spaceBlock(input, 'the data', facts.diskBytes, staying);
-  const blocks = [...settingBlocks(input, facts), ...(noSpace ? [noSpace] : [])];
+  const blocks = [
+    ...settingBlocks(input, facts),
+    ...migrationBlocks(input, facts),
+    ...(noSpace ? [noSpace] : []),
+  ];
   if (blocks.length > 0) return blocks;
   // A move can hang, or leave inconsistent metadata, if its destination starts to drain.
   if (facts.moving !== undefined) {

@@ -5,9 +5,11 @@ import { awaitsArchive } from '../../core/activity/backup.ts';
 import { isSurplus, leavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import type { ProblemDraft } from '../../core/problems.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
+import { failingMigrations, migrationProblem } from '../balancer/failingMigrations.ts';
 import { hasDrainCommands, onlineMoves } from './moves.ts';
-import { orphanText, windowText } from './obstacles.ts';
+import { blockingMigrations, orphanText, windowText } from './obstacles.ts';
 import { removalDecisions } from './planner.ts';
 
 const shardsInRemoval = (cluster: Cluster): readonly string[] =>
@@ -85,6 +87,14 @@ export function shardRemovalWarnings(input: PlannerInput): readonly string[] {
     ...backupWarnings(input),
     ...foreign.map(({ name }) => `MongoDB is draining ${name}, although spec.shardCount includes it`),
   ];
+}
+
+/** The failing migrations that do not already block a removal. */
+export function migrationProblems(input: PlannerInput): readonly ProblemDraft[] {
+  const blocking = blockingMigrations(input);
+  return failingMigrations(input)
+    .filter((migration) => !blocking.includes(migration))
+    .map((migration) => migrationProblem(input, migration));
 }
 
 /** For `belay plan`. */
