@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BSON, type Document, type MongoClient, MongoError } from 'mongodb';
 import { withoutDocuments } from '../../../backup/redact.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { osErrorIn } from '../../../model/mongodb/limits.ts';
 import type { DataCheck } from '../../../protocol/dataCheck.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../../protocol/goalConfig.ts';
 import { type CommandContext, done } from '../../core/database/commandContext.ts';
@@ -52,7 +53,8 @@ function start({ config }: CommandContext, { as, requestId, query }: Command): J
         const refused = refusal(error);
         if (refused.class === 'transient') job.interruption = refused;
         result.state = 'failed';
-        result.inconclusive = error instanceof MongoError;
+        // validate calls a collection invalid if it cannot open its files.
+        result.inconclusive = error instanceof MongoError || osErrorIn(refused.message).limit !== undefined;
         result.message = `${result.message}: ${withoutDocuments(refused.message)}`.slice(
           0,
           MAX_MESSAGE_LENGTH,

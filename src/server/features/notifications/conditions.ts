@@ -276,8 +276,17 @@ const diskSpaceLow: Rule = (database, type, problems) => {
   );
 };
 
-const resourceLimit: Rule = (database, type, problems) =>
-  problems.length === 0 && hasSilentMember(database) ? [type] : summarized(database, type, problems);
+/** Each limit of each member is a cause, and a further one once it is reached. */
+const resourceLimit: Rule = (database, type, problems) => {
+  if (problems.length === 0) return hasSilentMember(database) ? [type] : [];
+  return summarized(database, type, problems).flatMap((finding) =>
+    problems.map((problem) => ({
+      ...finding,
+      cause: `${problem.code} ${problem.subject} ${problem.details?.limit?.name}`,
+      after: delayOf(problem),
+    })),
+  );
+};
 
 /** Each deleted object is a cause. */
 const dataAtRisk: Rule = (database, type, problems) =>
