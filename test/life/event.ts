@@ -27,6 +27,8 @@ export interface Fault extends Common {
   readonly allows: 'none' | 'delay' | 'loss' | 'shared';
   /** The processes that must start with an adjustable clock. */
   readonly clock?: 'control-plane' | 'agent' | 'mongod';
+  /** Fields that the database needs in its spec. */
+  readonly spec?: Readonly<Record<string, unknown>>;
   /** Causes the fault, and ends it unless it is permanent. */
   readonly cause: (scenario: Scenario) => Promise<void>;
 }

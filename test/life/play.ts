@@ -1,9 +1,10 @@
-/** Plays one script, and checks the four promises after each step. */
+/** Plays one script, and checks the promises after each step. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SECOND } from '../../src/base/units.ts';
 import { argumentsOf, type Script, type Step, stepText } from './draw.ts';
 import { type Change, isFault } from './event.ts';
 import { checkLatest, checkLiveData, checkPosition, checkTime } from './judge/exact.ts';
+import { checkHealth, followLimitRemedies } from './judge/healthy.ts';
 import { checkProtection, untilJudged } from './judge/protection.ts';
 import { untilAlertsResolve, untilRecovered } from './judge/recovery.ts';
 import { Refusal, Violation } from './judge/violation.ts';
@@ -49,6 +50,7 @@ async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promis
   await untilRecovered(scenario, shop);
   period.until = Date.now();
   checkProtection(scenario);
+  checkHealth(scenario);
 }
 
 /** Throws if a promise is broken. The message has the arguments that repeat the script. */
@@ -65,6 +67,7 @@ export async function play(script: Script, options: ScenarioOptions): Promise<Re
     }
     place = 'the end';
     await untilJudged(scenario);
+    await followLimitRemedies(scenario);
     await untilAlertsResolve(scenario);
     const acknowledgedWrites = scenario.shop.ledger.acknowledged().length;
     return { acknowledgedWrites, comparedRestores: scenario.comparedRestores };

@@ -12,6 +12,7 @@ import { isFault, isOnS3, type Shape } from './event.ts';
 import type { Period } from './judge/protection.ts';
 import { Alerts } from './site/alerts.ts';
 import { NAMESPACE } from './site/application.ts';
+import { NewClients } from './site/newClients.ts';
 import { Site } from './site/site.ts';
 import { Subject } from './site/subject.ts';
 
@@ -47,6 +48,7 @@ export class Scenario {
   readonly site: Site;
   readonly rng: Rng;
   readonly alerts: Alerts;
+  readonly newClients = new NewClients();
   /** The database to which the events happen. */
   readonly shop: Subject;
   /** A database on the same host, with a storage of its own. */
@@ -62,7 +64,12 @@ export class Scenario {
   #names = 0;
   #stopped = false;
 
-  private constructor(site: Site, receiver: Receiver, { seed, shape }: Script, { say }: ScenarioOptions) {
+  private constructor(
+    site: Site,
+    receiver: Receiver,
+    { seed, shape, steps }: Script,
+    { say }: ScenarioOptions,
+  ) {
     this.site = site;
     this.shape = shape;
     this.#receiver = receiver;
@@ -70,7 +77,11 @@ export class Scenario {
     this.say = (line) => say(`${new Date().toISOString().slice(11, 19)} ${line}`);
     this.alerts = new Alerts(receiver, this.say);
     const security = { tls: { mode: this.rng.pick(['requireTLS', 'disabled']) } };
-    this.shop = new Subject(site.stack, 'shop', { ...specOf(shape, 3), security });
+    const needed = steps
+      .flat()
+      .filter(isFault)
+      .map(({ spec }) => spec);
+    this.shop = new Subject(site.stack, 'shop', Object.assign({ ...specOf(shape, 3), security }, ...needed));
     this.other = new Subject(site.stack, 'other', specOf({ ...shape, shards: 0, storage: 'spare' }, 1));
   }
 
@@ -100,6 +111,7 @@ export class Scenario {
       this.#startApplication(this.shop, SECOND / 5),
       this.#startApplication(this.other, SECOND),
     ]);
+    void this.newClients.run(stack, this.shop);
   }
 
   get period(): Period {
@@ -149,6 +161,7 @@ export class Scenario {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.alerts.close();
+    this.newClients.stop();
     await this.site.stop();
     await Promise.all([this.shop.stop(), this.other.stop(), this.#receiver.close()]);
   }

@@ -1,4 +1,4 @@
-export type PromiseName = 'Exact' | 'Protected or told' | 'Contained' | 'Recovers';
+export type PromiseName = 'Exact' | 'Protected or told' | 'Contained' | 'Recovers' | 'Healthy or told';
 
 export class Violation extends Error {
   constructor(promise: PromiseName, evidence: string) {

@@ -34,6 +34,11 @@ export class Alerts {
     return this.#episodes.filter(({ alert }) => alert.name === database && isAboutBackups(alert));
   }
 
+  availabilityWarnings(database: string): readonly (Warning & { readonly alert: Alert })[] {
+    const types = ['NotWritable', 'Degraded', 'Blocked'];
+    return this.#episodes.filter(({ alert }) => alert.name === database && types.includes(alert.type));
+  }
+
   close(): void {
     clearInterval(this.#timer);
   }

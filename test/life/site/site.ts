@@ -6,6 +6,7 @@ import { MINUTE } from '../../../src/base/units.ts';
 import { applyS3Storage, documentOf } from '../../support/backups.ts';
 import type { Fields } from '../../support/database.ts';
 import { killChild } from '../../support/hosts.ts';
+import { starvable } from '../../support/limits.ts';
 import { resticEnvironment } from '../../support/restic.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
 import { commandOf, kill, Stack } from '../../support/stack.ts';
@@ -73,7 +74,7 @@ export class Site {
 
   async startAgent(): Promise<void> {
     const clock = Object.entries(this.controls.environment('agent')).map((entry) => entry.join('='));
-    const prefix = [...this.disk.enter, 'env', ...clock];
+    const prefix = [...this.disk.enter, 'env', ...clock, ...starvable(this.stack)];
     await this.inTurn(() => this.stack.startAgent(HOST, { binDir: this.controls.builds, prefix }));
   }
 
@@ -125,9 +126,14 @@ export class Site {
     await this.belay('delete', 'mongodb', name, '--yes');
   }
 
+  processesOf(serviceId: string | undefined): readonly number[] {
+    return this.stack
+      .mongods()
+      .filter((pid) => commandOf(pid).some((argument) => argument.includes(`/services/${serviceId}/`)));
+  }
+
   killMember(serviceId: string | undefined): void {
-    for (const pid of this.stack.mongods())
-      if (commandOf(pid).some((argument) => argument.includes(`/services/${serviceId}/`))) kill(pid);
+    for (const pid of this.processesOf(serviceId)) kill(pid);
   }
 
   async stop(): Promise<void> {
