@@ -5,9 +5,7 @@ import type { Log } from '../../base/log.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { readLargestClients } from '../../driver/clients.ts';
 import type { Activity } from '../../driver/statistics.ts';
-import { countsConnections, isLimitName, LIMITS, type LimitName } from '../../model/mongodb/limits.ts';
-import { nestConfig } from '../../model/mongodb/managedKeys.ts';
-import { valueAt } from '../../model/schema/paths.ts';
+import { countsConnections, isLimitName, LIMITS } from '../../model/mongodb/limits.ts';
 import type { ClientCount, MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { bounded } from '../../system/clock.ts';
@@ -20,13 +18,12 @@ import {
   nextAdmission,
 } from '../core/capacity/judge.ts';
 import { tryAsNewClient } from '../core/capacity/newClient.ts';
+import { type Running, serverUsage } from '../core/capacity/serverUsage.ts';
 import {
   connectedClients,
   inodeUsage,
   isReadOnly,
   processUsage,
-  softLimit,
-  tightest,
   type Usage,
 } from '../core/capacity/usage.ts';
 import { endpointOf } from '../core/database/mongo.ts';
@@ -51,9 +48,6 @@ const LARGEST_CLIENTS = 3;
 const NOTABLE_SHARE = 0.1;
 /** Connections that take this share of a limit make the clients worth naming. */
 const CLIENTS_SHARE = 1 / 3;
-const DEFAULT_MAX_SESSIONS = 1_000_000;
-/** The share of its open files that the server allows for connections. */
-const FILES_FOR_CONNECTIONS = 0.8;
 
 interface Options {
   readonly clock: Clock;
@@ -243,33 +237,4 @@ export class MemberLimits {
     const most = clients[0]?.connections ?? 0;
     return clients.filter(({ connections }) => connections >= most * NOTABLE_SHARE);
   }
-}
-
-interface Running {
-  readonly pid: number;
-  readonly config: MemberGoalConfig;
-}
-
-/** The server's own limits. After a failed attempt the kernel counts the connections, because a sample may be old or missing. */
-async function serverUsage(
-  { pid, config }: Running,
-  capacity: Activity['capacity'] | null,
-  hasFailed: boolean,
-): Promise<readonly Usage[]> {
-  const option = (...path: readonly string[]): unknown => valueAt(nestConfig(config.userConfig), path);
-  const configured = Number(option('net', 'maxIncomingConnections') ?? Number.POSITIVE_INFINITY);
-  const max = capacity
-    ? capacity.connections + capacity.available
-    : Math.min(configured, Math.floor(FILES_FOR_CONNECTIONS * softLimit(pid, 'open files')));
-  const used = hasFailed
-    ? (await connectedClients(pid, config.port)).reduce((sum, { connections }) => sum + connections, 0)
-    : capacity?.connections;
-  const name: LimitName = max === configured ? 'Connections' : 'ConnectionFiles';
-  return [
-    ...tightest(name, [used, max]),
-    ...tightest('Sessions', [
-      capacity?.sessions,
-      option('setParameter', 'maxSessions') ?? DEFAULT_MAX_SESSIONS,
-    ]),
-  ];
 }
