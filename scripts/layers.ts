@@ -273,6 +273,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/shardRemoval/', 'inspecting, draining and removing shards'],
     ['features/stuckWork/', 'index builds and chunk migrations that cannot finish'],
     ['features/monitor/', 'metrics, logs, slow queries and current operations'],
+    ['features/integrity/', 'damaged files and rollbacks'],
     ['features/profiler/', "borrowing and restoring a member's profiler"],
     ['features/settings/', 'changes without restarts'],
     ['features/databaseSettings/', 'the settings that a backup records and a restore sets'],

@@ -39,6 +39,7 @@ import {
   type Membership,
 } from './core/host/identity.ts';
 import { Inventory } from './core/host/inventory.ts';
+import { listPreserved, prepareVolumeDeletion } from './core/host/preserved.ts';
 import { productionWarnings } from './core/host/productionNotes.ts';
 import { type Layout, openLayout } from './core/layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './core/limits.ts';
@@ -184,6 +185,10 @@ class Agent implements LocalAgent {
       runningPid: (serviceId) => this.#members.get(serviceId)?.pid ?? null,
       serviceChanged: (serviceId) => this.#serviceChanged(serviceId),
       stopService: (serviceId) => this.#stopService(serviceId),
+      beforeVolumeDeletion: ({ id, owner }, preservation) =>
+        prepareVolumeDeletion(this.#layout.volume(id), owner, preservation, this.#clock.now()).finally(() =>
+          this.#refreshHost(),
+        ),
       refusePrimary: async (serviceId) => this.#members.get(serviceId)?.refusePrimary(),
       changed: (id, clusterUid, facts) => this.#connection?.operationChanged(id, clusterUid, facts),
     });
@@ -487,6 +492,7 @@ class Agent implements LocalAgent {
     );
     const startup = [...this.#members.values()].flatMap((member) => member.startupWarnings);
     const unusable = [...(installer?.unusable ?? [])];
+    const preserved = listPreserved(this.#layout);
     const host: HostFacts = {
       ...read,
       ...builds,
@@ -503,6 +509,7 @@ class Agent implements LocalAgent {
         ...productionWarnings(this.#layout.volumes, startup),
       ],
       ...this.#routes.hostFacts,
+      ...(preserved.length > 0 && { preserved }),
       ...(this.#membership && { identity: identityFacts(this.#membership) }),
     };
     if (JSON.stringify(host) === JSON.stringify(this.#host)) return;

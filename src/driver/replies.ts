@@ -63,6 +63,7 @@ export interface StatusReading {
   readonly initialSyncPercent: number | null;
   readonly configVersion: number | null;
   readonly tooStale?: true;
+  readonly appliedTerm?: number;
   /** Time of its newest write, while it sees no primary. */
   readonly lastAppliedAt: Millis | null;
 }
@@ -72,11 +73,13 @@ export function readStatus(reply: Document): StatusReading {
   const primary = members.find((member) => member['state'] === 1);
   const ahead = primary ? optimeMillis(primary) : null;
   const self = members.find((member) => member['self'] === true);
+  const appliedTerm = Number(self?.['optime']?.t);
   return {
     state: STATES[Number(reply['myState'])] ?? null,
     term: typeof reply['term'] === 'number' ? reply['term'] : null,
     peers: members.map((member) => readPeer(member, ahead)),
     ...(reply['tooStale'] === true && { tooStale: true }),
+    ...(appliedTerm > 0 && { appliedTerm }),
     initialSyncPercent: percentOf(reply['initialSyncStatus']),
     configVersion: typeof self?.['configVersion'] === 'number' ? self['configVersion'] : null,
     lastAppliedAt: primary === undefined && self !== undefined ? optimeMillis(self) : null,

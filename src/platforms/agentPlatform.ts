@@ -7,6 +7,7 @@ import type { Fence } from '../engine/store.ts';
 import type { Placement } from '../mongodb/plan/lifecycle/provisioning/types.ts';
 import type { OperationFacts } from '../protocol/facts.ts';
 import type { MemberSpec, ServiceSpec } from '../protocol/goalConfig.ts';
+import type { Preservation } from '../protocol/integrity.ts';
 import type { Attempt, ResourceRef, RuntimeRef, Started } from './platform.ts';
 import { ServiceCache } from './serviceCache.ts';
 
@@ -49,8 +50,13 @@ export class AgentPlatform {
     return this.start(host, { kind: 'deleteRuntime', id: stepId, serviceId: id, clusterUid }, fence);
   }
 
-  deleteVolume({ id, host, ...owner }: ResourceRef, { stepId, fence }: Attempt): Started {
-    return this.start(host, { kind: 'deleteVolume', id: stepId, volumeId: id, ...owner }, fence);
+  deleteVolume(
+    { id, host, ...owner }: ResourceRef,
+    { stepId, fence }: Attempt,
+    preservation?: Preservation,
+  ): Started {
+    const options = preservation && { preservation };
+    return this.start(host, { kind: 'deleteVolume', id: stepId, volumeId: id, ...owner, ...options }, fence);
   }
 
   growVolume({ id, host, ...owner }: ResourceRef, sizeBytes: Bytes, { stepId, fence }: Attempt): Started {

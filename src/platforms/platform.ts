@@ -15,6 +15,7 @@ import type { Placement } from '../mongodb/plan/lifecycle/provisioning/types.ts'
 import type { RouteRequest } from '../protocol/exposure.ts';
 import type { OperationFacts, ServiceFacts } from '../protocol/facts.ts';
 import type { MemberSpec } from '../protocol/goalConfig.ts';
+import type { Preservation } from '../protocol/integrity.ts';
 
 export interface Attempt {
   /** Idempotency key: starting a step twice is one operation. */
@@ -91,7 +92,8 @@ export interface Platform<L extends Listing = Listing> {
   deploy(runtime: RuntimeRef, spec: MemberSpec, attempt: Attempt, precondition: Precondition): Started;
   /** Keeps the volume. Deleting a missing runtime or volume succeeds. */
   deleteRuntime(runtime: ResourceRef, attempt: Attempt): Started;
-  deleteVolume(volume: ResourceRef, attempt: Attempt): Started;
+  /** A platform that cannot keep files without their volume ignores `preservation`. */
+  deleteVolume(volume: ResourceRef, attempt: Attempt, preservation?: Preservation): Started;
   /** Never shrinks, and needs no runtime. Fails with `DiskFull`. */
   growVolume(volume: ResourceRef, sizeBytes: Bytes, attempt: Attempt): Started;
   /** Sets CPU and memory without a restart. Required with the `dedicatedRuntimes` capability. */

@@ -40,6 +40,8 @@ export const dataGoal = object({
   generation: z.int(),
   /** Also only reported back. Absent if the control plane or the agent was of Belay 0.2.0 at the last switch. */
   kept: list(keptNote).exactOptional(),
+  /** The directory in use may hold the only copy of a write, so it is preserved instead of set aside. */
+  preserve: flag.exactOptional(),
 });
 export type DataGoal = z.output<typeof dataGoal>;
 

@@ -9,6 +9,7 @@ import { backupFacts } from './backups.ts';
 import { dataFacts } from './dataDirectory.ts';
 import { expiryFacts } from './expiry.ts';
 import { exposureFacts, type Horizons } from './exposure.ts';
+import { damagedFile, MAX_DAMAGED_FILES, MAX_PRESERVED, preservedFiles } from './integrity.ts';
 import { recoveryReport } from './recovery.ts';
 import {
   flag,
@@ -210,6 +211,8 @@ export const databaseFacts = union('kind', {
     indexBuilds: list(indexBuild).exactOptional(),
     /** Time of the last applied write. Reported only while there is no primary, because every write changes it. */
     lastAppliedAt: unchecked<number>(),
+    /** The election term of the last applied write. Absent for older agents. */
+    appliedTerm: number.exactOptional(),
     /** The oplog has no entry before this time. Read on a primary, and rounded down so that it seldom changes. */
     oplogStart: number.exactOptional(),
     /** The cluster time, while it is more than a minute ahead of the host's clock. */
@@ -340,6 +343,8 @@ export const memberFacts = object({
   recoveries: list(recoveryReport).exactOptional(),
   /** Absent for older agents, which cannot switch data directories. */
   data: dataFacts.exactOptional(),
+  /** Of the data directory in use. Absent if there are none, and for older agents. */
+  damagedFiles: list(damagedFile, MAX_DAMAGED_FILES).exactOptional(),
   expiry: expiryFacts.exactOptional(),
   exposure: exposureFacts.exactOptional(),
   /** Absent if there is none, and for older agents. */
@@ -439,6 +444,8 @@ export const hostFacts = object({
   /** The agent takes, lists and deletes snapshots. */
   snapshots: flag.exactOptional(),
   warnings: list(hostWarning).exactOptional(),
+  /** Absent if there are none, and for older agents. */
+  preserved: list(preservedFiles, MAX_PRESERVED).exactOptional(),
   /** Exact versions its install sources offer. Null until the first probe ends; absent for older agents. */
   installable: list(text).nullable().exactOptional(),
   labels: record(text),

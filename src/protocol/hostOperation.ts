@@ -1,7 +1,9 @@
 /** The operations with which an agent creates, changes and deletes runtimes, volumes and routes on its host. */
+
 import type { z } from 'zod';
 import { routeFields } from './exposure.ts';
 import { serviceSpec } from './goalConfig.ts';
+import { volumeDeletionFields } from './integrity.ts';
 import { flag, number, type ObjectOf, port, text, union } from './schema.ts';
 
 /** Rechecked on the host before an effect, because the control plane's observation may be stale. */
@@ -18,6 +20,6 @@ export const hostOperation = union('kind', {
   openRoute: { id: text, serviceId: text, clusterUid: text, ...routeFields, firstPort: port },
   closeRoute: { id: text, serviceId: text, clusterUid: text },
   deleteRuntime: { id: text, serviceId: text, clusterUid: text },
-  deleteVolume: { id: text, volumeId: text, clusterUid: text, member: text },
+  deleteVolume: { id: text, volumeId: text, clusterUid: text, member: text, ...volumeDeletionFields },
 });
 export type HostOperation = z.output<typeof hostOperation>;

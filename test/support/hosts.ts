@@ -1,9 +1,11 @@
 /** Several agents on one machine as hosts `db1`, `db2` …, and failures of a stack's processes. */
+
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { attempt } from '../../src/base/attempt.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from './mongodb.ts';
 import { commandOf, kill, type Stack } from './stack.ts';
 
@@ -66,6 +68,7 @@ exit 14
 export const dataDirectoryOf = (pid: number): string =>
   path.dirname(
     readdirSync(`/proc/${pid}/fd`)
-      .map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`))
+      // A connection may close meanwhile.
+      .map((fd) => attempt(() => readlinkSync(`/proc/${pid}/fd/${fd}`), ''))
       .find((file) => file.endsWith('/mongod.lock'))!,
   );

@@ -28,12 +28,21 @@ export interface Layout {
   readonly services: string;
   readonly volumes: string;
   readonly trash: string;
+  /** Files that may hold the only copy of a write. It exists once there are some. */
+  readonly preserved: string;
   service(id: string): ServicePaths;
-  volume(id: string): { readonly folder: string; readonly owner: string; readonly data: string };
+  volume(id: string): {
+    readonly folder: string;
+    readonly owner: string;
+    readonly data: string;
+    readonly preserved: string;
+  };
   operation(id: string): string;
 }
 
 export const OWNER_FILE = 'owner.json';
+/** In a data directory: the list of its damaged files. */
+export const DAMAGE_FILE = 'belay-damage.json';
 
 /** The paths below a data folder; makes the folders. */
 export function openLayout(dataDir: string): Layout {
@@ -57,11 +66,13 @@ export function layoutOf(dataDir: string): Layout {
     services: at('services'),
     volumes: at('volumes'),
     trash: at('trash'),
+    preserved: at('preserved'),
     service: (id) => servicePaths(at('services', id)),
     volume: (id) => ({
       folder: at('volumes', id),
       owner: at('volumes', id, OWNER_FILE),
       data: at('volumes', id, 'data'),
+      preserved: at('preserved'),
     }),
     operation: (id) => at('operations', `${encodeURIComponent(id).replaceAll('.', '%2E')}.json`),
   };

@@ -23,6 +23,7 @@ import {
   switchDirectory,
 } from '../core/host/dataDirectories.ts';
 import { type Inventory, type ServiceRecord, sameOwner } from '../core/host/inventory.ts';
+import { preserveData } from '../core/host/preserved.ts';
 import { STOP_POLL, STOP_TIMEOUT } from '../core/limits.ts';
 import { signal } from '../core/process/launch.ts';
 import { editOffline } from '../jobs/offlineEdit.ts';
@@ -75,6 +76,8 @@ export class MemberData {
     if (this.mustSwitch(config)) {
       await killLockHolder(paths.data);
       await this.#disableReplacedPasswords(config, mongod, keptPath(paths, goal.directory));
+      if (goal.preserve && this.facts.directory !== goal.directory)
+        preserveData(paths, service.owner, clock.now());
       await switchDirectory(paths, volume ?? replacementMarker(service, goal, clock.now()), goal);
     } else if (volume !== null) finishSwitch(paths, volume.inUse?.directory ?? 0);
     const latest = this.#service;

@@ -16,7 +16,7 @@ import { isSuspended, listenerFor, portHolder } from '../../system/procfs.ts';
 import { checkGoalConfig, runOf } from '../core/config/rules.ts';
 import { noteExemption } from '../core/database/exemption.ts';
 import { FirstElection } from '../core/database/firstElection.ts';
-import { ClientPool } from '../core/database/mongo.ts';
+import { ClientPool, endpointOf, internalLogin } from '../core/database/mongo.ts';
 import { Observer } from '../core/database/observer.ts';
 import { withProbedPeers } from '../core/database/peers.ts';
 import type { StartupWarning } from '../core/database/startupWarnings.ts';
@@ -33,6 +33,7 @@ import { WorkWatch } from '../core/process/workWatch.ts';
 import type { BackupMember } from '../features/backup/method.ts';
 import { BACKUP_DIRECTORY } from '../features/backup/methods.ts';
 import { refuseIfPrimary } from '../features/commands/localRefusals.ts';
+import { IntegrityWatch } from '../features/integrity/integrityWatch.ts';
 import { measureDatabases } from '../features/monitor/databaseSizes.ts';
 import { Diagnostics } from '../features/monitor/diagnostics.ts';
 import { Sampler } from '../features/monitor/sampler.ts';
@@ -92,6 +93,7 @@ export class Member {
   readonly #certificate: MemberCertificate;
   readonly #volume: MemberVolume;
   readonly #identity: DataIdentity;
+  readonly #integrity: IntegrityWatch;
   readonly #resources: ProcessResources;
   readonly #limits: MemberLimits;
   readonly #commands: MemberCommands;
@@ -117,6 +119,19 @@ export class Member {
       config: () => this.#config,
       ownsPort: (config) => this.#ownsPort(config),
       refused: () => this.reload(false),
+    });
+    this.#integrity = new IntegrityWatch({
+      ...options,
+      pid: () => this.pid,
+      database: () => this.#observer.facts,
+      client: () => {
+        const config = this.configIfRunning;
+        return config && this.#ownsPort(config)
+          ? this.#clients.get(endpointOf(config), internalLogin(config))
+          : null;
+      },
+      changed: () => this.#report(),
+      preserved: () => options.warningsChanged?.(),
     });
     this.#resources = new ProcessResources({
       ...options,
@@ -292,6 +307,7 @@ export class Member {
     this.#backups.open();
     this.#recoveries.open();
     this.#supervisor.adopt();
+    this.#integrity.open();
     this.#processChanged();
     this.reload(false);
   }
@@ -322,6 +338,7 @@ export class Member {
       ...this.#backups.facts,
       ...this.#expiry.facts,
       ...this.#stuckWork.facts,
+      ...this.#integrity.facts,
       ...this.#supervisor.killed,
       ...this.#supervisor.crash,
       ...(this.#work.facts && { work: this.#work.facts }),
@@ -475,6 +492,8 @@ export class Member {
     await this.#backups.reset();
     await this.#data.prepare(config, mongod);
     this.#identity.switched();
+    this.#integrity.switched();
+    this.#options.warningsChanged?.();
     this.#volume.expireUsage();
     this.#firstElection.expect();
     this.look();
@@ -500,6 +519,7 @@ export class Member {
       this.#limits.processChanged();
       if (pid === null || !config) this.#observer.stop();
       else this.#observer.start(config, this.#isAdopted);
+      if (pid === null) this.#integrity.check();
     } else if (configVersion !== this.#observedVersion && config) this.#observer.update(config);
     if (configVersion !== this.#observedVersion) {
       this.#observedVersion = configVersion;
@@ -536,6 +556,7 @@ export class Member {
     }
     if (config && this.#identity.refusal === null) this.#firstElection.observe(config, database);
     void this.#identity.checkGeneration(database);
+    this.#integrity.databaseChanged();
     this.#report();
   }
 
@@ -565,6 +586,7 @@ export class Member {
   look(): void {
     void this.#identity.checkGeneration(this.#observer.facts);
     this.#volume.refresh();
+    this.#integrity.check();
     if (this.#resources.refreshMemory()) this.#report();
     if (this.#observer.facts?.kind === 'reachable') {
       void this.#settings.profileNewDatabases();

@@ -37,6 +37,7 @@ const ALERTS = {
   CertificateExpiring: ['warning', 'CertificateExpiring', 0, 'certificate expiring', 'no certificate is near its expiry'],
   DataAtRisk: ['critical', 'DataAtRisk', 0, 'data at risk', 'no deletion in Kubernetes is pending'],
   DataMissing: ['critical', 'DataMissing', 0, 'data missing', 'the earlier data was restored, or its loss was accepted'],
+  Rollback: ['warning', 'Rollback', 0, 'writes rolled back', 'the rollback was reported for an hour, or its files were removed'],
   OplogWindowShort: ['warning', 'OplogWindowShort', 0, 'oplog window short', 'no oplog window is below the threshold'],
   Test: ['warning', 'Test', 0, '', ''],
 } as const satisfies Readonly<Record<string, Row>>;

@@ -432,6 +432,15 @@ const backupStatus = z.strictObject({
     .describe(
       "Its database was deleted, and `latest` may lack the members' last upload until the next storage check.",
     ),
+  suspect: z
+    .strictObject({
+      member: z.string().describe('Member whose files the snapshot holds.'),
+      since: timestampText().describe('When the damage became known.'),
+    })
+    .optional()
+    .describe(
+      'Set while the snapshot may contain damaged files, until a drill validates it. It seeds no member.',
+    ),
   problem: z
     .strictObject({
       reason: z

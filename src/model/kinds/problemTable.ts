@@ -111,6 +111,7 @@ const BLOCKS = group({ source: 'Blocked', category: 'Changes', severity: 'warnin
   InvalidCertificate: 'A member needs a supplied certificate that is missing or unusable.',
   KeepsFailing: 'A step has failed ten times and is still retried.',
   LegacyRestoreUnproven: 'There is no record that spec.dataSource was restored.',
+  MemberDamaged: 'A member has found damage in its data files, and still runs on them.',
   MembersUnreachable: "An adoption's old and new members cannot connect.",
   MemberUnresponsive: 'A process has not answered for a long time.',
   NoExecutables: 'No host has the version.',
@@ -236,6 +237,7 @@ const WARNINGS = {
   ...group({ ...WARNING, category: 'Backup' }, {
     NoBackup: 'The database has no usable backup.',
     SnapshotQueued: ['A snapshot cannot start.', { reason: 'SnapshotWaiting' }],
+    SnapshotsSuspect: 'Snapshots come from a member with damaged files, and no drill has validated them.',
     SnapshotStallsWrites: 'The next snapshot will stall writes.',
     ClockSkew: ['Recent writes cannot be restored by their time, because a clock was wrong.', { alert: 'ClockSkew', delay: 0 }],
     ReplacedDataKept: 'Many backups of replaced data do not expire.',
@@ -248,6 +250,10 @@ const WARNINGS = {
     KeptData: 'The members keep the data from before an unrecorded restore.',
     RestartApplications: 'Applications that were connected before a recovery must restart.',
     ExpiryPaused: 'TTL indexes delete no documents since a restore.',
+  }),
+  ...group({ ...WARNING, category: 'Availability', alert: 'Rollback', delay: 0 }, {
+    RolledBack: 'A member has rolled back writes. Its host keeps the removed documents.',
+    UnreplicatedData: 'A host keeps the old data of a resynced or removed member, which may hold the only copy of some writes.',
   }),
   ...group({ ...WARNING, category: 'Disk' }, {
     DataAtRisk: ['A deletion in Kubernetes loses data when a pod ends.', { severity: 'critical', prefix: 'data is at risk: ', alert: 'DataAtRisk', delay: 10 * SECOND }],

@@ -29,6 +29,7 @@ type Action =
   | { readonly action: 'UndoRestore'; readonly restore: string }
   | { readonly action: 'CancelOperation'; readonly operation: string }
   | { readonly action: 'CancelBackup'; readonly backup: string }
+  | { readonly action: 'RunDrill'; readonly backup: string }
   | { readonly action: 'RaiseFCV' }
   | {
       readonly action: 'CreateBackup';
@@ -49,7 +50,11 @@ type Action =
   | { readonly action: 'DeleteDatabase'; readonly keepBackups?: boolean };
 
 /** The description is an imperative clause that starts with its condition, if any, and contains no command. */
-export type Remedy = Action & { readonly description: string };
+export type Remedy = Action & {
+  readonly description: string;
+  /** Set if an action that is usually safe can discard writes in this case. */
+  readonly losesData?: boolean;
+};
 
 /** Ranks the actions by how many acknowledged writes they can discard; 0 for none. */
 export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
@@ -71,6 +76,7 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   UndoRestore: 3,
   CancelOperation: 0,
   CancelBackup: 0,
+  RunDrill: 0,
   RaiseFCV: 0,
   CreateBackup: 0,
   DeleteRestore: 3,
@@ -177,6 +183,8 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
       return belay(namespace, 'cancel', remedy.operation);
     case 'CancelBackup':
       return belay(namespace, 'backup', 'cancel', remedy.backup);
+    case 'RunDrill':
+      return belay(namespace, 'backup', 'drill', name, '--backup', remedy.backup);
     case 'RaiseFCV':
       return belay(namespace, 'raise-fcv', name);
     case 'CreateBackup':
@@ -278,6 +286,8 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
       return operation('Cancel', { operation: remedy.operation });
     case 'CancelBackup':
       return operation('Cancel', { backup: remedy.backup });
+    case 'RunDrill':
+      return kubectlCreate(namespace, name, 'RestoreDrill', { backup: remedy.backup });
     case 'RaiseFCV':
       return operation('RaiseFCV');
     case 'DeleteDatabase':

@@ -45,6 +45,7 @@ import { type BackupDeps, observeBackups, usesBackups } from './protection/backu
 import { observeRehearsals, openRehearsals } from './protection/rehearsal/objects.ts';
 import { observeRestores } from './protection/restore/objects.ts';
 import { isDeclaredLost } from './repair/lostHosts.ts';
+import { observePreserved } from './repair/preserved.ts';
 
 /** The planner's observation with its source documents. */
 export interface Observation extends Observed {
@@ -105,6 +106,7 @@ export async function observe(
     ...(await deps.certificates.observe(cluster, everywhere)),
     members: reports(),
     ...platform,
+    ...observePreserved(deps.agents, state, platform.capabilities),
     ...adoption,
     ...(drain && { drain }),
     preflights,

@@ -55,6 +55,7 @@ import { planTerms } from './protection/restore/terms.ts';
 import { planTtlExpiry } from './protection/restore/ttlExpiry.ts';
 import { autoReplaceNote } from './repair/autoReplace.ts';
 import { planUrgentRenewals } from './repair/certificates.ts';
+import { planDamagedFiles } from './repair/integrity.ts';
 import { planDamageReports, planRepairs } from './repair/planner.ts';
 import { planHealth } from './repair/unhealthyMembers.ts';
 import { planSeeding } from './seeding/planner.ts';
@@ -162,7 +163,13 @@ const CHANGES: readonly Planner[] = [
 ];
 
 /** These only wait or block. They come last, so that the status names the work in progress before its symptoms. */
-const REPORTS: readonly Planner[] = [planHealth, planDamageReports, planExposureObstacles, planClusterAuth];
+const REPORTS: readonly Planner[] = [
+  planHealth,
+  planDamageReports,
+  planDamagedFiles,
+  planExposureObstacles,
+  planClusterAuth,
+];
 
 /** The first action wins. Waits and blocks accumulate until a planner returns a barrier. */
 const PLANNERS: readonly Planner[] = [

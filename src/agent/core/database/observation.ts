@@ -36,6 +36,7 @@ export const factsOf = (seen: Observation): Reachable => ({
   ...memberFacts(seen),
   ...(seen.clusterAuthMode ? { clusterAuthMode: seen.clusterAuthMode } : {}),
   ...(seen.indexBuilds?.length ? { indexBuilds: seen.indexBuilds } : {}),
+  ...(seen.status?.appliedTerm && { appliedTerm: seen.status.appliedTerm }),
   ...(seen.oplogStart ? { oplogStart: seen.oplogStart } : {}),
   // A router reports isWritablePrimary too.
   ...(seen.router === null ? {} : { router: seen.router, writablePrimary: false }),

@@ -12,10 +12,17 @@ import type { HostOperation } from '../../../channel/agents.ts';
 import { compareSeries } from '../../../model/index.ts';
 import type { OperationFacts, OwnerMarker } from '../../../protocol/facts.ts';
 import type { ServiceSpec } from '../../../protocol/goalConfig.ts';
+import type { Preservation } from '../../../protocol/integrity.ts';
 import { isEmpty } from '../../../system/files.ts';
 import { listenerFor, portsInUse } from '../../../system/procfs.ts';
 import type { Executables } from '../../core/host/executables.ts';
-import { type Inventory, isId, type ServiceRecord, sameOwner } from '../../core/host/inventory.ts';
+import {
+  type Inventory,
+  isId,
+  type ServiceRecord,
+  sameOwner,
+  type VolumeRecord,
+} from '../../core/host/inventory.ts';
 import { readSpace, type Space, usedBytes } from '../../core/host/space.ts';
 import { PORTS_TRIED } from '../../core/limits.ts';
 import { JobRunner } from '../../jobs/runner.ts';
@@ -54,6 +61,8 @@ export interface OperationsOptions {
   readonly serviceChanged: (serviceId: string) => void;
   /** Stops the service's process and forgets the service; resolves when the process is gone. */
   readonly stopService: (serviceId: string) => Promise<void>;
+  /** Awaited after the ownership checks. It may refuse the deletion. */
+  readonly beforeVolumeDeletion?: (volume: VolumeRecord, preservation?: Preservation) => Promise<void>;
   /** Throws `MemberIsPrimary` while the service's process leads its set, or does not say whether it does. */
   readonly refusePrimary: (serviceId: string) => Promise<void>;
   readonly changed: (id: string, clusterUid: string | null, facts: OperationFacts) => void;
@@ -150,7 +159,7 @@ export class Operations {
       case 'deleteRuntime':
         return this.#deleteRuntime(operation.serviceId, operation.clusterUid);
       case 'deleteVolume':
-        return this.#deleteVolume(operation.volumeId, operation.clusterUid, operation.member);
+        return this.#deleteVolume(operation);
     }
   }
 
@@ -363,11 +372,12 @@ export class Operations {
   }
 
   /** Only by id, and only when the marker inside says the same owner. */
-  async #deleteVolume(
-    volumeId: string,
-    clusterUid: string,
-    member: string,
-  ): Promise<Readonly<Record<string, string | number>>> {
+  async #deleteVolume({
+    volumeId,
+    clusterUid,
+    member,
+    preservation,
+  }: Extract<HostOperation, { kind: 'deleteVolume' }>): Promise<Readonly<Record<string, string | number>>> {
     const { inventory } = this.#options;
     if (!inventory.volumeExists(volumeId)) return { volumeId };
     const record = inventory.volume(volumeId);
@@ -383,6 +393,7 @@ export class Operations {
         retry: 'later',
       });
     }
+    await this.#options.beforeVolumeDeletion?.(record, preservation);
     await inventory.removeVolume(volumeId);
     return { volumeId };
   }

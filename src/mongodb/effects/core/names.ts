@@ -59,6 +59,8 @@ export const FINGERPRINT_KEY = 'installation/fingerprint-key';
 
 /** On a Backup: why the last drill could not restore it. */
 export const DRILL_FAILURE_ANNOTATION = 'belay.dev/drill-failure';
+/** On a Backup: the last drill has validated its collections. */
+export const VALIDATED_ANNOTATION = 'belay.dev/validated';
 
 /** `project ID` or `organisation ID`. Documents cannot set it. */
 export const MANAGER_ANNOTATION = 'belay.dev/managed-by';

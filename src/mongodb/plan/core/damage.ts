@@ -25,10 +25,24 @@ export const peerInContact = (
 export const lacksVolume = (state: State, { name, stage }: MemberState): boolean =>
   stage === 'planned' && retryOf(state, 'import', name)?.code === 'VolumeNotFound';
 
+/** mongod has found damage in the member's data directory. The member may be serving all the same. */
+export const hasDamagedFiles = ({ damagedFiles }: MemberState): boolean => damagedFiles !== undefined;
+
+/** Each replica set has a member without known damage. */
+export const hasIntactMembers = ({ members, replicaSets }: State): boolean =>
+  !members.some(hasDamagedFiles) ||
+  replicaSets.every(({ name }) =>
+    members.some((member) => member.replicaSet === name && !hasDamagedFiles(member)),
+  );
+
+/** The member's data directory may hold acknowledged writes that no other member has. */
+export const mayHoldOnlyCopy = ({ oplogEnd }: MemberState): boolean => oplogEnd?.mayDiverge === true;
+
 /** The member has failed, as opposed to starting, restarting or syncing. */
 export function isDamaged(input: Pick<PlannerInput, 'state' | 'all'>, view: MemberView): boolean {
   const { member, facts, database } = view;
   if (member.lost || member.excluded || member.unresponsiveSince !== undefined) return true;
+  if (hasDamagedFiles(member)) return true;
   if (facts === null) return member.activated !== null || lacksVolume(input.state, member);
   if (facts.process.kind === 'exited' || database?.tooStale) return true;
   return member.stage === 'active' && !isHealthy(view, input.all);

@@ -13,6 +13,7 @@ import type { LimitName } from '../../../model/mongodb/limits.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../../../protocol/facts.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
+import type { PreservedFiles } from '../../../protocol/integrity.ts';
 import type { CaInfo } from '../../../protocol/trust.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from '../changes/exposure/types.ts';
 import type { KillHalt, ParallelRollout } from '../changes/rollout/types.ts';
@@ -457,6 +458,8 @@ export interface Observed {
   readonly servicesError?: string;
   readonly operations: Readonly<Record<string, OperationFacts>>;
   readonly hosts: readonly ObservedHost[];
+  /** The database's files that hosts keep, because they may hold the only copy of a write. */
+  readonly preserved?: readonly (PreservedFiles & { readonly host: string })[];
   /** Checks of the binary and configuration that members are about to get. */
   readonly preflights?: readonly {
     readonly member: string;

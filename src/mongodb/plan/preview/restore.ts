@@ -5,6 +5,8 @@ import { type Bytes, formatDuration, SECOND } from '../../../base/units.ts';
 import type { StepOf } from '../core/decisions.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { NO_IMPACT } from '../core/stepDefinition.ts';
+import { backupsOf } from '../protection/backup/catalog/backups.ts';
+import { suspectWarnings } from '../protection/backup/catalog/suspects.ts';
 import { unprotectedWarning } from '../protection/restore/contents.ts';
 import { undoObstacles } from '../protection/restore/kept.ts';
 import { awaitsResume, hasPrimaries } from '../protection/restore/members.ts';
@@ -110,7 +112,12 @@ export function describeLoss(input: PlannerInput, request: AcceptedRestore): str
       ? '; no member reports the default read and write concerns, so they are reset'
       : '';
   const unsaved = shouldRun ? unsavedOplogWarning(input, newRestore(request, now)) : null;
-  const warnings = [unsaved, unprotectedWarning(input)].map((warning) => (warning ? `; ${warning}` : ''));
+  const suspect = backupsOf(input)
+    .filter(({ name }) => name === source?.name)
+    .flatMap(suspectWarnings);
+  const warnings = [unsaved, unprotectedWarning(input), ...suspect].map((warning) =>
+    warning ? `; ${warning}` : '',
+  );
   return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}${reset}${warnings.join('')}`;
 }
 

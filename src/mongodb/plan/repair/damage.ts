@@ -28,7 +28,7 @@ export function withDamage<K extends keyof MemberDamage>(
   key: K,
   value: MemberDamage[K] | undefined,
 ): State {
-  if (member[key] === value) return state;
+  if (equalValues(member[key], value)) return state;
   const changed = ({ [key]: _, ...rest }: MemberState): MemberState =>
     (value === undefined ? rest : { ...rest, [key]: value }) as MemberState;
   return { ...state, members: state.members.map((m) => (m.name === member.name ? changed(m) : m)) };

@@ -2,7 +2,7 @@
 
 import { formatDuration } from '../../../base/units.ts';
 import { isSeeding } from '../core/activity/filling.ts';
-import { setMembers } from '../core/damage.ts';
+import { mayHoldOnlyCopy, setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { type MemberView, primaryOf } from '../core/interpret.ts';
 import { failureOf } from '../core/memberFailure.ts';
@@ -59,8 +59,15 @@ function resync(input: PlannerInput, view: MemberView): Decision | null {
   if (work === undefined || work.newVolume) return null;
   const reachable = view.facts !== null && activated !== null && pendingOf(input.state, name) === null;
   if (!reachable || !mayResetData(input, view.member)) return null;
-  const detail = `${work.discardData ? 'delete' : 'set aside'} the data of ${name} and start it empty`;
-  const data = { ...emptyDirectory(input.state, view.member, nextEpoch(input)), discard: work.discardData };
+  const isOnlyCopy = mayHoldOnlyCopy(view.member);
+  const preserve = isOnlyCopy && !work.discardData;
+  const verb = work.discardData ? 'delete' : preserve ? 'keep' : 'set aside';
+  const detail = `${verb} the data of ${name}${isOnlyCopy ? ', which may hold unreplicated writes,' : ''} and start it empty`;
+  const data = {
+    ...emptyDirectory(input.state, view.member, nextEpoch(input)),
+    discard: work.discardData,
+    ...(preserve && { preserve }),
+  };
   return run(
     input,
     { kind: 'resetData', member: name, configVersion: input.state.configVersion + 1, data },

@@ -1,4 +1,5 @@
 import type { Millis } from '../../../base/units.ts';
+import type { DamagedFile } from '../../../protocol/integrity.ts';
 import type { DataSwitch } from '../seeding/types.ts';
 
 /** These steps make no member unavailable that is available now, so they need no lock. */
@@ -20,6 +21,18 @@ export interface MemberDamage {
   /** Since when its running process has answered neither its agent nor its peers. */
   readonly unresponsiveSince?: Millis;
   readonly resync?: Resync;
+  /** As its agent last reported them. Absent if there are none. */
+  readonly damagedFiles?: readonly DamagedFile[];
+  /** Absent until its agent has reported the term of a write. */
+  readonly oplogEnd?: OplogEnd;
+}
+
+/** The last write that a member is known to have applied in one data directory. */
+export interface OplogEnd {
+  readonly directory: number;
+  readonly term: number;
+  /** The member has missed an election since, so it may have writes that the new primary lacks. */
+  readonly mayDiverge?: true;
 }
 
 export interface Resync {

@@ -1,4 +1,5 @@
 /** The state updates of repairs. */
+
 import type { Millis } from '../../../base/units.ts';
 import { exclusiveRestore } from '../core/activity/restore.ts';
 import { views } from '../core/interpret.ts';
@@ -7,12 +8,19 @@ import type { Desired, Observed, State } from '../core/types.ts';
 import { replaceAbsentMember } from './autoReplace.ts';
 import { forgetRenewalFailures } from './certificates.ts';
 import { trackDamage } from './damage.ts';
+import { trackIntegrity } from './integrity.ts';
 import { replaceLostMember, trackLostHosts } from './lostHosts.ts';
 import { finishResyncs, recreateLostVolumes } from './resync.ts';
 
 type Update = (input: PlannerInput) => State;
 
-const TRACKING: readonly Update[] = [trackLostHosts, trackDamage, finishResyncs, forgetRenewalFailures];
+const TRACKING: readonly Update[] = [
+  trackLostHosts,
+  trackDamage,
+  trackIntegrity,
+  finishResyncs,
+  forgetRenewalFailures,
+];
 const REPAIRING: readonly Update[] = [
   ...TRACKING,
   replaceLostMember,

@@ -50,7 +50,8 @@ function usableBytes(input: PlannerInput, view: MemberView, backup: BackupReques
     return unusable(`has feature compatibility version ${source.fcv}`);
   if (startOf(source).time < (primaryOf(setMembers(input, view.member))?.database?.oplogStart ?? 0))
     return unusable("is older than the primary's oplog; to seed members, take a snapshot first");
-  const { snapshot } = backup.status;
+  const { snapshot, suspect: damage } = backup.status;
+  if (damage !== undefined) return unusable(`may contain the damaged files of ${damage.member}`);
   const suspect = desired.initialSync === 'Auto' && suspectOf(state, view.member);
   if ((snapshot?.parts ?? [snapshot]).some((part) => part?.member === suspect))
     return unusable(`has the files of ${suspect}, which may be damaged`);

@@ -4,7 +4,7 @@ import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
 import type { RecoveryReport } from '../../../protocol/recovery.ts';
 import { downloadOf } from '../core/activity/seeding.ts';
 import { type JobState, jobState } from '../core/agentJob.ts';
-import { setMembers } from '../core/damage.ts';
+import { hasDamagedFiles, setMembers } from '../core/damage.ts';
 import { configRowOf, isOutsideSet, lagOf, type MemberView, primaryOf, views } from '../core/interpret.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
 import { EXIT_PORT, reportedFailure } from '../core/memberFailure.ts';
@@ -12,6 +12,7 @@ import { workOf } from '../core/memberWork.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { retryOf, withMember, withoutRetry } from '../core/state.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
+import { backupsOf } from '../protection/backup/catalog/backups.ts';
 import { nextEpoch } from '../protection/restore/memberData.ts';
 import { chooseMethod } from './method.ts';
 import type { Seed } from './types.ts';
@@ -98,6 +99,10 @@ function withProgress(input: PlannerInput, view: MemberView, seed: Seed): Seed {
 function failureOf(input: PlannerInput, view: MemberView, seed: Seed): string | null {
   const { state, desired, all, now } = input;
   if (desired.initialSync === 'Logical') return 'spec.initialSync is Logical';
+  if (hasDamagedFiles(view.member)) return "mongod found damage in the snapshot's files";
+  const { suspect } =
+    backupsOf(input).find(({ name }) => name === view.member.initialSync?.backup)?.status ?? {};
+  if (suspect !== undefined) return `the snapshot may contain the damaged files of ${suspect.member}`;
   const failing = STEPS_THAT_FALL_BACK.map((step) => retryOf(state, step, view.member.name)).find(
     (retry) => retry !== null && retry.failures >= RETRY_KEEPS_FAILING,
   );

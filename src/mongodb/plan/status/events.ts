@@ -12,7 +12,11 @@ export function eventsFor(
   after: MongoDBStatus,
   now: Millis,
 ): readonly EventDraft[] {
-  const events = [...electionEvents(before, after), ...problemEvents(before, after)];
+  const events = [
+    ...electionEvents(before, after),
+    ...problemEvents(before, after),
+    ...rollbackEvents(before, after),
+  ];
   events.push(...operationEvents(before, after), ...overrideEvents(before, after));
   events.push(...memberEvents(before, after), ...outageEvents(before, after));
   // The phase change comes last, so that it follows its causes.
@@ -43,6 +47,14 @@ function problemEvents(before: MongoDBStatus | null, after: MongoDBStatus): read
     events.push({ type: 'Warning', reason: event === true ? reason : event, message: problem.message });
   }
   return events;
+}
+
+/** One event for each rollback, also while an earlier one is still reported. */
+function rollbackEvents(before: MongoDBStatus | null, after: MongoDBStatus): readonly EventDraft[] {
+  return (after.problems ?? [])
+    .filter(({ code }) => problemInfo(code)?.alert === 'Rollback')
+    .filter(({ subject }) => !before?.problems?.some((old) => old.subject === subject))
+    .map(({ code, message }) => ({ type: 'Warning', reason: code, message }));
 }
 
 /** A sharded cluster has no primary of its own. */

@@ -20,6 +20,7 @@ import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
 import { buildWarnings } from './buildWarnings.ts';
 import { driftWarnings } from './liveConfig.ts';
 import { memoryStatusWarnings } from './memory.ts';
+import { preservedFilesWarnings } from './preservedFiles.ts';
 import { overcommitWarnings } from './space.ts';
 import { unappliedFields } from './unappliedFields.ts';
 import { waitingBuildProblems } from './waitingBuilds.ts';
@@ -43,6 +44,7 @@ export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
     ...problemsOf('VolumeOvercommitted', overcommitWarnings(all, observed)),
     ...problemsOf('MemorySize', memoryStatusWarnings(desired, state, observed)),
     ...cleanupWarnings(input),
+    ...preservedFilesWarnings(input),
     ...problemsOf('ShardRemoval', shardRemovalWarnings(input)),
     ...migrationProblems(input),
     ...waitingBuildProblems(input),

@@ -1,6 +1,7 @@
 /** Runs restore drills. The scratch database is an ordinary clone, which the MongoDB reconciler creates and deletes. */
 
 import { randomUUID } from 'node:crypto';
+import { equalValues } from '../../../base/equal.ts';
 import { asBelayError, BelayError, ignoring } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
@@ -13,6 +14,7 @@ import {
   DRILL_FAILURE_ANNOTATION,
   DRILL_FINALIZER,
   systemPasswordSecret,
+  VALIDATED_ANNOTATION,
 } from '../../../mongodb/effects/core/names.ts';
 import { databaseKeyOf, storageNamesOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../../mongodb/plan/protection/backup/desired.ts';
@@ -158,10 +160,16 @@ async function markBackup({ store, drill, input: { status } }: Work): Promise<vo
   if (!status.unrestorable && status.collections === undefined) return;
   const backup = await store.get({ kind: 'Backup', namespace, name: status.backup ?? '' });
   if (backup === null) return;
-  const { [DRILL_FAILURE_ANNOTATION]: before, ...others } = backup.metadata.annotations;
-  const mark = status.unrestorable ? `drill ${name} failed: ${status.failure}` : undefined;
-  const annotations = { ...others, ...(mark && { [DRILL_FAILURE_ANNOTATION]: mark }) };
-  if (mark !== before) await store.update(keyOf(backup), { annotations }, backup.metadata.resourceVersion);
+  const {
+    [DRILL_FAILURE_ANNOTATION]: _,
+    [VALIDATED_ANNOTATION]: __,
+    ...others
+  } = backup.metadata.annotations;
+  const annotations = status.unrestorable
+    ? { ...others, [DRILL_FAILURE_ANNOTATION]: `drill ${name} failed: ${status.failure}` }
+    : { ...others, [VALIDATED_ANNOTATION]: 'true' };
+  if (!equalValues(annotations, backup.metadata.annotations))
+    await store.update(keyOf(backup), { annotations }, backup.metadata.resourceVersion);
 }
 
 function resultEvents(

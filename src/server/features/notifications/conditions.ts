@@ -1,6 +1,6 @@
 /** Turns problems into findings, which the tracker times. The table of problems gives each its alert and delay. Pure. */
 
-import type { Millis } from '../../../base/units.ts';
+import { HOUR, type Millis } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { urgentRemedies } from '../../../model/display/summary.ts';
 import { ALERT_TYPES, type AlertType } from '../../../model/kinds/alertTypes.ts';
@@ -294,6 +294,14 @@ const dataAtRisk: Rule = (database, type, problems) =>
     problems.map(({ subject = '' }) => ({ ...finding, cause: subject })),
   );
 
+/** Each rollback is a cause for an hour. The status reports it for as long as its files are kept. */
+const rollback: Rule = (database, type, problems) =>
+  problems
+    .filter(({ since }) => database.now - Date.parse(since) < HOUR)
+    .flatMap((problem) =>
+      summarized(database, type, [problem]).map((finding) => ({ ...finding, cause: problem.subject ?? '' })),
+    );
+
 const certificate: Rule = (database, type, problems) =>
   problems.length === 0 && conditionOf(database, 'TLSCertificate')?.status === 'Unknown'
     ? [type]
@@ -311,4 +319,5 @@ const RULES: Partial<Record<AlertType, Rule>> = {
   ResourceLimit: resourceLimit,
   CertificateExpiring: certificate,
   DataAtRisk: dataAtRisk,
+  Rollback: rollback,
 };

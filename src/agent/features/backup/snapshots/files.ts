@@ -1,14 +1,17 @@
 /** The files of a data directory that a snapshot stores. */
+
 import type { Dirent } from 'node:fs';
 import { readdir, stat, utimes } from 'node:fs/promises';
 import { join, matchesGlob } from 'node:path';
 import type { Millis } from '../../../../base/units.ts';
+import { DAMAGE_FILE } from '../../../core/layout.ts';
 
 /** They change under the lock, and mongod does not need them. */
 const EXCLUDED = [
   'diagnostic.data',
   '_tmp',
   'mongod.lock',
+  DAMAGE_FILE,
   'journal/WiredTigerPreplog.*',
   'journal/WiredTigerTmplog.*',
 ];

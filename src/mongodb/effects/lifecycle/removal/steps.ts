@@ -1,6 +1,8 @@
 import { BelayError, ignoring } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import { DELETED_SOURCE_ANNOTATION, keepsBackupsByDefault } from '../../../../model/kinds/deletion.ts';
+import type { Preservation } from '../../../../protocol/integrity.ts';
+import { mayHoldOnlyCopy } from '../../../plan/core/damage.ts';
 import type { RemovalStep } from '../../../plan/lifecycle/removal/types.ts';
 import type { Effect } from '../../core/effect.ts';
 import { platform, resource } from '../../core/infrastructure.ts';
@@ -21,7 +23,8 @@ export const REMOVAL_EFFECTS: EffectTable<RemovalStep> = {
     done(await platform(work).deleteRuntime(resource(work, step.member, 'serviceId'), work)),
   // Also deletes a removed member's certificate. Deleting the database removes all secrets in a later step.
   deleteVolume: async (work, { member: name }) => {
-    const started = done(await platform(work).deleteVolume(resource(work, name, 'volumeId'), work));
+    const volume = resource(work, name, 'volumeId');
+    const started = done(await platform(work).deleteVolume(volume, work, preservationOf(work, name)));
     if (member(work, name).stage !== 'removing') return started;
     return { ...started, also: { secretPrefixesToDelete: [memberSecrets(work.state.uid, name)] } };
   },
@@ -31,6 +34,12 @@ export const REMOVAL_EFFECTS: EffectTable<RemovalStep> = {
   }),
   forget,
 };
+
+/** Only the deletion of the database with its volumes gives up the only copy of a write. */
+function preservationOf(work: Work, name: string): Preservation | undefined {
+  if (work.desired.deleting?.keepVolumes === false) return 'deleteAll';
+  return mayHoldOnlyCopy(member(work, name)) ? 'keepData' : undefined;
+}
 
 /** Fails if the spec changed after planning, so that a stalled control plane reverts nothing. */
 async function setSuspend({ store, informer, object }: Work, suspend: boolean): Promise<Effect> {

@@ -18,7 +18,7 @@ import type {
   ObservedStorage,
 } from '../../../plan/protection/backup/types.ts';
 import { replicaSetKey } from '../../../plan/spec/nameClash.ts';
-import { CANCEL_ANNOTATION } from '../../core/names.ts';
+import { CANCEL_ANNOTATION, VALIDATED_ANNOTATION } from '../../core/names.ts';
 import {
   type BackupIndex,
   type BackupObject,
@@ -156,6 +156,7 @@ function requestOf(backup: BackupObject, index: BackupIndex): BackupRequest {
     cancelRequested: annotations[CANCEL_ANNOTATION] !== undefined,
     deleting: deletionTimestamp !== null,
     ...failuresOf(backup),
+    ...(annotations[VALIDATED_ANNOTATION] !== undefined && { validated: true }),
     neededBy: index.neededBy(backup),
   };
 }

@@ -4,6 +4,7 @@ import { formatDuration, type Millis, SECOND } from '../../../../base/units.ts';
 import { supports } from '../../../../protocol/features.ts';
 import { electableSecondary } from '../../core/availability/peers.ts';
 import { type Cluster, findView, viewsOfSet } from '../../core/cluster.ts';
+import { hasDamagedFiles } from '../../core/damage.ts';
 import type { Decision, StepOf } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
 import {
@@ -69,6 +70,7 @@ function configObstacle(view: MemberView, members: readonly MemberView[]): strin
   const row = configRowOf(view, members);
   if (row === null || view.member.stage === 'syncing') return 'it has not finished joining the replica set';
   if (view.member.stage === 'removing') return 'it is being removed';
+  if (hasDamagedFiles(view.member)) return 'it has damaged data files';
   if (row.votes === 0 || row.priority === 0)
     return `it has ${row.votes === 0 ? 'no vote' : 'priority 0'}; change spec.memberConfig first`;
   const preferred = members.find(

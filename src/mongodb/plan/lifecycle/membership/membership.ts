@@ -38,6 +38,7 @@ import { pendingOf } from '../../core/state.ts';
 import { configRow, memberHost, positionOf, wantedMember } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { withJoined } from './horizons.ts';
+import { withQuarantine } from './quarantine.ts';
 import {
   changeTo,
   firstSafe,
@@ -326,14 +327,12 @@ function adjust(input: PlannerInput, set: ManagedSet): Change | null {
 }
 
 /** The member's entry with the settings that Belay manages. Other fields are preserved. */
-function wantedRow(
-  { state, desired }: PlannerInput,
-  set: ManagedSet,
-  member: MemberState,
-): ConfigMember | null {
+function wantedRow(input: PlannerInput, set: ManagedSet, member: MemberState): ConfigMember | null {
+  const { state, desired } = input;
   const [row, wanted] = [rowOf(set.config, member), wantedMember(state, desired, member)];
   if (row === undefined || wanted === null || isSeeding(member)) return null;
-  return { ...row, ...managedSettings(configRow(member, wanted, row.host)) };
+  const settings = withQuarantine(input, set.views, member, wanted);
+  return { ...row, ...managedSettings(configRow(member, settings, row.host)) };
 }
 
 function promote(input: PlannerInput, set: ManagedSet, members = set.views): Work | null {

@@ -1,4 +1,5 @@
 /** State updates for the replacement of a member: creating and abandoning the new one, and retiring the old one. */
+import { hasDamagedFiles } from '../../core/damage.ts';
 import { configOf, configRowOf, isOutsideSet, type MemberView, views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { forgetMembers, pendingOf, plannedMember, retire, unretire, withMember } from '../../core/state.ts';
@@ -49,7 +50,8 @@ const NON_VOTING: DesiredMember = { votes: 0, priority: 0, hidden: false, second
 /** Prefers the current replica set configuration. Spec changes apply after the replacement. */
 function settingsOf({ state, desired, all }: PlannerInput, old: MemberState): DesiredMember {
   const view = all.find(({ member }) => member.name === old.name);
-  const row = view === undefined || old.stage === 'syncing' ? null : configRowOf(view, all);
+  const hasTemporarySettings = old.stage === 'syncing' || hasDamagedFiles(old);
+  const row = view === undefined || hasTemporarySettings ? null : configRowOf(view, all);
   return row === null ? (wantedMember(state, desired, old) ?? NON_VOTING) : managedSettings(row);
 }
 

@@ -2,6 +2,7 @@
 
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { holdsNewShards } from '../../core/activity/shardRemoval.ts';
+import { hasDamagedFiles } from '../../core/damage.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, views } from '../../core/interpret.ts';
 import { holdsMembership } from '../../core/operations/membership.ts';
 import { runningWork } from '../../core/operations/running.ts';
@@ -18,7 +19,10 @@ import type { Desired, MemberState, Observed, State } from '../../core/types.ts'
 import { scaleListedGroup } from '../pods/members.ts';
 import { isOwned } from '../provisioning/ownership.ts';
 
-/** Adds members and shards with new indexes, and marks surplus members: excluded ones, then from the last position down. */
+/**
+ * Adds members and shards with new indexes, and marks surplus members: excluded and damaged ones, then from the last
+ * position down.
+ */
 export function updateScale(state: State, desired: Desired, observed: Observed): State {
   if (exclusiveRestore(state) !== null) return state;
   if (desired.suspend && desired.deleting === null) return deferRemovals(state, observed);
@@ -107,7 +111,12 @@ function scaleGroup(state: State, group: Group, observed: Observed): State {
   );
   const surplus = new Set(
     [...staying]
-      .sort((a, b) => Number(isOut(b)) - Number(isOut(a)) || positionOf(b) - positionOf(a))
+      .sort(
+        (a, b) =>
+          Number(isOut(b)) - Number(isOut(a)) ||
+          Number(hasDamagedFiles(b)) - Number(hasDamagedFiles(a)) ||
+          positionOf(b) - positionOf(a),
+      )
       .slice(0, -missing || 0)
       .map((m) => m.name)
       .filter((name) => !busy.has(name)),

@@ -1,6 +1,6 @@
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import { type Cluster, viewsOfSet } from '../../core/cluster.ts';
-import { peerInContact } from '../../core/damage.ts';
+import { hasDamagedFiles, peerInContact } from '../../core/damage.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { guardPrimary, predatesReconfig, type Refusal, refuse } from '../../core/guard.ts';
 import { configOf, hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
@@ -109,13 +109,16 @@ function guardForced(step: Reconfig, cluster: Cluster): Refusal | null {
 }
 
 /**
- * A set of two voters never gets a lock, yet one must leave when a single member is replaced or the set shrinks to one.
- * That needs no lock: the old member serves until both have accepted the new configuration.
+ * A set of two voters never gets a lock, yet one must leave when a single member is replaced, a damaged one is resynced, or the
+ * set shrinks to one. That needs no lock: the old member serves until both have accepted the new configuration.
  */
 export function isShrinkingToOneVoter(cluster: Cluster, set: string): boolean {
   const members = viewsOfSet(cluster, set);
   const leaving = members.some(
-    ({ member }) => member.replacement !== undefined || member.stage === 'removing',
+    ({ member }) =>
+      member.replacement !== undefined ||
+      member.stage === 'removing' ||
+      (member.resync?.phase === 'leaving' && hasDamagedFiles(member)),
   );
   return leaving && votingHosts(configOf(members)).length <= 2;
 }

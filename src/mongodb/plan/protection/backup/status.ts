@@ -22,6 +22,7 @@ import {
 import { backupEncryptionWarnings } from './catalog/problems.ts';
 import { lostRanges, positionSummary, rangeEndOf, restorableRanges } from './catalog/ranges.ts';
 import { compareEnds, endPointOf, timeOf, timeText, withRange } from './catalog/restorePoints.ts';
+import { suspectWarnings } from './catalog/suspects.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { oplogMethod } from './methods.ts';
 import { METHOD_JOBS } from './methodTables.ts';
@@ -45,7 +46,10 @@ export const backupStatuses = (input: PlannerInput, plan: Plan): readonly Backup
   backupsOf(input).map((backup) => ({
     ...backup,
     status: completeStatus(
-      { ...statusOf(input, plan, backup), warnings: backupEncryptionWarnings(input, backup) },
+      {
+        ...statusOf(input, plan, backup),
+        warnings: [...backupEncryptionWarnings(input, backup), ...suspectWarnings(backup)],
+      },
       backup.deleting,
     ),
   }));

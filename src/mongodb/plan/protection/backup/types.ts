@@ -47,6 +47,8 @@ export interface BackupRequest {
   readonly deleting: boolean;
   /** Why the last drill could not restore it. */
   readonly drillFailure?: string | undefined;
+  /** The last drill has validated its collections. */
+  readonly validated?: true;
   /** Why its contents made a restore fail. */
   readonly restoreFailure?: string | undefined;
   readonly replayLimit?: ReplayLimit | undefined;

@@ -135,6 +135,12 @@ export function planDrill(input: DrillInput): DrillAction {
     return scratch === null ? create(input, status.scratch) : report(input, { stage: 'Restoring' });
   if (scratch === null || scratch.deleting)
     return fail(input, `the scratch database ${status.scratch} was deleted`);
+  // Validating a damaged file crashes the member, and the check would start again each time.
+  if (scratch.status.health?.problems.some(({ cause }) => cause === 'DataDamaged')) {
+    const block = scratch.status.blocks?.find(({ reason }) => reason === 'MemberDamaged');
+    const failure = `the restored data is damaged: ${block?.message ?? scratch.status.message}`;
+    return report(input, concluded(input, { failure, unrestorable: true }));
+  }
   const full = input.hosts.find(
     ({ name, diskFreeBytes }) => diskFreeBytes < DISK_RESERVE && hostsOf(scratch).includes(name),
   );

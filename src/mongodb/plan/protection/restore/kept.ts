@@ -2,7 +2,7 @@
 
 import { damageOf } from '../../core/activity/restore.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
-import { lacksVolume } from '../../core/damage.ts';
+import { hasIntactMembers, lacksVolume } from '../../core/damage.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
@@ -95,7 +95,7 @@ export function withKeptData(
 
 /**
  * Kept data expires at its time or with its Restore. It may be the only good copy, so it does not expire while the
- * current data is incomplete, and not by time while that is unavailable.
+ * current data is incomplete, and not by time while that is unavailable or damaged on every member.
  */
 export function expireKeptData(input: PlannerInput): State {
   const { state, observed, now } = input;
@@ -106,7 +106,7 @@ export function expireKeptData(input: PlannerInput): State {
   const isDue = (each: KeptData): boolean =>
     (now >= keepAllUntil || each.unidentified === true) &&
     !observed.restores?.some(({ undo }) => undo === each.name) &&
-    (isDeleted(each) || (each.until <= now && hasPrimaries(input)));
+    (isDeleted(each) || (each.until <= now && hasPrimaries(input) && hasIntactMembers(state)));
   const kept = before
     .map((each): KeptData => (!each.expired && isDue(each) ? { ...each, expired: true } : each))
     .filter((each) => !each.expired || remains(input, each));

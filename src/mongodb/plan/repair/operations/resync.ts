@@ -1,15 +1,16 @@
-import { formatBytes } from '../../../../base/units.ts';
+import { formatBytes, formatList } from '../../../../base/units.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import { syncPercent } from '../../core/activity/seeding.ts';
 import { findView } from '../../core/cluster.ts';
-import { isDamaged, setMembers } from '../../core/damage.ts';
+import { hasDamagedFiles, isDamaged, mayHoldOnlyCopy, setMembers } from '../../core/damage.ts';
 import {
   configOf,
   configRowOf,
   isHealthy,
   isOnlyElectable,
   type MemberView,
+  majority,
   primaryOf,
   quorumOf,
 } from '../../core/interpret.ts';
@@ -88,8 +89,14 @@ export function rebuildRefusal(input: PlannerInput, view: MemberView): string | 
   const members = setMembers(input, member);
   if (members.length === 1)
     return `${name} is the only member, so there is nothing to copy from; restore a backup`;
-  if (isHealthy(view, members) && configRowOf(view, members)?.votes === 1 && quorumOf(members).voters === 2)
+  const isNeeded =
+    isHealthy(view, members) && !hasDamagedFiles(member) && configRowOf(view, members)?.votes === 1;
+  if (isNeeded && quorumOf(members).voters === 2)
     return `${name} is healthy and one of only two voting members; repair the other members first`;
+  const others = members.filter((other) => other !== view && configRowOf(other, members)?.votes === 1);
+  const damaged = others.filter((other) => hasDamagedFiles(other.member)).map((other) => other.member.name);
+  if (isNeeded && damaged.length > 0 && others.length - damaged.length < majority(others.length))
+    return `without ${name}, the majority would depend on the damaged files of ${formatList(damaged)}; repair those first`;
   const [config, row] = [configOf(members), configRowOf(view, members)];
   return config !== null && row !== null && isOnlyElectable(config, row)
     ? `${name} is the only electable member; give another member a vote and a priority above 0 first`
@@ -101,5 +108,5 @@ function lackOfSpace(input: PlannerInput, { member, facts }: MemberView): string
   const free = facts?.volume?.freeBytes ?? needed;
   return free >= needed
     ? null
-    : `the copy needs about ${formatBytes(needed)}, and the disk of ${member.name} has ${formatBytes(free)} free; add space, or ${input.desired.kubernetes ? 'set spec.discardData' : 'pass --discard-data'} to delete the member's data first`;
+    : `the copy needs about ${formatBytes(needed)}, and the disk of ${member.name} has ${formatBytes(free)} free; add space, or ${input.desired.kubernetes ? 'set spec.discardData' : 'pass --discard-data'} to delete the member's data first${mayHoldOnlyCopy(member) ? ', and lose the writes that only it has' : ''}`;
 }

@@ -7,7 +7,7 @@ import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import { awaitsClone, exclusiveRestore } from '../../core/activity/restore.ts';
 import { hasExpired } from '../../core/certificates/need.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
-import { isDamaged, isOnLostHost, lacksVolume, peerInContact } from '../../core/damage.ts';
+import { hasDamagedFiles, isDamaged, isOnLostHost, lacksVolume, peerInContact } from '../../core/damage.ts';
 import { isHealthy, type MemberView, primaryOf } from '../../core/interpret.ts';
 import { EXIT_PORT, failureOf } from '../../core/memberFailure.ts';
 import { runningWork } from '../../core/operations/running.ts';
@@ -27,8 +27,10 @@ import { remedyTargetOf } from '../../protection/backup/catalog/missingData.ts';
 import { rangeEndOf } from '../../protection/backup/catalog/ranges.ts';
 import { withRange } from '../../protection/backup/catalog/restorePoints.ts';
 import { byReach, hasOplog, reachOf } from '../../protection/backup/catalog/selection.ts';
+import { suspectWarnings } from '../../protection/backup/catalog/suspects.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
 import { backupState } from '../../protection/backup/state.ts';
+import { hasIntactSource, rebuildsInPlace, replaceRemedy, resyncRemedy } from './damagedFiles.ts';
 
 /**
  * The state of a member's copy of the data. `returning`: it needs time, a restart or disk space. `unknown`: its agent
@@ -74,26 +76,25 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
   if (
     underRepair ||
     (takingOver && !isDamaged(input, view)) ||
-    isHealthy(view, input.all) ||
+    (isHealthy(view, input.all) && !hasDamagedFiles(member)) ||
     (peerInContact(input, member) !== undefined && copyOf(input, view) === 'unknown')
   )
     return [];
-  const replace: Remedy = {
-    action: 'ReplaceMember',
-    member: name,
-    description: `if ${name} cannot recover, replace it${inPods ? ' and delete its volume' : ''}`,
-  };
+  if (hasDamagedFiles(member) && !takingOver && !hasIntactSource(input, member))
+    return [...rebuildsInPlace(member), ...(mayHaveIntactCopy(input, member) ? [] : dataRecovery(input))];
+  const replace = replaceRemedy(input, member);
   if (isRouter(member)) return inPods ? [] : [replace];
   // On hosts, a replacement waits for the end of the takeover.
   const replacements = takingOver && !inPods ? [] : [replace];
   if (copyOf(input, view) === 'unknown') return replacements;
-  const resync: Remedy = {
-    action: 'ResyncMember',
-    member: name,
-    description: `if the data of ${name} is damaged, copy it again from the other members`,
-  };
-  return [resync, ...replacements];
+  return [resyncRemedy(member), ...replacements];
 }
+
+/** A member without known damage can serve, now or when it returns. */
+const mayHaveIntactCopy = (input: PlannerInput, { replicaSet }: MemberState): boolean =>
+  viewsOfSet(input, replicaSet).some(
+    (view) => !hasDamagedFiles(view.member) && copyOf(input, view) !== 'unusable',
+  );
 
 /** Nothing is discarded while a member that may hold the latest writes can still return. */
 export function setRecovery(input: PlannerInput, set: string): readonly Remedy[] {
@@ -128,6 +129,7 @@ interface RestorePoint {
   readonly position?: string;
   /** Absent for a snapshot or physical backup, which brings its own. */
   readonly fcv: string | undefined;
+  readonly warnings: readonly string[];
 }
 
 /** A drill may have failed for reasons of its own. Earlier data is the last resort. */
@@ -140,10 +142,13 @@ const usableBackups = (input: PlannerInput): ReturnType<typeof goodBackups> =>
 
 /** The latest state that a backup and its oplog can restore. */
 function restorePoint(input: PlannerInput): RestorePoint | undefined {
-  const best = usableBackups(input)
+  const backups = usableBackups(input)
     .map((backup) => ({ ...backup, status: withRange(backup.status, rangeEndOf(input, backup)) }))
-    .sort(byReach)
-    .at(-1);
+    .sort(byReach);
+  const last = backups.at(-1);
+  const best = last?.status.suspect
+    ? (backups.findLast((other) => !other.status.suspect && reachOf(other) === reachOf(last)) ?? last)
+    : last;
   return (
     best && {
       backup: best.name,
@@ -151,6 +156,7 @@ function restorePoint(input: PlannerInput): RestorePoint | undefined {
       replaysOplog: hasOplog(best),
       ...(best.status.latest && { position: best.status.latest.position }),
       fcv: best.spec.type === 'logical' ? best.status.featureCompatibilityVersion : undefined,
+      warnings: suspectWarnings(best),
     }
   );
 }
@@ -211,7 +217,7 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
         description: `if the data cannot be recovered, delete the database${capabilitiesOf(input.desired).externalRuntimes ? ' and all its claims,' : ''} and create it again`,
       },
     ];
-  const caveat = restoreCaveat(input, point);
+  const caveat = restoreCaveat(input, point) + point.warnings.map((warning) => ` (${warning})`).join('');
   const fcv = input.state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv;
   if (fcv !== undefined && point.fcv !== undefined && point.fcv !== fcv)
     return [

@@ -17,6 +17,7 @@ import type { State } from '../../../core/types.ts';
 import { backupState, isContinuous, policyOf, withBackup } from '../state.ts';
 import type { BackupRequest, BackupStatus, ObservedStorage } from '../types.ts';
 import { timeOf, timeText } from './restorePoints.ts';
+import { withSuspects } from './suspects.ts';
 
 /** `spec.schedule` of an automatic base backup. No user's schedule can have this name. */
 export const BASE_SCHEDULE = '@base';
@@ -165,17 +166,20 @@ const cache = new WeakMap<PlannerInput, readonly BackupRequest[]>();
 export function backupsOf(input: PlannerInput): readonly BackupRequest[] {
   const backups =
     cache.get(input) ??
-    (input.observed.backup?.backups ?? []).map((backup) => {
-      const status =
-        backupState(input.state).ended.find(({ uid }) => uid === backup.uid)?.status ?? backup.status;
-      return {
-        ...backup,
-        status: withChecks(
-          { ...backup, status: withLateSuccess(input, backup.uid, status) },
-          storageOf(input, status.storage),
-        ),
-      };
-    });
+    withSuspects(
+      input,
+      (input.observed.backup?.backups ?? []).map((backup) => {
+        const status =
+          backupState(input.state).ended.find(({ uid }) => uid === backup.uid)?.status ?? backup.status;
+        return {
+          ...backup,
+          status: withChecks(
+            { ...backup, status: withLateSuccess(input, backup.uid, status) },
+            storageOf(input, status.storage),
+          ),
+        };
+      }),
+    );
   cache.set(input, backups);
   return backups;
 }

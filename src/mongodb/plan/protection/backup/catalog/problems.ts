@@ -29,6 +29,7 @@ import { historyWarnings } from './histories.ts';
 import { missingDataProblems, searchWarnings, sourceWarnings } from './missingData.ts';
 import { clockWarnings } from './ranges.ts';
 import { nextRenewal, renewalReason } from './schedules.ts';
+import { suspectProblems } from './suspects.ts';
 import { storageSearchWarnings } from './uncatalogued.ts';
 
 type BackupType = BackupRequest['spec']['type'];
@@ -37,6 +38,7 @@ type BackupType = BackupRequest['spec']['type'];
 export const catalogProblems = (input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] => [
   ...(input.desired.backup === undefined ? [] : [...unusableBackups(input, isRunning), ...noBackup(input)]),
   ...(isRunning ? baseProblems(input) : []),
+  ...suspectProblems(goodBackups(input)),
   ...missingDataProblems(input),
   ...searchWarnings(input),
   ...problemsOf('DataSourceIgnored', sourceWarnings(input)),

@@ -4,6 +4,7 @@ import { hash } from '../../../../../base/rng.ts';
 import { CLOCK_TOLERANCE } from '../../../../../base/uncertainTimes.ts';
 import { DAY, formatMoment, HOUR, type Millis } from '../../../../../base/units.ts';
 import { stable } from '../../../core/configInputs.ts';
+import { hasIntactMembers } from '../../../core/damage.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { Desired, State } from '../../../core/types.ts';
 import { nextCronRun } from '../../../core/windows.ts';
@@ -163,7 +164,9 @@ function hasDamagedSnapshot(input: PlannerInput): boolean {
     .findLast(({ status }) => wasCompleted(status) && status.storage === storage)?.status;
   if (newest === undefined) return false;
   const isDamaged = newest.problem !== undefined && newest.problem.reason !== 'Inconsistent';
-  return isDamaged || newest.state === 'Missing' || hasUnrepairedDamage(input, storage);
+  // A new snapshot of a replica set that has only damaged members would be suspect too.
+  const isSuspect = newest.suspect !== undefined && hasIntactMembers(input.state);
+  return isDamaged || isSuspect || newest.state === 'Missing' || hasUnrepairedDamage(input, storage);
 }
 
 function renewalAfter(state: State, delayShare: number): Millis {

@@ -129,7 +129,10 @@ export function selectBackup(
     return err(
       `there are backups of several databases named ${database}; specify the backup, such as ${[...sources.values()].join(' or ')}`,
     );
-  const found = reaching.findLast(({ status }) => retest || status.problem === undefined) ?? reaching.at(-1);
+  const usable = reaching.filter(({ status }) => retest || status.problem === undefined);
+  // Every backup that reaches a time restores the same data, so a suspect one can be avoided.
+  const trusted = usable.filter(({ status }) => time === undefined || status.suspect === undefined);
+  const found = trusted.at(-1) ?? usable.at(-1) ?? reaching.at(-1);
   if (found?.status.problem?.reason === 'RestoreFailed' && !retest && backup === undefined)
     return err(
       `${database} has no usable backup${time === undefined ? '' : ' for that time'}; to try ${found.name} again, specify it (${found.status.problem.message})`,

@@ -1,9 +1,11 @@
 /** PBM: logical and physical backups, and the oplog chunks that continue them or a snapshot. */
+
 import type { Millis } from '../../../../../base/units.ts';
 import { SECOND } from '../../../../../base/units.ts';
 import { physicalBackupProblem } from '../../../../../model/kinds/backupRules.ts';
 import { isTakingSnapshot } from '../../../core/activity/backup.ts';
-import { hasEnded } from '../../../core/interpret.ts';
+import { hasDamagedFiles } from '../../../core/damage.ts';
+import { configRowOf, hasEnded, type MemberView } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { primaryObstacle } from '../agents.ts';
 import { BASE_RETRY, isSnapshot, storageNameOf, unfinishedBackups } from '../catalog/backups.ts';
@@ -39,9 +41,15 @@ function nextBaseType(input: PlannerInput, storage: string): 'snapshot' | 'logic
   return input.now - since < (anyDown ? DOWN_MEMBER_WAIT : SNAPSHOT_PATIENCE) ? null : 'logical';
 }
 
+/** PBM prefers hidden members, so one that is hidden for its damage runs no pbm-agent, except during a restore. */
+const isQuarantined = ({ state, all }: PlannerInput, view: MemberView): boolean =>
+  hasDamagedFiles(view.member) &&
+  configRowOf(view, all)?.hidden === true &&
+  state.restore?.active === undefined;
+
 export const PBM: BackupMethod = {
   mayRun: mayUsePbm,
-  goal: (input) => (usesPbm(input) ? { pbm: true } : {}),
+  goal: (input, view) => (usesPbm(input) && !isQuarantined(input, view) ? { pbm: true } : {}),
   followsGoal: followsPbmGoal,
   agentObstacle: (input, hasGoal) =>
     claimObstacle(input) ?? primaryObstacle(input) ?? pbmAgentObstacle(input, hasGoal),

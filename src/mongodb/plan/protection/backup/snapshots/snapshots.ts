@@ -5,7 +5,8 @@ import { noPasswordText, shardedSnapshotProblem } from '../../../../../model/kin
 import { lacks } from '../../../../../protocol/features.ts';
 import { sentJobs } from '../../../core/activity/backup.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
-import { configRowOf, type MemberView, primaryOf } from '../../../core/interpret.ts';
+import { hasDamagedFiles, setMembers } from '../../../core/damage.ts';
+import { configRowOf, isHealthy, type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { ProblemDraft } from '../../../core/problems.ts';
 import type { ReplicaSetState } from '../../../core/replicaSetState.ts';
@@ -128,7 +129,16 @@ function candidates(
   );
 }
 
+/** Damaged files are copied only if no healthy member has others. */
+function damageObstacle(input: PlannerInput, { member }: MemberView): string | null {
+  const isIntact = (view: MemberView): boolean => !hasDamagedFiles(view.member) && isHealthy(view, input.all);
+  return hasDamagedFiles(member) && setMembers(input, member).some(isIntact)
+    ? `${member.name} has damaged data files`
+    : null;
+}
+
 const memberObstacle = (input: PlannerInput, view: MemberView, storage: string): string | null =>
+  damageObstacle(input, view) ??
   plannedLock(input, view).obstacle ??
   mountObstacle(input, storage, [view])?.message ??
   (view.facts?.backup === undefined ? `${view.member.name} is starting` : null);

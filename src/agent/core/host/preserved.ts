@@ -1,0 +1,90 @@
+/**
+ * Keeps files that may hold the only copy of a write. They are moved to the agent's `preserved` directory, so that they outlast
+ * the member's data directory and volume. A volume on a file system of its own has its own `preserved` directory.
+ */
+import { existsSync, readdirSync, renameSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { attempt } from '../../../base/attempt.ts';
+import { BelayError } from '../../../base/error.ts';
+import { formatMoment, type Millis } from '../../../base/units.ts';
+import type { OwnerMarker } from '../../../protocol/facts.ts';
+import {
+  MAX_PRESERVED,
+  type Preservation,
+  type PreservedFiles,
+  preservedFiles,
+} from '../../../protocol/integrity.ts';
+import { isEmpty, makeFolder, readJson, syncFolder, writeJson } from '../../../system/files.ts';
+import type { Layout } from '../layout.ts';
+
+type VolumePaths = ReturnType<Layout['volume']>;
+
+/** Describes the directory that contains it. */
+const NOTE_FILE = 'preserved.json';
+
+const insideVolume = ({ folder }: VolumePaths): string => join(folder, 'preserved');
+
+/** Moves the directory `source` with one rename, so a crash leaves it whole in one of the two places. */
+export function preserve(paths: VolumePaths, source: string, note: Omit<PreservedFiles, 'path'>): void {
+  writeJson(join(source, NOTE_FILE), note);
+  const name = `${note.member}-${note.kind}-${formatMoment(note.at).replace(/[-:]/g, '')}`;
+  try {
+    moveInto(paths.preserved, name, source);
+  } catch (failure) {
+    if ((failure as NodeJS.ErrnoException).code !== 'EXDEV') throw failure;
+    moveInto(insideVolume(paths), name, source);
+  }
+}
+
+function moveInto(parent: string, name: string, source: string): void {
+  makeFolder(parent);
+  let target = join(parent, name);
+  for (let suffix = 2; existsSync(target); suffix++) target = join(parent, `${name}-${suffix}`);
+  renameSync(source, target);
+  syncFolder(parent);
+  syncFolder(dirname(source));
+}
+
+/** No process may be using the volume. */
+export function preserveData(paths: VolumePaths, { clusterUid, member }: OwnerMarker, now: Millis): void {
+  if (!isEmpty(paths.data)) preserve(paths, paths.data, { kind: 'data', clusterUid, member, at: now });
+}
+
+function entriesIn(parent: string): readonly PreservedFiles[] {
+  return attempt(() => readdirSync(parent), []).flatMap((name) => {
+    const path = join(parent, name);
+    const note = attempt(() => readJson(join(path, NOTE_FILE)), null);
+    return preservedFiles.safeParse({ ...(note as object), path }).data ?? [];
+  });
+}
+
+/** The newest preserved directories of the host, oldest first. */
+export function listPreserved(layout: Layout): readonly PreservedFiles[] {
+  const volumeIds = attempt(() => readdirSync(layout.volumes), []);
+  return [layout.preserved, ...volumeIds.map((id) => insideVolume(layout.volume(id)))]
+    .flatMap(entriesIn)
+    .sort((a, b) => a.at - b.at)
+    .slice(-MAX_PRESERVED);
+}
+
+/** Throws `VolumeInUse` while the deletion of the volume would delete preserved files that are to stay. */
+export async function prepareVolumeDeletion(
+  paths: VolumePaths,
+  owner: OwnerMarker,
+  preservation: Preservation | undefined,
+  now: Millis,
+): Promise<void> {
+  if (preservation === 'deleteAll') {
+    for (const { path, clusterUid } of entriesIn(paths.preserved))
+      if (clusterUid === owner.clusterUid) await rm(path, { recursive: true, force: true });
+    return;
+  }
+  if (preservation === 'keepData') preserveData(paths, owner, now);
+  if (entriesIn(insideVolume(paths)).length === 0) return;
+  throw new BelayError(
+    'VolumeInUse',
+    `${insideVolume(paths)} may hold the only copy of some writes; move it out of the volume`,
+    { retry: 'later' },
+  );
+}
