@@ -4,7 +4,7 @@
 import { describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Site } from '../support/kubernetes/deletions.ts';
-import { until } from '../support/kubernetes/kubectl.ts';
+import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { advised, paste } from '../support/kubernetes/recovery.ts';
 
 const oneOnEachNode = (name: string): object => ({
@@ -20,7 +20,7 @@ const oneOnEachNode = (name: string): object => ({
 
 describe.skipIf(ownCluster() === undefined)('databases under GitOps mistakes', () => {
   const site = new Site('ends', { ownNamespace: true });
-  const { team } = site;
+  const { team, release } = site;
   const ledger = site.database('ledger', { members: 1, backup: { storage: 'main', recoveryWindow: '14d' } });
   site.database('orders', {
     members: 1,
@@ -83,4 +83,20 @@ describe.skipIf(ownCluster() === undefined)('databases under GitOps mistakes', (
     });
     await ledger.followAdvice();
   }, 900_000);
+
+  test('a protected database whose namespace was deleted without the operator is not Healthy', async () => {
+    await team.patch('mdb/orders', { spec: { deletionProtection: true } });
+    await team.phase('mdb/orders', 'Running');
+    const runOperators = (count: number) =>
+      release.kubectl('scale', 'deployment/belay-operator', `--replicas=${count}`);
+    await runOperators(0);
+    await until(
+      'the operator to end',
+      async () => !(await release.kubectl('get', 'pods')).includes('belay-operator'),
+    );
+    await kubectl(['delete', 'namespace', team.namespace, '--wait=false']);
+    await until('the Roles to go', async () => (await team.kubectl('get', 'roles', '-o=name')) === '');
+    await runOperators(1);
+    await untilRow('orders', /Pending .* Unknown/);
+  });
 });
