@@ -1,4 +1,4 @@
-/** The warning about clients that may not follow a replica set to its new members. */
+/** What a takeover means for applications: clients that may not follow the new members, and a shorter oplog. */
 
 import type { Finding } from '../../../../api/external.ts';
 import { formatLimit, formatList, HOUR, MINUTE } from '../../../../base/units.ts';
