@@ -2,7 +2,14 @@ import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
 import { goalConfig } from '../../test/support/channel/facts.ts';
 import { list, text } from '../protocol/schema.ts';
-import { decodeAsk, decodeGoalConfig, decodeMessage, encodeAsk, encodeGoalConfig } from './protocol.ts';
+import {
+  decodeAsk,
+  decodeError,
+  decodeGoalConfig,
+  decodeMessage,
+  encodeAsk,
+  encodeGoalConfig,
+} from './protocol.ts';
 import { decode } from './wire.ts';
 
 const as = { user: 'u', db: 'admin', password: 'hunter2' };
@@ -63,4 +70,18 @@ test.each([
   const ask = decodeAsk('run', params);
   expect(ask).toMatchObject({ command: { kind } });
   expect(encodeAsk(ask).params).toEqual(params);
+});
+
+test("a peer's error carries only the validated fields", () => {
+  const sent = {
+    code: 'Refused',
+    message: 'no',
+    retry: 'never',
+    fix: 'wait',
+    problems: 5,
+    cause: 'x',
+  } as const;
+  const error = decodeError(sent);
+  expect(error).toMatchObject({ code: 'Refused', retry: 'never', fix: 'wait', problems: [] });
+  expect(error.cause).toBeUndefined();
 });

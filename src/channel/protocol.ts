@@ -132,8 +132,9 @@ export const encodeError = ({ code, message, retry, fix }: BelayError): WireErro
   ...(fix !== undefined && { fix }),
 });
 
-export const decodeError = ({ code, message, ...options }: WireError): BelayError =>
-  new BelayError(code, message, options);
+/** The schema keeps unknown fields without validating them, so only the known ones are copied. */
+export const decodeError = ({ code, message, retry, fix }: WireError): BelayError =>
+  new BelayError(code, message, { retry, fix });
 
 /** Validates the envelope; the readers in facts.ts validate the facts in it. */
 export function decodeMessage(data: string): AgentMessage | ServerMessage {
