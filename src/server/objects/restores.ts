@@ -132,6 +132,7 @@ export function refuseRunningRestore(object: StoredObject): void {
   });
 }
 
+/** Warns about the settings of a backup that a new Restore or clone would not have. */
 export async function restoreSettingsWarnings(
   deps: ApiDeps,
   key: ObjectKey,
@@ -168,6 +169,7 @@ const CHECK_ANNOTATION = 'belay.dev/check-requested';
 const CHECK_WAIT: Millis = 10 * SECOND;
 const POLL: Millis = 100;
 
+/** Reads a backup. If it is Missing, its storage is checked again first. */
 async function recheckedBackup(
   { store, clock }: Pick<ApiDeps, 'store' | 'clock'>,
   key: ObjectKey<'Backup'>,

@@ -50,7 +50,7 @@ function refuseSuppliedCa({ metadata, spec }: StoredObject<'MongoDB'>, fix: stri
     throw refused(`${metadata.name} uses a supplied CA, whose key Belay does not have`, fix);
 }
 
-/** Issues it from the database's own CA. */
+/** Issues a client certificate from the database's own CA. */
 async function issueClientCertificate(
   deps: ApiDeps,
   database: StoredObject<'MongoDB'>,

@@ -142,6 +142,7 @@ interface AffectedMembers {
   readonly primaries: readonly string[];
 }
 
+/** Returns a function that lists the members that a maintenance action affects. */
 export function affectedMembers(hosts: readonly HostView[]): (scope: Scope) => AffectedMembers {
   const byHost = new Map(hosts.map(({ host, nodes }) => [host, nodes]));
   const byKey = new Map(hosts.flatMap(({ nodes }) => nodes.map((view) => [view.node.key, view] as const)));
