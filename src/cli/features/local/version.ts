@@ -1,4 +1,4 @@
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { BelayError } from '../../../base/error.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
 import { ownCommit, ownVersion } from '../../core/version.ts';
 
@@ -8,7 +8,11 @@ export async function version(context: Context): Promise<void> {
   const server = await client
     .call('GET /openapi.json')
     .then(({ info }) => info.version)
-    .catch(asBelayError);
+    .catch((error: unknown) =>
+      error instanceof BelayError
+        ? error
+        : new BelayError('ServerUnreachable', `cannot reach a control plane at ${client.url}`),
+    );
   const found = {
     belay: ownVersion(),
     node: process.versions.node,
@@ -18,11 +22,8 @@ export async function version(context: Context): Promise<void> {
   };
   if (structured(context)) return printData(context, found);
   terminal.out(`belay ${found.belay}   node ${found.node}`);
-  if (!(server instanceof BelayError)) terminal.out(`control plane ${server} at ${client.url}`);
-  else
-    terminal.err(
-      server.code === 'Internal' ? `cannot reach a control plane at ${client.url}` : server.message,
-    );
+  if (server instanceof BelayError) terminal.err(server.message);
+  else terminal.out(`control plane ${server} at ${client.url}`);
   // Last, so that scripts find the other lines where they were.
   terminal.out(`commit ${found.commit ?? 'unknown'}`);
 }
