@@ -1,3 +1,4 @@
+/** conda-forge, through a client on PATH. The client verifies the packages' checksums. */
 import { existsSync, mkdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+/** Installs the packages of a lock file. npm verifies their checksums and runs none of their scripts. */
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join } from 'node:path';
 import { HOUR } from '../base/units.ts';

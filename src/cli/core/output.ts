@@ -7,7 +7,6 @@ export interface Terminal extends Pick<Io, 'outIsTty' | 'errIsTty' | 'columns' |
   /** For text with colours or cursor movements. The caller escapes any user input in it. */
   readonly outRaw: (text: string) => void;
   readonly errRaw: (text: string) => void;
-
   readonly color: boolean;
 }
 

@@ -316,11 +316,11 @@ async function dropUser(
  * exist. Generated passwords are ASCII, so SASLprep does not change them.
  */
 async function hasPassword(
-  admin: Db,
+  adminDb: Db,
   { user, db }: { readonly user: string; readonly db: string },
   password: Secret<string> | null,
 ): Promise<boolean> {
-  const { users } = await admin.command({ usersInfo: { user, db }, showCredentials: true });
+  const { users } = await adminDb.command({ usersInfo: { user, db }, showCredentials: true });
   const all: Readonly<Record<string, ScramCredentials>> = users[0]?.credentials ?? {};
   const mechanism = 'SCRAM-SHA-256' in all ? 'SCRAM-SHA-256' : 'SCRAM-SHA-1';
   const stored = all[mechanism];

@@ -59,7 +59,6 @@ export function backupCommands(program: CliCommand): void {
     .subcommand('cancel <backup>', 'cancel a waiting or running backup')
     .waits(FINISH, '5m')
     .run(async (c, o, name) => (await import('../../core/jobs.ts')).cancelJob(c, 'backups', bare(name), o));
-
   backup
     .subcommand('delete [backups...]', 'delete backups and their files')
     .waits(FINISH, '5m')

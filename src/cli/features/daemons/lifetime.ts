@@ -1,3 +1,4 @@
+/** How a daemon starts and ends: on a full disk, on a signal, and when closing hangs. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError, isDiskFull } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';

@@ -69,7 +69,6 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     // The API carries passwords and tokens, so only loopback may be unencrypted.
     tls: !isLoopback(listen.host),
     ...options.server,
-
     version: ownVersion(),
     log,
   });
@@ -83,7 +82,6 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
       ...options.agent,
       urls: server.agentUrls,
       ...(join === null ? {} : { joinToken: new Secret(join.token), caFingerprint: join.caFingerprint }),
-
       labels: {},
       log,
     });

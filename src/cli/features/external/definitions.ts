@@ -21,7 +21,6 @@ export function adoptCommands(program: CliCommand): void {
       .subcommand(`${name} <name>`, description)
       .waits('the operation to finish', '6h')
       .option('--plan', 'show the steps without running them')
-
       .run(async (c, o, database) => (await import('./adoption.ts'))[name](c, database, o));
   add('finish', 'remove the last old member and replace the old key')
     .option('-y, --yes', 'do not ask')

@@ -32,6 +32,8 @@ const REPLACED = ['pbmConfig', 'pbmBackups', 'pbmPITRChunks', 'pbmRestores'];
 const TRANSIENT = ['pbmAgents', 'pbmLock', 'pbmLockOp', 'pbmPITR'];
 const LOGS = ['pbmCmd', 'pbmLog', 'pbmOpLog'];
 const MAJORITY = { writeConcern: { w: 'majority', wtimeoutMS: 10 * SECOND } } as const;
+/** Without a time limit. */
+const UNTIL_MAJORITY = { writeConcern: { w: 'majority' } } as const;
 const LOCAL = { readConcern: { level: 'local' } } as const;
 const BATCH = 1000;
 const NAMESPACE_NOT_FOUND = 26;
@@ -130,8 +132,6 @@ export async function returnPbm(
     await unless([NAMESPACE_NOT_FOUND], db.command({ drop: SAVED, ...UNTIL_MAJORITY }));
   return done();
 }
-
-const UNTIL_MAJORITY = { writeConcern: { w: 'majority' } } as const;
 
 export function runPbmCommand(
   context: CommandContext,

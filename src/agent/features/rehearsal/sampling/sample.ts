@@ -130,7 +130,6 @@ class MemberSampler {
         await this.#attempt(() => this.#renew());
         await pause(Math.min(POLL, end - performance.now()));
         await this.#collect();
-
         if (performance.now() >= end - 1) break;
       }
     } finally {
