@@ -9,8 +9,11 @@ export interface Clock {
   monotonic?(): Millis;
 }
 
+/** The part of an AbortSignal that `pause` needs. Pure modules have no types of the runtime. */
+type Signal = Record<'addEventListener' | 'removeEventListener', (type: 'abort', call: () => void) => void>;
+
 /** Ends early, without an error, if the signal aborts. */
-export const pause = (clock: Clock, duration: Millis, signal?: AbortSignal): Promise<void> =>
+export const pause = (clock: Clock, duration: Millis, signal?: Signal): Promise<void> =>
   new Promise((resolve) => {
     const abort = (): void => {
       cancel();
