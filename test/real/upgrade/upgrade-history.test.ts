@@ -104,12 +104,10 @@ test('a new agent adds the other metrics, without a restart of its member', asyn
   expect((await history()).databases).toContainEqual(
     expect.objectContaining({ replicaSet: 'shop', name: 'admin' }),
   );
-  await expect
-    .poll(usage, { timeout: LONG / 2 })
-    .toMatchObject({
-      dataBytes: expect.any(Number),
-      operationsPerSecond: expect.any(Number),
-      disk: { member: 'shop-0' },
-    });
+  await expect.poll(usage, { timeout: LONG / 2 }).toMatchObject({
+    dataBytes: expect.any(Number),
+    operationsPerSecond: expect.any(Number),
+    disk: { member: 'shop-0' },
+  });
   expect(stack.mongods()).toEqual(pids);
 });
