@@ -66,11 +66,13 @@ export async function untilRecovered(scenario: Scenario, subject: Subject): Prom
 }
 
 export async function untilAlertsResolve(scenario: Scenario): Promise<void> {
-  // A gap is reported for an hour.
+  // A gap and a rollback are reported for an hour.
   const firing = (): string[] =>
     scenario.alerts
       .firing()
-      .flatMap(({ type, key, message }) => (type === 'RestorableRangeEnded' ? [] : `${key}: ${message}`));
+      .flatMap(({ type, key, message }) =>
+        ['RestorableRangeEnded', 'Rollback'].includes(type) ? [] : `${key}: ${message}`,
+      );
   if (!(await scenario.within(RECOVERY_LIMIT, () => firing().length === 0)))
     throw new Violation('Recovers', `alerts are still firing: ${firing().join('; ')}`);
 }
