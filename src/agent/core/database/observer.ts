@@ -60,6 +60,12 @@ const notListening = (port: number): DatabaseFacts => ({
   message: `port ${port} is not accepting connections yet`,
 });
 
+const notAccepting = (port: number): DatabaseFacts => ({
+  kind: 'unreachable',
+  message: `port ${port} no longer accepts connections`,
+  stuck: true,
+});
+
 export class Observer {
   readonly #options: ObserverOptions;
   readonly #lags = new PeerLags();
@@ -234,6 +240,8 @@ export class Observer {
     if (listening && message === null) return this.#open(round);
     if (this.#options.suspended?.()) this.#show(SUSPENDED);
     else if (this.#facts === SUSPENDED) this.#show(notListening(port));
+    // A hung server with a full listen queue accepts no connection, so no later time-out would replace STARVED.
+    else if (this.#facts === STARVED && !this.#options.starved?.()) this.#show(notAccepting(port));
     this.#looked();
     this.#cancelProbe = clock.at(
       clock.now() + wait,
