@@ -328,7 +328,8 @@ test('an OIDC user with a viewer role sees one namespace and no controls', async
   await page.getByLabel('User').fill('alice');
   await button('Sign in').click();
   await sees('orders');
-  expect(await page.getByRole('link').allInnerTexts()).toEqual([
+  // The link of the load appears once the agents have answered.
+  expect(await page.getByRole('link').filter({ hasNotText: 'ops/s' }).allInnerTexts()).toEqual([
     'Skip to content',
     'Belay',
     'Databases',
