@@ -1,4 +1,4 @@
-import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { type Bytes, DAY, HOUR, MIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 
 /** Each may occupy a reconcile slot for a request's duration. */
 export const MAX_DESTINATIONS = 20;
@@ -50,6 +50,7 @@ export const DELIVERIES_KEPT = 10;
 export const MAX_QUEUED = 300;
 export const MAX_REJECTED = 100;
 export const MAX_OPEN = 10_000;
+export const MAX_OPEN_BYTES: Bytes = 2 * MIB;
 export const MAX_CAUSES = 60;
 export const MAX_REPORTED_CAUSES = 300;
 export const MAX_REMEDIES = 6;

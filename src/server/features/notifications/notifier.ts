@@ -24,10 +24,11 @@ import { DESTINATION_KIND, deliver } from './destinations.ts';
 import { groupedTransitions, ungrouped } from './grouping.ts';
 import { beatTime, withBeatEnded, withBeatStarted, withheld } from './heartbeat.ts';
 import { withLinks, withoutAcknowledgedReminders } from './incidentLinks.ts';
-import { GROUP_WAIT, LINK_WAIT, MAX_QUEUED, PACE, SWEEP_EVERY } from './limits.ts';
+import { ALERTS_PER_NOTIFICATION, GROUP_WAIT, LINK_WAIT, MAX_QUEUED, PACE, SWEEP_EVERY } from './limits.ts';
 import { type Measured, Measurements, type ReadRows } from './measurements.ts';
 import {
   EMPTY_OUTBOX,
+  maxOpenIn,
   type Outbox,
   queuedIn,
   sendTime,
@@ -142,6 +143,7 @@ export class Notifier implements Reconciler {
     const now = clock.now();
     const options = {
       room: MAX_QUEUED - queuedIn(outbox),
+      maxOpen: maxOpenIn(outbox),
       exists: (subject: Subject) => this.#covers(owned, subject),
       isSilenced: (subject: Subject) => this.#isSilenced(subject, now),
       remindEvery: reminderOf(destination.spec),
@@ -154,7 +156,9 @@ export class Notifier implements Reconciler {
     outbox = withTransitions(outbox, { ...transitions, alerts }, now, grouped);
     if (alerts.length > 0) owned.queuedAt = now;
     const dueAt = sendTime(outbox, generation);
-    const linkedAt = outbox.sending === null ? (owned.queuedAt ?? 0) + LINK_WAIT : 0;
+    // In a backlog, each delivery makes room for a new alert, so waiting would slow every request.
+    const mayWait = outbox.sending === null && outbox.queue.length <= ALERTS_PER_NOTIFICATION;
+    const linkedAt = mayWait ? (owned.queuedAt ?? 0) + LINK_WAIT : 0;
     const sendAt = Math.max(dueAt, Math.min(linkedAt, dueAt + GROUP_WAIT));
     if (sendAt <= now) outbox = await this.#withNext(outbox, destination);
     await this.#save(owned, fence, outbox);

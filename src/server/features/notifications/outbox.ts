@@ -10,6 +10,8 @@ import {
   DELIVERIES_KEPT,
   FIRST_RETRY,
   GROUP_WAIT,
+  MAX_OPEN,
+  MAX_OPEN_BYTES,
   MAX_REJECTED,
   MAX_RETRY,
   MAX_RETRY_AFTER,
@@ -57,9 +59,14 @@ export const EMPTY_OUTBOX: Outbox = {
 
 export const queuedIn = ({ queue, sending }: Outbox): number => queue.length + (sending?.alerts.length ?? 0);
 
+/** The most open alerts. Their size depends on their causes, and a state that is too large to store would stop every alert. */
+export const maxOpenIn = ({ open }: Outbox): number =>
+  JSON.stringify(open).length < MAX_OPEN_BYTES ? MAX_OPEN : 0;
+
 /**
  * A firing alert replaces the queued ones with its key, so a flapping problem cannot fill the queue. While deliveries
- * work, the end of the previous incident is still sent.
+ * work, the end of the previous incident is still sent. So is the resolution with the most updates, because only it
+ * ends all their PagerDuty keys.
  */
 export function withTransitions(
   outbox: Outbox,
@@ -78,10 +85,15 @@ export function withTransitions(
   const firing = new Set(alerts.filter(({ state }) => state === 'firing').map(({ key }) => key));
   if (grouped && outbox.failure === null)
     for (const { key, state } of outbox.queue) if (state === 'resolved') firing.delete(key);
+  const endsOfUpdates = outbox.queue
+    .filter(({ state, update }) => state === 'resolved' && update !== undefined)
+    .sort((a, b) => (b.update ?? 0) - (a.update ?? 0));
+  const stays = (alert: Alert): boolean =>
+    !firing.has(alert.key) || alert === endsOfUpdates.find(({ key }) => key === alert.key);
   return {
     ...outbox,
     open,
-    queue: [...outbox.queue.filter(({ key }) => !firing.has(key)), ...alerts],
+    queue: [...outbox.queue.filter(stays), ...alerts],
     sendAt: queuedIn(outbox) === 0 ? now + GROUP_WAIT : outbox.sendAt,
   };
 }
