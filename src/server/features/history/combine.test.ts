@@ -42,7 +42,7 @@ test("details reach the agent's first sample, and end in the minute in which the
   expect(drawn(combined(MINUTE, 9 * MINUTE, minutes, []), 'primary')).toBe('xxxxxxx...');
 });
 
-test('a measured size holds until the next measurement, and replaces the stored hour', () => {
+test('a measured size holds until the next measurement, and replaces the stored one', () => {
   const grid = gridOver(0, 5 * MINUTE, MINUTE);
   const size = (name: string, bytes: number, ageMillis: Millis) => ({
     ageMillis,

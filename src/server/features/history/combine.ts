@@ -4,8 +4,8 @@
  */
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { emptyPeaks, floorTo, type Grid, mergePeaks, type Peaks, valuesOf } from '../../../protocol/peaks.ts';
-import { DETAILS, HOURS } from './blocks.ts';
-import { largestOf } from './sizes.ts';
+import { DETAILS } from './blocks.ts';
+import { largestOf, SIZES } from './sizes.ts';
 
 /** The start of the first interval with a value. */
 function firstTime({ start, step, metrics, codes }: Peaks): Millis {
@@ -58,7 +58,7 @@ export function combineSizes(
   members: readonly Peaks[],
 ): Peaks {
   const recent = largestOf(held, grid);
-  const until = grid.step < HOURS.step ? firstTime(recent) : Number.POSITIVE_INFINITY;
+  const until = grid.step < SIZES.step ? firstTime(recent) : Number.POSITIVE_INFINITY;
   const earlier = keeping(largestOf(stored, grid), (time) => time < until);
   const isUp = answered(members, grid);
   return keeping(largestOf([earlier, recent], grid), (_, i) => isUp[i] === true);

@@ -1,14 +1,15 @@
 /**
- * The history of the largest databases of a replica set, by the hour. A block has a fixed number of databases, so its
+ * The history of the largest databases of a replica set. A block has a fixed number of databases, so its
  * size does not depend on how many exist or come and go.
  */
-import type { Millis } from '../../../base/units.ts';
+import { HOUR, type Millis } from '../../../base/units.ts';
 import { LARGEST_DATABASES, type SizeMeasurement } from '../../../protocol/monitor.ts';
 import { codesFrom, emptyPeaks, encode, type Grid, mergePeaks, type Peaks } from '../../../protocol/peaks.ts';
 import type { MetricBlock, MetricStore } from '../../../store/sql-metrics.ts';
 import { blockAt, type Group, HOURS, readTier, type Tier } from './blocks.ts';
 
-const SIZES: Tier = { ...HOURS, name: 's' };
+/** Sizes change slowly. By the hour, a member's history could exceed 250 KiB on PostgreSQL. */
+export const SIZES: Tier = { ...HOURS, name: 's', step: 3 * HOUR };
 
 /** A database's name has no slash, and no metric begins with one. */
 const metricOf = (name: string): string => `/${name}`;
