@@ -69,6 +69,14 @@ function storageProblems(input: PlannerInput): readonly ProblemDraft[] {
       },
     ];
   });
-  const observed = [...(input.observed.backup?.storages.keys() ?? [])];
-  return [...observed.flatMap((name) => mountObstacle(input, name) ?? []), ...failures];
+  const unmounted = [...(input.observed.backup?.storages.keys() ?? [])].flatMap((name) => {
+    const problem = mountObstacle(input, name);
+    if (problem === null) return [];
+    // An earlier storage may be gone for good, and no other problem has the command for that.
+    const failure = used.has(name) ? null : storageObstacle(input, name);
+    return failure?.code === 'StorageNotMounted'
+      ? { ...problem, remedies: [manual(failure.message)] }
+      : problem;
+  });
+  return [...unmounted, ...failures];
 }

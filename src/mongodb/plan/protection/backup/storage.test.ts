@@ -3,10 +3,12 @@ import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { backupCondition, backupWarnings } from '../../../../../test/support/plan/problems.ts';
 import { MINUTE } from '../../../../base/units.ts';
 import { endFields, knownEnd, RANGE_ENDS } from '../../../../model/kinds/rangeEnd.ts';
+import { manual } from '../../../../model/remedies/remedy.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
 import { restorableRanges } from './catalog/ranges.ts';
 import { areGoalsAcknowledged } from './goals.ts';
 import { BASE_ATTEMPTS } from './pbm/method.ts';
+import { backupReports } from './problems.ts';
 import { withBackup } from './state.ts';
 import { backupStatuses } from './status.ts';
 import type { BackupStatus } from './types.ts';
@@ -41,6 +43,20 @@ describe('a host without the marker', () => {
     f.storage = { hostsWithoutMarker: [f.state.members[1]?.host ?? ''] };
     expect([f.steps(), statusOf(f, 'b')?.message]).toEqual([[], expect.stringContaining('does not see')]);
   });
+});
+
+test('an earlier storage that no host sees has the advice of its check', () => {
+  const f = new BackupFixture();
+  const hostsWithoutMarker = f.state.members.flatMap(({ host }) => host ?? []);
+  const problem = { reason: 'StorageNotMounted', message: 'if it was emptied, create the marker' };
+  f.otherStorages = { old: { hostsWithoutMarker, problem } };
+  expect(backupReports(f.scene())).toContainEqual(
+    expect.objectContaining({
+      code: 'StorageMarkerMissing',
+      subject: 'old',
+      remedies: [manual(`BackupStorage old: ${problem.message}`)],
+    }),
+  );
 });
 
 test('base backups that succeed and then turn out to be missing use up the attempts', () => {
