@@ -7,6 +7,7 @@ import { checkLatest, checkLiveData, checkPosition, checkTime } from './judge/ex
 import { checkHealth, followLimitRemedies } from './judge/healthy.ts';
 import { checkProtection, untilJudged } from './judge/protection.ts';
 import { untilAlertsResolve, untilRecovered } from './judge/recovery.ts';
+import { checkSafeRemedies } from './judge/safeRemedies.ts';
 import { Refusal, Violation } from './judge/violation.ts';
 import { Scenario, type ScenarioOptions } from './scenario.ts';
 
@@ -43,6 +44,7 @@ async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promis
   scenario.say('the events have ended');
   await Promise.all([untilRecovered(scenario, shop), untilRecovered(scenario, other)]);
   await checkLiveData(scenario);
+  await checkSafeRemedies(scenario);
   // Each comparison costs a clone, so an uneventful step gets only one.
   const needsLatest = isLast || period.faults.includes('loss');
   if (needsLatest) await checkLatest(scenario);

@@ -1,4 +1,5 @@
 /** What events and checks work with: the installation, the two databases, the alerts and the seed's randomness. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { makeRng, type Rng } from '../../src/base/rng.ts';
@@ -10,6 +11,7 @@ import { type Receiver, startReceiver } from '../support/receiver.ts';
 import { type Script, type Step, shapeAfter } from './draw.ts';
 import { isFault, isOnS3, type Shape } from './event.ts';
 import type { Period } from './judge/protection.ts';
+import type { UnreplicatedWrites } from './judge/safeRemedies.ts';
 import { Alerts } from './site/alerts.ts';
 import { NAMESPACE } from './site/application.ts';
 import { NewClients } from './site/newClients.ts';
@@ -54,6 +56,7 @@ export class Scenario {
   /** A database on the same host, with a storage of its own. */
   readonly other: Subject;
   readonly periods: Period[] = [];
+  readonly unreplicated: UnreplicatedWrites[] = [];
   readonly say: (line: string) => void;
   /** What the database is to be after the current step. */
   shape: Shape;

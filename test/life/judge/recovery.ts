@@ -8,6 +8,8 @@ const RECOVERY_LIMIT: Millis = 6 * MINUTE;
 /** How long a user waits before following the status's advice. */
 const REMEDY_AFTER: Millis = 100 * SECOND;
 const CLIENT_LIMIT: Millis = 90 * SECOND;
+/** These repair nothing, and the command for a crash's log differs with each crash. */
+const ONLY_READS = /^belay (describe|logs) /;
 const RESTART_ADVICE = /restart [^"]*(application|client)/i;
 
 /** Waits for a write that is sent from now on. The client is restarted only if the status says so. */
@@ -38,7 +40,7 @@ async function followRemedies(
     if (Date.now() > end) throw new Violation('Recovers', `${subject.name} did not become ${goal}`);
     const command = [...(subject.status.remedies ?? []), ...scenario.alerts.remedies(subject.name)]
       .flatMap(({ command, losesData }) => (losesData || command === undefined ? [] : command))
-      .find((text) => !tried.has(text) && !text.startsWith('belay describe '));
+      .find((text) => !tried.has(text) && !ONLY_READS.test(text));
     if (command === undefined) continue;
     tried.add(command);
     scenario.say(`following the remedy: ${command}`);

@@ -1,4 +1,10 @@
-export type PromiseName = 'Exact' | 'Protected or told' | 'Contained' | 'Recovers' | 'Healthy or told';
+export type PromiseName =
+  | 'Exact'
+  | 'Protected or told'
+  | 'Contained'
+  | 'Recovers'
+  | 'Healthy or told'
+  | 'Safe remedies';
 
 export class Violation extends Error {
   constructor(promise: PromiseName, evidence: string) {

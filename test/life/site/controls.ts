@@ -51,6 +51,13 @@ export class Controls {
     return () => rmSync(file, { force: true });
   }
 
+  /** The member on this port gets these options at its next starts. Returns the function that ends this. */
+  addOptions(port: number, options: string): () => void {
+    const file = `${this.#directory}/${port}.options`;
+    writeFileSync(file, options);
+    return () => rmSync(file, { force: true });
+  }
+
   #setClock(clock: string | number, offset: Millis): void {
     const file = `${this.#directory}/${clock}`;
     writeFileSync(`${file}.new`, `${offset < 0 ? '' : '+'}${offset / SECOND}\n`);
@@ -69,6 +76,7 @@ case "$*" in
     port=$(sed -n 's/^ *port: //p' "$2")
     [ ! -e "${this.#directory}/$port.blocked" ] || exit 14
     [ -e "${this.#directory}/$port" ] || echo +0 > "${this.#directory}/$port"
+    set -- "$@" $(cat "${this.#directory}/$port.options" 2>/dev/null)
     export port ${clock.join(' ')} ;;
   *) while [ -e "${this.#directory}/temporary.blocked" ]; do sleep 1; done ;;
 esac
