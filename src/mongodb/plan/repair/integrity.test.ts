@@ -11,6 +11,7 @@ import { memberOf } from '../core/state.ts';
 import { memberHost } from '../core/topology.ts';
 import type { Observed } from '../core/types.ts';
 import { memberRecovery } from '../status/advice/recovery.ts';
+import { definitionOf } from '../steps.ts';
 
 const INDEX = { file: 'index-9.wt', namespace: 'shop.orders', index: 'at_1' };
 const COLLECTION = { file: 'collection-7.wt', namespace: 'shop.orders' };
@@ -179,5 +180,19 @@ describe('S22 the only copy of a write', () => {
       remedies.filter(({ losesData }) => losesData).map(({ action }) => action),
     );
     expect(losing).toEqual([[], ['ReplaceMember']]);
+  });
+
+  test('is named in the plan that deletes its volume, unless a host keeps the files', () => {
+    const oplogEnd = { directory: 0, term: 1, mayDiverge: true } as const;
+    const onHosts = situation({ 0: { persisted: { oplogEnd } } });
+    const step = { kind: 'deleteVolume', member: 'orders-0' } as const;
+    const details = (['hosts', 'zerops'] as const).map((platform) => {
+      const cluster = { ...onHosts, desired: { ...onHosts.desired, platform } };
+      return definitionOf(step).describe(step, cluster, [step]).detail;
+    });
+    expect(details).toEqual([
+      expect.not.stringContaining('loses'),
+      expect.stringContaining('loses any writes that did not replicate from orders-0'),
+    ]);
   });
 });

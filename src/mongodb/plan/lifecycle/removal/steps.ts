@@ -1,4 +1,6 @@
+import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
+import { mayHoldOnlyCopy } from '../../core/damage.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { type Refusal, refuse } from '../../core/guard.ts';
 import { isOutsideSet, views } from '../../core/interpret.ts';
@@ -64,10 +66,10 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
     },
     predict: (model, { member }, stepId) =>
       withoutService(withOperationDone(model, stepId), 'volume', member),
-    describe: (_, { state }, batch) => ({
-      ...IRREVERSIBLE,
-      detail: volumesText(batch.flatMap((step) => memberOf(state, step.member) ?? [])),
-    }),
+    describe: (_, { desired, state }, batch) => {
+      const members = batch.flatMap((step) => memberOf(state, step.member) ?? []);
+      return { ...IRREVERSIBLE, detail: volumesText(members) + lostWritesText(desired, members) };
+    },
   },
   deleteSecrets: {
     ...BACKGROUND_STEP,
@@ -167,4 +169,11 @@ function volumesText(members: readonly MemberState[]): string {
     ? `the ${noun} of ${members.map((m) => m.name).join(', ')}`
     : `${noun} ${members.map((m) => m.volumeId).join(', ')}`;
   return `delete ${which} with ${whose} data`;
+}
+
+/** Names the members whose volumes may hold the only copy of a write. Only a host keeps such files when it deletes a volume. */
+function lostWritesText(desired: Desired, members: readonly MemberState[]): string {
+  const names = members.filter(mayHoldOnlyCopy).map(({ name }) => name);
+  if (names.length === 0 || capabilitiesOf(desired).volumesOnHostDisk) return '';
+  return `; this loses any writes that did not replicate from ${names.join(', ')}`;
 }
