@@ -5,6 +5,7 @@ import type { Log } from '../../base/log.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { readLargestClients } from '../../driver/clients.ts';
 import type { Activity } from '../../driver/statistics.ts';
+import { AGENT_ADDRESS } from '../../model/mongodb/agentAddress.ts';
 import { countsConnections, isLimitName, LIMITS } from '../../model/mongodb/limits.ts';
 import type { ClientCount, MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
@@ -233,7 +234,9 @@ export class MemberLimits {
     const admin = observer.client?.db('admin');
     const named =
       admin && (await bounded(clock, readLargestClients(admin, LARGEST_CLIENTS)).catch(() => null));
-    const clients = named ?? (await connectedClients(pid, config.port)).slice(0, LARGEST_CLIENTS);
+    const largest = named ?? (await connectedClients(pid, config.port)).slice(0, LARGEST_CLIENTS);
+    // Nobody can close the agent's own connections.
+    const clients = largest.filter(({ address }) => address !== AGENT_ADDRESS);
     const most = clients[0]?.connections ?? 0;
     return clients.filter(({ connections }) => connections >= most * NOTABLE_SHARE);
   }
