@@ -110,7 +110,7 @@ function readyAfter(before: MongoDBStatus, now: Millis): string {
   return since === undefined ? '' : ` after ${formatDuration(Math.max(0, now - Date.parse(since)))}`;
 }
 
-/** The start and end of an unplanned outage. */
+/** The start of an unplanned outage, and the end of any outage, because a planned step can continue an unplanned one. */
 function outageEvents(
   before: MongoDBStatus | null,
   { health, message = '' }: MongoDBStatus,
@@ -119,7 +119,8 @@ function outageEvents(
   if (health === undefined) return [];
   if (health.state === 'Down' && was?.state !== 'Down')
     return [{ type: 'Warning', reason: 'NotWritable', message }];
-  return (was?.state === 'Down' || was?.state === 'Unknown') && isWritable(health)
+  const wasOut = was !== undefined && was.state !== 'Inactive' && !isWritable(was);
+  return wasOut && isWritable(health)
     ? [{ type: 'Normal', reason: 'Writable', message: 'the database accepts writes' }]
     : [];
 }

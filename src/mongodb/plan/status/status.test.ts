@@ -201,6 +201,10 @@ test('S3 A7.5 an election that we asked for, and a member that we restart, give 
   const sick = ['NotWritable', 'Degraded'];
   expect(told(leaderless, 16_000, handedOver)).toEqual(['Degraded', sick]);
   expect(told(leaderless, 10_000, state)).toEqual(['Degraded', sick]);
+  // A step-down can continue an unplanned outage, so its end is an event too.
+  const electing = { observed: leaderless, desired: d, state: handedOver, now: 10_000, warnings: [], before };
+  const during = status({ ...electing, plan: plan(leaderless, d, handedOver, 10_000) });
+  expect(eventsFor(during, before, 11_000).map(({ reason }) => reason)).toContain('Writable');
   // Who is down besides is a fault all the same.
   const lost = seen(state, d, ['SECONDARY', 'SECONDARY', null], { peers: unknown });
   expect(told(lost, 10_000, handedOver)).toEqual(['Degraded', ['MemberUnreachable', 'Degraded']]);

@@ -3,7 +3,7 @@ import type { Millis } from '../../../base/units.ts';
 import type { Downtime, IncidentRecord, TimelineEntry } from '../../../engine/incidents.ts';
 import { MARGIN } from './timeline.ts';
 
-/** An outage that turns into planned work, such as a restore, ends without the event Writable. */
+/** An outage ends without the event Writable if the database is suspended meanwhile. */
 const ENDS = ['Writable', 'Ready', 'Suspended'];
 
 const ended = ({ millis, since }: Downtime, at: Millis): Downtime => ({
