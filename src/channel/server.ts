@@ -62,7 +62,7 @@ export interface AgentServerOptions {
   readonly marks?: { issue(): string | null; check(host: string, mark: string): void };
 }
 
-type Request<Method extends keyof Agents> = NonNullable<Agents[Method]>;
+type AgentCall<Method extends keyof Agents> = NonNullable<Agents[Method]>;
 
 interface Authenticated {
   readonly host: string;
@@ -128,11 +128,11 @@ export class AgentServer implements Agents {
 
   // ── requests ───────────────────────────────────────────────────────────────────────────────────────────────────
 
-  readonly publish: Request<'publish'> = async ({ host, serviceId }, snapshot, fence, proviso = {}) => {
+  readonly publish: AgentCall<'publish'> = async ({ host, serviceId }, snapshot, fence, proviso = {}) => {
     await this.#effect(host, { method: 'publish', serviceId, snapshot, fence, proviso });
   };
 
-  readonly run: Request<'run'> = async ({ host, serviceId }, command, options) => {
+  readonly run: AgentCall<'run'> = async ({ host, serviceId }, command, options) => {
     const ask: AgentAsk = { method: 'run', serviceId, command, ...options };
     try {
       return readOutcome(await this.#effect(host, ask, options.timeoutMillis + RESPONSE_GRACE));
@@ -143,32 +143,32 @@ export class AgentServer implements Agents {
     }
   };
 
-  readonly startOperation: Request<'startOperation'> = async (host, operation, fence) => {
+  readonly startOperation: AgentCall<'startOperation'> = async (host, operation, fence) => {
     await this.#effect(host, { method: 'startOperation', operation, fence });
   };
 
-  readonly operation: Request<'operation'> = async (host, id, fence) =>
+  readonly operation: AgentCall<'operation'> = async (host, id, fence) =>
     readOperationFacts(await this.#look(host, { method: 'operation', id, ...(fence && { fence }) }));
 
-  readonly preflight: Request<'preflight'> = async (host, inputs) =>
+  readonly preflight: AgentCall<'preflight'> = async (host, inputs) =>
     readOperationFacts(await this.#look(host, { method: 'preflight', inputs }));
 
-  readonly storage: Request<'storage'> = async (host, command, options) => {
+  readonly storage: AgentCall<'storage'> = async (host, command, options) => {
     const ask: AgentAsk = { method: 'storage', command, ...options };
     return readStorageResult(await this.#look(host, ask, options.timeoutMillis + RESPONSE_GRACE));
   };
 
-  readonly inspectExternal: Request<'inspectExternal'> = async (host, request) => {
+  readonly inspectExternal: AgentCall<'inspectExternal'> = async (host, request) => {
     const reply = await this.#look(host, { method: 'inspectExternal', request }, INSPECTION_TIMEOUT);
     return decode(list(externalMemberFacts), reply, 'result').map(classifyHeartbeats);
   };
 
-  readonly runExternal: Request<'runExternal'> = async (host, request, options) => {
+  readonly runExternal: AgentCall<'runExternal'> = async (host, request, options) => {
     const ask: AgentAsk = { method: 'runExternal', request, ...options };
     return readOutcome(await this.#effect(host, ask, options.timeoutMillis + RESPONSE_GRACE));
   };
 
-  readonly observe: Request<'observe'> = (ref) =>
+  readonly observe: AgentCall<'observe'> = (ref) =>
     this.#look(ref.host, { method: 'observe', serviceId: ref.serviceId }).then(readMemberFacts, (failure) => {
       // An older agent refuses the request. The refusal proves that it is connected and its reports have arrived.
       const report = asBelayError(failure).code === 'ProtocolError' ? this.member(ref) : null;
@@ -176,15 +176,15 @@ export class AgentServer implements Agents {
       return report.facts;
     });
 
-  readonly services: Request<'services'> = async (host) =>
+  readonly services: AgentCall<'services'> = async (host) =>
     readServices(await this.#look(host, { method: 'services' }));
 
-  readonly monitor: Request<'monitor'> = (host, query) => this.#look(host, { method: 'monitor', query });
+  readonly monitor: AgentCall<'monitor'> = (host, query) => this.#look(host, { method: 'monitor', query });
 
-  readonly tunnel: Request<'tunnel'> = async (host, request) =>
+  readonly tunnel: AgentCall<'tunnel'> = async (host, request) =>
     decode(tunnelReply, await this.#effect(host, { method: 'tunnel', request }, 2 * TUNNEL_POLL), 'result');
 
-  readonly certificateFile: Request<'certificateFile'> = async (host, path) =>
+  readonly certificateFile: AgentCall<'certificateFile'> = async (host, path) =>
     decode(secretText, await this.#look(host, { method: 'certificateFile', path }), 'file');
 
   /** Resolves when the agent has renewed its certificate and trust bundle. */

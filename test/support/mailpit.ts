@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { vi } from 'vitest';
 import { makeCertificate, type TestCertificate } from './certificates.ts';
-import { installOnce, run } from './kubernetes/tools.ts';
+import { installFromConda } from './kubernetes/tools.ts';
 import { freePorts } from './stack.ts';
 
 export const SMTP_PASSWORD = 'canary/p@ss%4711';
@@ -37,18 +37,7 @@ export async function startMailpit(tls?: {
   readonly ca: TestCertificate;
   readonly name?: string;
 }): Promise<Mailpit> {
-  const prefix = await installOnce('mailpit', (directory) =>
-    run('micromamba', [
-      'create',
-      '-qy',
-      '-p',
-      directory,
-      '--override-channels',
-      '-c',
-      'conda-forge',
-      'mailpit',
-    ]),
-  );
+  const prefix = await installFromConda('mailpit');
   const cwd = mkdtempSync(path.join(os.tmpdir(), 'belay-mailpit-'));
   const [address, api] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
   const args = [

@@ -11,7 +11,7 @@ import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
 import { preservedDocuments, problemsWith } from '../../support/integrity.ts';
-import { installOnce } from '../../support/kubernetes/tools.ts';
+import { installFromConda } from '../../support/kubernetes/tools.ts';
 import { commandsOf, missingLines } from '../../support/markdown.ts';
 import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { read } from '../../support/pages.ts';
@@ -26,18 +26,7 @@ let db: Database;
 let tools: string;
 
 beforeAll(async () => {
-  tools = await installOnce('mongo-tools', (directory) =>
-    run('micromamba', [
-      'create',
-      '-qy',
-      '-p',
-      directory,
-      '--override-channels',
-      '-c',
-      'conda-forge',
-      'mongo-tools',
-    ]),
-  );
+  tools = await installFromConda('mongo-tools');
   stack = await Stack.start({ agents: [] });
   await Promise.all(['db1', 'db2', 'db3'].map((host) => startHost(stack, host)));
   const security = { tls: { mode: 'disabled' } };

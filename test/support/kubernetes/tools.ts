@@ -53,20 +53,24 @@ export async function installOnce(
   }
 }
 
+/** Returns the directory of an environment with these packages of conda-forge. */
+export const installFromConda = (name: string, packages: readonly string[] = [name]): Promise<string> =>
+  installOnce(name, (prefix) =>
+    run('micromamba', [
+      'create',
+      '-qy',
+      '-p',
+      prefix,
+      '--override-channels',
+      '-c',
+      'conda-forge',
+      ...packages,
+    ]),
+  );
+
 export async function installTools(): Promise<void> {
   await Promise.all([
-    installOnce('conda', (prefix) =>
-      run('micromamba', [
-        'create',
-        '-qy',
-        '-p',
-        prefix,
-        '--override-channels',
-        '-c',
-        'conda-forge',
-        ...CONDA,
-      ]),
-    ),
+    installFromConda('conda', CONDA),
     // Only unpacked: installing containerd would start it as a service of the machine.
     installOnce('debian', async (cwd) => {
       mkdirSync(cwd);

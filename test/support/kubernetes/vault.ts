@@ -9,26 +9,13 @@ import { requestJson } from '../../../src/operator/http.ts';
 import { makeCertificate } from '../certificates.ts';
 import { freePort } from '../engine/freePort.ts';
 import { kubectl, until } from './kubectl.ts';
-import { installOnce, run } from './tools.ts';
+import { installFromConda } from './tools.ts';
 
 export const NODE_ADDRESS = '10.244.0.1';
 const POLICY = path.resolve(import.meta.dirname, '../../../packaging/vault/policy.hcl');
 
 /** The manual's commands also need jq. */
-export const installVault = (): Promise<string> =>
-  installOnce('vault-2.0.1', (prefix) =>
-    run('micromamba', [
-      'create',
-      '-qy',
-      '-p',
-      prefix,
-      '--override-channels',
-      '-c',
-      'conda-forge',
-      'vault=2.0.1',
-      'jq',
-    ]),
-  );
+export const installVault = (): Promise<string> => installFromConda('vault-2.0.1', ['vault=2.0.1', 'jq']);
 
 export interface TestVault {
   readonly address: string;
