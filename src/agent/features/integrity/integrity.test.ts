@@ -43,6 +43,11 @@ test.each([
   [storageError('collection-7.wt', 'the process must exit and restart', 'WT_PANIC'), undefined],
   [checksumError('WiredTiger.wt'), undefined],
   [
+    line(22436, { error: 22, message: "unknown configuration key: 'file:index-1.wt checksum error'" }),
+    undefined,
+  ],
+  [line(22435, { error: -31802, message: 'file:index-1.wt, fatal read error' }), 'index-1.wt'],
+  [
     line(51803, { command: { t: {}, s: 'E', c: 'WT', id: 22435, find: 'file:index-1.wt checksum error' } }),
     undefined,
   ],

@@ -20,6 +20,11 @@ const CANDIDATE = new RegExp(
 /** A wrong checksum, page or header, or a file that ends too early. A full disk or a limit of the host is no damage. */
 const DAMAGE =
   /checksum error|fatal read error|illegal file format|physically corrupted|does not appear to be a WiredTiger file|failed to read \d+ bytes.*WT_ERROR/;
+/**
+ * An error number of the operating system other than EIO. WiredTiger rejects a client's storage options with such a number, and
+ * quotes them, so a client could imitate the report of damage.
+ */
+const REJECTION = /"attr":\{"error":(?!5,)[1-9]/;
 /** Leaves out the catalogs. Every start reads them, so a member that runs has no damage in them. */
 const DATA_FILE = /\bfile:(?!WiredTiger\.wt|_mdb_catalog\.wt)([\w./-]+\.wt)\b/;
 
@@ -36,7 +41,7 @@ export function evidenceIn(line: string): Evidence | null {
   const id = Number(CANDIDATE.exec(line)?.[1]);
   if (Number.isNaN(id)) return null;
   if (STORAGE_ERRORS.includes(id)) {
-    const file = DAMAGE.test(line) ? DATA_FILE.exec(line)?.[1] : undefined;
+    const file = DAMAGE.test(line) && !REJECTION.test(line) ? DATA_FILE.exec(line)?.[1] : undefined;
     return file === undefined ? null : { kind: 'damage', file };
   }
   const attributes: unknown = attempt(() => JSON.parse(line).attr, null);
