@@ -87,6 +87,12 @@ const jobFields = {
   skipChecks: flag.exactOptional(),
 };
 
+const collectionFields = {
+  ...jobFields,
+  /** For a sharded cluster. `source` is then that of the config servers. */
+  cluster: object({ shards: list(recoverySource), router: routerAccess }).exactOptional(),
+};
+
 const recoveryJob = union('kind', {
   /** Creates a data directory that is set aside under this number. It has the snapshot's users, and none of the source's backup state. */
   directory: { ...jobFields, directory: z.int().min(1), seed: replicaSetSeed },
@@ -102,13 +108,12 @@ const recoveryJob = union('kind', {
   /** Reads the whole snapshot and the oplog, and needs no disk space. */
   check: jobFields,
   /** Copies `db.collection` into the running database under a name that does not exist there. */
-  collection: {
-    ...jobFields,
-    from: text,
-    to: text,
-    /** For a sharded cluster. `source` is then that of the config servers. */
-    cluster: object({ shards: list(recoverySource), router: routerAccess }).exactOptional(),
-  },
+  collection: { ...collectionFields, from: text, to: text },
+  /**
+   * Does the same for each `db.collection` and `db.*` in `from`, and is reported with the kind `collection`. A `*` in `to`
+   * stands for the old name of the database or collection.
+   */
+  collections: { ...collectionFields, from: list(text), to: text },
   /** Samples the members, and runs the samples on a copy. The saved oplog is read until `time` if the members lack it. */
   rehearsal: {
     ...jobFields,
@@ -122,6 +127,7 @@ const recoveryJob = union('kind', {
 });
 export type RecoveryJob = z.output<typeof recoveryJob>;
 export type RehearsalJob = Extract<RecoveryJob, { kind: 'rehearsal' }>;
+export type CollectionJob = Extract<RecoveryJob, { kind: 'collection' | 'collections' }>;
 
 export const recoveryCommands = {
   /** Done once the job is on disk. Repeating it restarts a job that failed with the fault `transient`, unless it is a rehearsal. */

@@ -219,7 +219,7 @@ export class Recoveries {
       shortages: (known?.shortages ?? 0) + (known?.report.outOfMemory ? 1 : 0),
       report: {
         requestId,
-        kind: job.kind,
+        kind: job.kind === 'collections' ? 'collection' : job.kind,
         ...('directory' in job && { directory: job.directory }),
         state: 'running',
         stage,
@@ -382,6 +382,8 @@ export class Recoveries {
       const rehearsal = await runRehearsal(context, job, { config, install });
       return { message: rehearsal.report.message, rehearsal };
     }
+    if (job.kind === 'collections')
+      throw new RecoveryFailure('member', 'the agent cannot restore several collections');
     const message = await (job.cluster ? restoreClusterCollection : restoreCollection)(context, job, {
       config: this.#options.config,
       record: () => entry.copy as CopyRecord,

@@ -38,7 +38,7 @@ import {
   withoutExpiry,
   write,
 } from './collectionCopy.ts';
-import { withRecoveredData } from './replay.ts';
+import { withNamespaces } from './namespaces.ts';
 
 interface Routing {
   /** The entry in `config.collections`; absent if the collection is not sharded. */
@@ -86,7 +86,9 @@ export async function restoreClusterCollection(
       Promise.reject(copyFailure(error, job)),
     );
   const copied = await onRouter((live) => isCopied(live, job.to, target.record()));
-  const { sharded, owners } = await withRecoveredData(context, job, (config) => readRouting(config, job));
+  const { sharded, owners } = await withNamespaces(context, job, [], ({ client }) =>
+    readRouting(client, job),
+  );
   if (sharded === undefined) {
     const { source } = owners[0]!;
     return restoreCollection(await contextFor(context, source), { ...job, source }, target);
@@ -98,45 +100,51 @@ export async function restoreClusterCollection(
   let count = 0;
   for (const owner of owners) {
     const { source, ranges } = owner;
-    await withRecoveredData(await contextFor(context, source), { ...job, source }, async (scratch) => {
-      const listed = await readSource(scratch, job);
-      const keyIndex = await shardKeyIndex(scratch, job.from, sharded.get('key') as Fields);
-      if (keyIndex === undefined || !new UUID(listed.uuid).equals(sharded.get('uuid') as UUID))
-        throw new RecoveryFailure(
-          'source',
-          `at that time, ${source.replicaSet} had no shard key index of ${job.from}, or the collection was being replaced; choose another time, or clone the snapshot`,
-        );
-      const from = { db: scratch.db(fromDb), name: fromName };
-      const indexes = await indexesOf(context, from.db, fromName, listed);
-      const isKeyIndex = (index: Fields): boolean => index.get('name') === keyIndex.get('name');
-      await onRouter(async (live) => {
-        const db = live.db(toDb);
-        if (copy === undefined) {
-          await dropTemporary(live, target.record());
-          const options = Object.fromEntries(withoutExpiry(listed.options, job.from, context));
-          copy = await createCopy(db, name, options);
-          await createIndexes(context, copy, indexes.filter(isKeyIndex));
-          await write(live.db('admin'), {
-            shardCollection: `${toDb}.${name}`,
-            key: sharded.get('key'),
-            unique: sharded.get('unique') === true,
-            collation: { locale: 'simple' },
-          });
-        }
-        const to = { ...copy, db };
-        // A shard also has the documents that a migration has left behind, or is still copying.
-        const owned = ranges.map((range) => rangeQuery(keyIndex, range));
-        count += await copyDocuments(context, from, to, owned);
-        if (owner !== owners.at(-1)) return;
-        const otherIndexes = indexes.filter((index) => !isKeyIndex(index));
-        await createIndexes(context, to, otherIndexes);
-        const counting = db.collection(name).countDocuments({}, { readConcern: { level: 'majority' } });
-        const found = await whileListed(context, to, counting);
-        if (found !== count)
-          throw new RecoveryFailure('transient', `the copy has ${found} of ${count} documents`);
-        await renameCopy(context, job, target, to);
-      });
-    });
+    await withNamespaces(
+      await contextFor(context, source),
+      { ...job, source },
+      [job.from],
+      async (recovered) => {
+        const scratch = recovered.client;
+        const listed = await readSource(recovered, job);
+        const keyIndex = await shardKeyIndex(scratch, job.from, sharded.get('key') as Fields);
+        if (keyIndex === undefined || !new UUID(listed.uuid).equals(sharded.get('uuid') as UUID))
+          throw new RecoveryFailure(
+            'source',
+            `at that time, ${source.replicaSet} had no shard key index of ${job.from}, or the collection was being replaced; choose another time, or clone the snapshot`,
+          );
+        const from = { db: scratch.db(fromDb), name: fromName };
+        const indexes = await indexesOf(context, from.db, fromName, listed);
+        const isKeyIndex = (index: Fields): boolean => index.get('name') === keyIndex.get('name');
+        await onRouter(async (live) => {
+          const db = live.db(toDb);
+          if (copy === undefined) {
+            await dropTemporary(live, target.record());
+            const options = Object.fromEntries(withoutExpiry(listed.options, job.from, context));
+            copy = await createCopy(db, name, options);
+            await createIndexes(context, copy, indexes.filter(isKeyIndex));
+            await write(live.db('admin'), {
+              shardCollection: `${toDb}.${name}`,
+              key: sharded.get('key'),
+              unique: sharded.get('unique') === true,
+              collation: { locale: 'simple' },
+            });
+          }
+          const to = { ...copy, db };
+          // A shard also has the documents that a migration has left behind, or is still copying.
+          const owned = ranges.map((range) => rangeQuery(keyIndex, range));
+          count += await copyDocuments(context, from, to, owned);
+          if (owner !== owners.at(-1)) return;
+          const otherIndexes = indexes.filter((index) => !isKeyIndex(index));
+          await createIndexes(context, to, otherIndexes);
+          const counting = db.collection(name).countDocuments({}, { readConcern: { level: 'majority' } });
+          const found = await whileListed(context, to, counting);
+          if (found !== count)
+            throw new RecoveryFailure('transient', `the copy has ${found} of ${count} documents`);
+          await renameCopy(context, job, target, to);
+        });
+      },
+    );
   }
   return `restored ${formatCount(count, 'document')} of ${job.from} as ${job.to}, with the same shard key`;
 }

@@ -20,8 +20,8 @@ import {
   COPY_RETRY,
   WRITE_TIMEOUT,
 } from '../../jobs/limits.ts';
+import { type RecoveredNamespaces, withNamespaces } from './namespaces.ts';
 import { insertRaw } from './rawInsert.ts';
-import { withRecoveredData } from './replay.ts';
 
 const BUCKETS = 'system.buckets.';
 /** NamespaceNotFound, IndexBuildAborted, CollectionUUIDMismatch: an attempt on another member dropped the temporary collection. */
@@ -121,7 +121,10 @@ export async function isCopied(client: MongoClient, to: string, { uuid }: CopyRe
   throw new RecoveryFailure('source', `${to} already exists; choose another name`);
 }
 
-export async function readSource(scratch: MongoClient, { from }: Job): Promise<Listed> {
+export async function readSource(
+  { client: scratch, namesIn }: RecoveredNamespaces,
+  { from }: Job,
+): Promise<Listed> {
   const [db, name] = splitNamespace(from);
   const source = await find(scratch.db(db), name);
   if (source?.options.has('encryptedFields'))
@@ -133,8 +136,7 @@ export async function readSource(scratch: MongoClient, { from }: Job): Promise<L
       `${from} is a time series collection in the format of MongoDB 9.0, which cannot be copied alone; clone the snapshot`,
     );
   if (source !== null) return source;
-  const all = await scratch.db(db).listCollections({}, { nameOnly: true }).toArray();
-  const names = all.map((each) => each.name).filter((each) => !each.startsWith('system.'));
+  const names = (await namesIn(db)).filter((each) => !each.startsWith('system.'));
   const listed = names.sort().slice(0, 20).join(', ') + (names.length > 20 ? ', …' : '');
   throw new RecoveryFailure(
     'source',
@@ -275,11 +277,12 @@ async function copy(
   context: RecoveryContext,
   job: Job,
   target: CopyTarget,
-  scratch: MongoClient,
+  recovered: RecoveredNamespaces,
   live: MongoClient,
 ): Promise<string> {
+  const scratch = recovered.client;
   const [[fromDb, fromName], [toDb, toName]] = [splitNamespace(job.from), splitNamespace(job.to)];
-  const listed = await readSource(scratch, job);
+  const listed = await readSource(recovered, job);
   const options = Object.fromEntries(withoutExpiry(listed.options, job.from, context));
   const db = live.db(toDb);
   const copied = await isCopied(live, job.to, target.record());
@@ -347,7 +350,7 @@ export async function restoreCollection(
   await onLive(target.config(), job.cluster?.router, signal, (live) =>
     isCopied(live, job.to, target.record()),
   );
-  return withRecoveredData(context, job, (scratch) =>
-    retried((live) => copy(context, job, target, scratch, live)),
+  return withNamespaces(context, job, [job.from], (recovered) =>
+    retried((live) => copy(context, job, target, recovered, live)),
   );
 }
