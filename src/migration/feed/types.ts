@@ -1,0 +1,133 @@
+/** A feed tells a migration what has changed on its source. It only reads, and it keeps no state between calls. */
+import type { MongoClient } from 'mongodb';
+import type { RawField } from '../../backup/rawDocument.ts';
+import type { Millis } from '../../base/units.ts';
+
+export type FeedKind = 'oplog' | 'changeStream' | 'none';
+
+export interface FeedSource {
+  /** Reads from the primary, or from a router. */
+  readonly client: MongoClient;
+  /** Whether a database is migrated. `admin`, `config` and `local` never are. */
+  readonly includes: (database: string) => boolean;
+}
+
+/** A point in the source's history, as JSON. Only the feed of the same kind can interpret it. */
+export interface FeedPosition {
+  readonly kind: FeedKind;
+  /** A timestamp as a decimal number. All changes up to it have been reported. Absent without a feed. */
+  readonly time?: string;
+  /** Identifies the history that the position belongs to. */
+  readonly history: string;
+  /** For a change stream, the timestamp of its last event. */
+  readonly lastEvent?: string;
+  /** Without a feed, the UUID and the write counter of each collection. */
+  readonly counters?: Readonly<Record<string, string>>;
+}
+
+export interface ChangedDocument {
+  readonly id: RawField;
+  /** The batch has an insert of this `_id`, which put it at the end of a capped collection. */
+  readonly inserted: boolean;
+}
+
+/** Namespaces are those of the stored collections, such as `shop.system.buckets.visits`. */
+export interface ChangeBatch {
+  /** Save it once the batch has been applied. Fetch the documents with `readConcernAt(position)`. */
+  readonly position: FeedPosition;
+  /** False if the source had further changes when the call began. */
+  readonly reachedEnd: boolean;
+  /** How far `position` is behind the source, by the source's clock. */
+  readonly lagMillis: Millis;
+  /** Each `_id` once. The inserted ones are in the order of their last insert. */
+  readonly documents: ReadonlyMap<string, readonly ChangedDocument[]>;
+  /** Names to copy again, or to drop: created, dropped, renamed from or to, or written without a feed. */
+  readonly replaced: ReadonlySet<string>;
+  /** Databases whose collections and views must all be copied again, or dropped. */
+  readonly replacedDatabases: ReadonlySet<string>;
+  /** Collections and views whose options or indexes changed. Before MongoDB 6.0, a change stream omits these, and creations. */
+  readonly altered: ReadonlySet<string>;
+  /** Without a feed: the source has deleted expired documents, which the batch does not name. */
+  readonly hasUnnamedExpiry: boolean;
+  /** The writes by namespace, for `activitySince`. */
+  readonly writes: ReadonlyMap<string, WriteCount>;
+  /** The SHA-256 digests, in hex, of the users whose sessions wrote. */
+  readonly userDigests: ReadonlySet<string>;
+}
+
+export interface WriteCount {
+  readonly total: number;
+  /** Deletes outside a session, which look like those of the TTL monitor. */
+  readonly plainDeletes: number;
+}
+
+/**
+ * Its methods throw the permanent errors `SourceHistoryLost` and `SourceReplaced` if they cannot continue from a position.
+ * After any other error, the same call may be repeated.
+ */
+export interface Feed extends FeedSource {
+  readonly kind: FeedKind;
+  /** False if `read` omits the writes to this collection, which must then be copied again at the cutover. */
+  covers(namespace: string): boolean;
+  /** A position such that reads with `readConcernAt(position)` see every earlier change. */
+  position(): Promise<FeedPosition>;
+  /** Like `position`, but after every acknowledged write, even one that no majority has yet. */
+  latestPosition(): Promise<FeedPosition>;
+  /** The committed changes after `from`. It does not wait for new ones. A transaction is never split, so it can exceed `maxIds`. */
+  read(from: FeedPosition, maxIds?: number): Promise<ChangeBatch>;
+  /** An estimate of the time until the source discards the changes after this position; null if it has no such limit. */
+  windowLeft(position: FeedPosition): Promise<Millis | null>;
+}
+
+export interface FeedChoice {
+  readonly kind: FeedKind;
+  /** Why the source allows no better feed; null for the oplog. */
+  readonly reason:
+    | 'Router'
+    | 'OplogNotReadable'
+    | 'Standalone'
+    | 'ChangeStreamRefused'
+    | 'NoMajorityReads'
+    | null;
+  /** False if time series and `system.js` must be copied again at the cutover. */
+  readonly coversSystemCollections: boolean;
+}
+
+/** The start of an observation of the source's writes, as JSON. */
+export interface WriteMark {
+  readonly position: FeedPosition;
+  /** For each collection with expiry, the number of clients' writes. */
+  readonly expiring: Readonly<Record<string, string>>;
+  /** For each collection that the feed does not cover, its size and the number of clients' writes. */
+  readonly uncovered: Readonly<Record<string, string>>;
+}
+
+export interface NamespaceWrites {
+  readonly namespace: string;
+  /** At least 1. It is exact only where the feed names documents. */
+  readonly count: number;
+  /** The first few `_id` values, as Extended JSON. */
+  readonly ids: readonly string[];
+}
+
+export interface SourceClient {
+  readonly address: string;
+  readonly application?: string;
+  /** Such as `app@admin`. */
+  readonly user?: string;
+  /** It was seen in a write or a transaction, or its user wrote. Otherwise it is only known to be connected. */
+  readonly writing: boolean;
+}
+
+export interface SourceActivity {
+  /** The start of the next observation. No write falls between two observations. */
+  readonly mark: WriteMark;
+  /** No client wrote to a migrated database since the previous mark, and no write or transaction is in progress. */
+  readonly quiet: boolean;
+  /** Without the deletes of expired documents. */
+  readonly writes: readonly NamespaceWrites[];
+  /** Open transactions and running writes. Null if the user lacks the privilege `inprog`. */
+  readonly inProgress: number | null;
+  /** Those that are writing come first. Empty while the source is quiet. */
+  readonly clients: readonly SourceClient[];
+}
