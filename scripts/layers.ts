@@ -61,13 +61,18 @@ export const MODULES: readonly Module[] = [
   },
   {
     name: 'driver',
-    purpose: "reading a MongoDB server's status and statistics",
+    purpose: "connection strings, and reading a MongoDB server's status and statistics",
     imports: ['base', 'protocol', 'system'],
   },
   {
     name: 'backup',
     purpose: 'backup storages, and the files that each backup method keeps on them',
     imports: ['base', 'model', 'protocol', 'net', 'system', 'install', 'driver'],
+  },
+  {
+    name: 'migration',
+    purpose: 'copying another MongoDB deployment, following its changes and comparing the data',
+    imports: ['base', 'model', 'protocol', 'system', 'driver', 'backup'],
   },
   {
     name: 'platforms',
@@ -106,6 +111,7 @@ export const MODULES: readonly Module[] = [
       'net',
       'driver',
       'backup',
+      'migration',
     ],
   },
   {
@@ -117,7 +123,7 @@ export const MODULES: readonly Module[] = [
   {
     name: 'agent',
     purpose: 'process supervision and MongoDB commands',
-    imports: [...WITHOUT_PLANNERS, 'channel', 'net', 'system', 'install', 'driver', 'backup'],
+    imports: [...WITHOUT_PLANNERS, 'channel', 'net', 'system', 'install', 'driver', 'backup', 'migration'],
   },
   {
     name: 'operator',

@@ -10,7 +10,7 @@ const CLIENT_METADATA_LOG_ID = 51800;
 const MOST_CHARACTERS = 128;
 const INTERNAL_DRIVER = /^(NetworkInterfaceTL|MongoDB Internal Client)/;
 /** Discovery reports pbm-agents separately. */
-const OWN_APPLICATION = /^(OplogFetcher|belay-(agent|watch|mcp)$|pbm(-|$))/;
+const OWN_APPLICATION = /^(OplogFetcher|belay-(agent|watch|mcp|migrate)$|pbm(-|$))/;
 
 /** The clients that are connected now. */
 export async function readConnected(admin: Db): Promise<readonly Client[]> {

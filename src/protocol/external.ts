@@ -90,3 +90,8 @@ export const externalCommand = object({
   command: memberCommand as z.ZodType<Supported>,
 });
 export type ExternalCommand = z.output<typeof externalCommand>;
+
+export interface ConnectionFailure {
+  readonly cause: 'name' | 'refused' | 'tls' | 'credentials' | 'version' | 'other';
+  readonly message: string;
+}

@@ -6,6 +6,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { type BelayError, invalidInput } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
+import { parseAccess } from '../../../driver/connectionString.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { isWatched, WATCH_KEYS } from '../../../model/kinds/watch.ts';
 import { parseKeyfile } from '../../../model/mongodb/keyfile.ts';
@@ -18,7 +19,6 @@ import { blocker, type DiscoveryInput } from '../../../mongodb/plan/external/dis
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { applySecret } from '../../objects/secretDocuments.ts';
-import { parseAccess } from './access.ts';
 import { type MemberLogins, surveyServers } from './survey.ts';
 
 type Values = Readonly<Record<string, Secret<string>>>;

@@ -2,6 +2,8 @@
 import type { Document, MongoClient } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import type { Access } from '../../../driver/connectionString.ts';
+import { describeFailure } from '../../../driver/failures.ts';
 import { PeerLags } from '../../../driver/lag.ts';
 import { readExternalMember } from '../../../driver/member.ts';
 import { ReplicationMonitor } from '../../../driver/replication.ts';
@@ -10,7 +12,7 @@ import { readActivity, readOplog } from '../../../driver/statistics.ts';
 import type { Reading, WatchObservation } from '../../../mongodb/plan/external/watch/health.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';
-import { type Access, closeMember, connectMember, describeFailure, openMember } from './access.ts';
+import { closeMember, connectMember, openMember } from './access.ts';
 
 /** One connection to one process. A failure discards it, with everything remembered about the process. */
 class Connection {

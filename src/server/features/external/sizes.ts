@@ -2,8 +2,9 @@
 import { hash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Bytes, HOUR, type Millis, SECOND } from '../../../base/units.ts';
+import type { Access, Credentials } from '../../../driver/connectionString.ts';
 import { readDataSize } from '../../../driver/dataSize.ts';
-import { type Access, type Credentials, closeMember, openMember } from './access.ts';
+import { closeMember, openMember } from './access.ts';
 
 const WAIT: Millis = 5 * SECOND;
 const RESULT_KEPT: Millis = HOUR;

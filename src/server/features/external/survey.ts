@@ -3,6 +3,8 @@ import type { Document, MongoClient } from 'mongodb';
 import { readEffectiveSettings } from '../../../backup/effectiveSettings.ts';
 import { type Bytes, SECOND } from '../../../base/units.ts';
 import { readConnected } from '../../../driver/clients.ts';
+import type { Access, Credentials } from '../../../driver/connectionString.ts';
+import { describeFailure } from '../../../driver/failures.ts';
 import { plainConfig, readHello, readStatus } from '../../../driver/replies.ts';
 import { readOplog } from '../../../driver/statistics.ts';
 import { MAX_MEMBERS } from '../../../model/kinds/mongodb.ts';
@@ -14,15 +16,7 @@ import type {
   SurveyedServer,
   SurveyedUser,
 } from '../../../mongodb/plan/external/discovery/types.ts';
-import {
-  type Access,
-  adminCommand,
-  type Credentials,
-  closeMember,
-  connectMember,
-  describeFailure,
-  openMember,
-} from './access.ts';
+import { adminCommand, closeMember, connectMember, openMember } from './access.ts';
 import { sizeOf } from './sizes.ts';
 
 const PARAMETERS = {

@@ -176,7 +176,7 @@ export class Watcher {
       this.#deps.secrets.get(namedSecret(namespace, secret, key));
     // The driver is loaded only by a control plane that watches something.
     const [{ parseAccess }, { SetProbe }, uri, caPem, clientPem] = await Promise.all([
-      import('./access.ts'),
+      import('../../../driver/connectionString.ts'),
       import('./probe.ts'),
       read(WATCH_KEYS.uri),
       read(WATCH_KEYS.caPem),

@@ -7,16 +7,10 @@ import { formatBytes, formatDuration, SECOND } from '../../../../base/units.ts';
 import { resolveVersion } from '../../../../model/mongodb/catalog.ts';
 import { SUPPORTED_SERIES, seriesOf } from '../../../../model/mongodb/series.ts';
 import { textAt } from '../../../../model/schema/paths.ts';
+import type { ConnectionFailure } from '../../../../protocol/external.ts';
 import { majority } from '../../core/availability/check.ts';
 import { certifiedHosts, memberCount, secretNames, tlsModeOf, usesX509 } from './document.ts';
-import {
-  blocker,
-  type ConnectionFailure,
-  type DiscoveryInput,
-  type Survey,
-  type SurveyedServer,
-  warning,
-} from './types.ts';
+import { blocker, type DiscoveryInput, type Survey, type SurveyedServer, warning } from './types.ts';
 
 const UPGRADE = `upgrade the replica set to one of ${SUPPORTED_SERIES.join(', ')} first`;
 const COPY = 'create a new database and copy the data with mongodump and mongorestore';

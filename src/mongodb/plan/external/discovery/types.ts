@@ -5,12 +5,8 @@ import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { Loose } from '../../../../model/schema/paths.ts';
 import type { Client } from '../../../../protocol/clients.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
+import type { ConnectionFailure } from '../../../../protocol/external.ts';
 import type { PeerFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
-
-export interface ConnectionFailure {
-  readonly cause: 'name' | 'refused' | 'tls' | 'credentials' | 'version' | 'other';
-  readonly message: string;
-}
 
 export interface SurveyedUser {
   /** `db.user`. */

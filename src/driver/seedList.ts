@@ -1,8 +1,8 @@
 /** The DNS records behind a `mongodb+srv` connection string, read by the rules of the drivers. */
 import { Resolver } from 'node:dns/promises';
-import { hostPort } from '../../../base/address.ts';
-import { err, ok, type Result } from '../../../base/result.ts';
-import { SECOND } from '../../../base/units.ts';
+import { hostPort } from '../base/address.ts';
+import { err, ok, type Result } from '../base/result.ts';
+import { SECOND } from '../base/units.ts';
 
 export type Dns = Pick<Resolver, 'resolveSrv' | 'resolveTxt'>;
 
@@ -10,6 +10,7 @@ interface SeedList {
   readonly seeds: readonly string[];
   readonly replicaSet: string | undefined;
   readonly authSource: string | undefined;
+  readonly txtOptions: readonly string[];
 }
 
 const ABSENT = ['ENODATA', 'ENOTFOUND'];
@@ -33,9 +34,7 @@ export async function resolveSeedList(
   if (!found.ok) return found;
   const [servers, texts] = found.value;
   if (servers.length === 0)
-    return err(
-      `cannot be resolved: the control plane finds no SRV record ${name}; correct it, or list the members`,
-    );
+    return err(`cannot be resolved: DNS has no SRV record ${name}; correct it, or list the members`);
   const targets = servers.map(({ name, port }) => ({ name: name.toLowerCase().replace(/\.$/, ''), port }));
   // Otherwise a forged record would get a certificate for its own domain accepted, and with it the login.
   const labels = host.toLowerCase().replace(/\.$/, '').split('.');
@@ -49,5 +48,6 @@ export async function resolveSeedList(
     seeds: targets.map(({ name, port }) => hostPort(name, port)).sort(),
     replicaSet: options.get('replicaSet') || undefined,
     authSource: options.get('authSource') || undefined,
+    txtOptions: [...options.keys()],
   });
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Secret } from '../../../base/secret.ts';
-import { parseAccess } from './access.ts';
+import { Secret } from '../base/secret.ts';
+import { parseAccess } from './connectionString.ts';
 import type { Dns } from './seedList.ts';
 
 const answer = async <T>(records: readonly T[] | undefined): Promise<T[]> => {
