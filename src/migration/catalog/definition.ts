@@ -1,0 +1,121 @@
+/** The options and indexes of a collection or view, in a form that is equal on every release of MongoDB. */
+import { createHash } from 'node:crypto';
+import { BSON } from 'mongodb';
+import { canonical, type Fields } from '../../backup/rawDocument.ts';
+import type { MigrationDifference } from '../../protocol/migrationProgress.ts';
+
+export interface Definition {
+  /** By the name that clients use, also for a time series collection. */
+  readonly namespace: string;
+  readonly kind: 'collection' | 'timeseries' | 'view';
+  /** As `create` takes them. */
+  readonly options: Fields;
+  /** By name, as `createIndexes` takes them. Without the `_id` index and unfinished builds. */
+  readonly indexes: ReadonlyMap<string, Fields>;
+  /** As `shardCollection` takes it. Only a router reports it. */
+  readonly shardKey?: Fields | undefined;
+}
+
+export const TTL = 'expireAfterSeconds';
+
+/** These have no effect, or the server sets them itself. */
+const IGNORED_OPTIONS = [
+  'autoIndexId',
+  'flags',
+  'recordIdsReplicated',
+  'timeseriesBucketsMayHaveMixedSchemaData',
+];
+const IGNORED_INDEX_OPTIONS = ['ns', 'background', 'dropDups', 'safe'];
+const DEFAULT_OPTIONS: Readonly<Record<string, unknown>> = {
+  validationLevel: 'strict',
+  validationAction: 'error',
+  capped: false,
+};
+/** Old drivers sent these as numbers. */
+const INDEX_FLAGS = ['unique', 'sparse', 'hidden', 'prepareUnique'];
+/** These hold queries, in which the types of numbers matter. */
+const QUERIES = ['validator', 'pipeline', 'partialFilterExpression'];
+/** The server records its flags for buckets among the storage options. */
+const BUCKET_FLAGS = /,?app_metadata=\(timeseries[^)]*\)/g;
+
+export const without = (fields: Fields, ...names: readonly string[]): Fields =>
+  new Map([...fields].filter(([name]) => !names.includes(name)));
+
+export const nestedFields = (fields: Fields, name: string): Fields => {
+  const value = fields.get(name);
+  return value instanceof Map ? value : new Map();
+};
+
+/** Builds differ in a collation's version, and refuse to create one with another. */
+function withPortableCollation(fields: Fields): Fields {
+  const collation = nestedFields(fields, 'collation');
+  if (collation.size === 0 || collation.get('locale') === 'simple') return without(fields, 'collation');
+  return new Map(fields).set('collation', without(collation, 'version'));
+}
+
+function isEmptyOption(name: string, value: unknown): boolean {
+  if (name === 'validator') return value instanceof Map && value.size === 0;
+  if (name === 'changeStreamPreAndPostImages') return value instanceof Map && value.get('enabled') === false;
+  if (name === 'max') return Number(value) <= 0 || Number(value) >= 2 ** 31 - 1;
+  if (name === 'storageEngine' && value instanceof Map && value.size === 1) {
+    const config = nestedFields(value, 'wiredTiger').get('configString');
+    return typeof config === 'string' && config.replace(BUCKET_FLAGS, '') === '';
+  }
+  return DEFAULT_OPTIONS[name] === value;
+}
+
+export const portableOptions = (listed: Fields): Fields =>
+  new Map(
+    [...withPortableCollation(without(listed, ...IGNORED_OPTIONS))].filter(
+      ([name, value]) => !isEmptyOption(name, value),
+    ),
+  );
+
+export function portableIndex(listed: Fields): Fields {
+  const index = withPortableCollation(without(listed, ...IGNORED_INDEX_OPTIONS));
+  for (const flag of INDEX_FLAGS) {
+    if (Number(index.get(flag) ?? 0) === 0) index.delete(flag);
+    else index.set(flag, true);
+  }
+  return index;
+}
+
+function comparable(name: string, value: unknown): string {
+  if (value === undefined) return '';
+  return QUERIES.includes(name) ? Buffer.from(BSON.serialize({ value })).toString('hex') : canonical(value);
+}
+
+/** The names of the fields that differ. Their order does not count. */
+export const differingFields = (a: Fields, b: Fields): string[] =>
+  [...new Set([...a.keys(), ...b.keys()])].filter(
+    (name) => comparable(name, a.get(name)) !== comparable(name, b.get(name)),
+  );
+
+const textOf = (fields: Fields): string =>
+  JSON.stringify([...fields].map(([name, value]) => [name, comparable(name, value)]).sort());
+
+/** Equal for definitions without differences. */
+export function digestOf({ kind, options, indexes, shardKey }: Definition): string {
+  const parts = [kind, textOf(options), [...indexes.values()].map(textOf).sort(), canonical(shardKey)];
+  return createHash('sha256').update(JSON.stringify(parts)).digest('base64url').slice(0, 22);
+}
+
+export function definitionDifferences(
+  wanted: Definition,
+  found: Definition | undefined,
+): readonly MigrationDifference[] {
+  const { namespace } = wanted;
+  if (found === undefined) return [{ namespace, kind: 'missing' }];
+  const options = differingFields(wanted.options, found.options);
+  if (wanted.kind === 'view' || found.kind === 'view')
+    return options.length > 0 ? [{ namespace, kind: 'view' }] : [];
+  if (canonical(wanted.shardKey) !== canonical(found.shardKey)) options.push('shardKey');
+  const indexes = [...new Set([...wanted.indexes.keys(), ...found.indexes.keys()])].filter(
+    (name) =>
+      differingFields(wanted.indexes.get(name) ?? new Map(), found.indexes.get(name) ?? new Map()).length > 0,
+  );
+  return [
+    ...options.map((subject) => ({ namespace, kind: 'options' as const, subject })),
+    ...indexes.map((subject) => ({ namespace, kind: 'index' as const, subject })),
+  ];
+}

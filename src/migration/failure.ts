@@ -1,0 +1,71 @@
+/** The failures that end a migration's run. After any other error, the run tries again. */
+import { BelayError } from '../base/error.ts';
+import { formatList } from '../base/units.ts';
+import {
+  LISTED_NAMES,
+  type MigrationDifference,
+  type MigrationFailureReport,
+} from '../protocol/migrationProgress.ts';
+
+type Code = MigrationFailureReport['code'];
+
+const START_AGAIN = 'delete the database, and apply it again';
+
+const FAILURES: Readonly<Record<Code, { readonly resumable: boolean; readonly fix: string }>> = {
+  SourceHistoryLost: { resumable: false, fix: `enlarge the source's oplog, ${START_AGAIN}` },
+  SourceReplaced: { resumable: false, fix: `restore the earlier connection string, or ${START_AGAIN}` },
+  SourceRefused: {
+    resumable: true,
+    fix: 'check the connection string, and give its user the roles readAnyDatabase and clusterMonitor',
+  },
+  UnsupportedCollection: { resumable: true, fix: 'exclude its database, or drop it on the source' },
+  DuplicateId: { resumable: true, fix: 'give one of these documents another _id on the source' },
+  TargetNotEmpty: { resumable: true, fix: 'drop it on the target, or exclude its database' },
+  TargetRefused: { resumable: true, fix: 'change the collection on the source, or exclude its database' },
+  VerificationFailed: { resumable: false, fix: `find out what wrote to the target, ${START_AGAIN}` },
+  MigrationStalled: {
+    resumable: true,
+    fix: 'check that the source and the target are reachable and healthy',
+  },
+  MigrationSuperseded: { resumable: true, fix: 'follow the later run' },
+};
+
+export class MigrationFailure extends BelayError {
+  readonly report: MigrationFailureReport;
+
+  constructor(code: Code, message: string, differences: readonly MigrationDifference[] = []) {
+    const { resumable, fix } = FAILURES[code];
+    super(code, message, { retry: resumable ? 'later' : 'never', fix });
+    this.report = { code, message, fix, resumable, differences: differences.slice(0, LISTED_NAMES) };
+  }
+}
+
+function describeDifference({ namespace, kind, subject }: MigrationDifference): string {
+  const item = subject === undefined ? namespace : `the document ${subject} of ${namespace}`;
+  switch (kind) {
+    case 'missing':
+      return `${item} is missing`;
+    case 'extra':
+      return `${item} is not on the source`;
+    case 'document':
+      return `${item} differs`;
+    case 'order':
+      return `${item} is at another position`;
+    case 'options':
+      return `the option ${subject} of ${namespace} differs`;
+    case 'index':
+      return `the index ${subject} of ${namespace} differs`;
+    case 'view':
+      return `the view ${namespace} differs`;
+  }
+}
+
+export const differenceFailure = (
+  differences: readonly MigrationDifference[],
+  code: Code = 'VerificationFailed',
+): MigrationFailure =>
+  new MigrationFailure(
+    code,
+    `the target is not equal to the source: ${formatList(differences.map(describeDifference))}`,
+    differences,
+  );

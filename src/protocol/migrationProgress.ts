@@ -1,0 +1,91 @@
+/** What the copy of a migration reports. It contains no secrets. */
+import { z } from 'zod';
+import { flag, list, number, object, text } from './schema.ts';
+
+/** The longest list of names in a report. */
+export const LISTED_NAMES = 20;
+
+const amounts = object({ total: number, copied: number, verified: number });
+
+/** The writes that reach the source, and the clients that may make them. */
+export const sourceWritesSchema = object({
+  writes: list(object({ namespace: text, count: number, ids: list(text) })),
+  /** Open transactions and running writes; null if the source's user may not list them. */
+  inProgress: number.nullable(),
+  clients: list(
+    object({ address: text, application: text.exactOptional(), user: text.exactOptional(), writing: flag }),
+  ),
+});
+export type SourceWrites = z.output<typeof sourceWritesSchema>;
+
+export const migrationProgressSchema = object({
+  stage: z.enum([
+    'starting',
+    'copying',
+    'indexing',
+    'verifying',
+    'following',
+    'waitingForQuiet',
+    /** The last round and comparison. A write to the source leads back to `waitingForQuiet`. */
+    'cuttingOver',
+    /** The target was found equal, and gets its TTLs. The cutover can no longer be cancelled. */
+    'finishing',
+    'done',
+  ]),
+  /** Null until the source has answered. */
+  feed: z.enum(['oplog', 'changeStream', 'none']).nullable(),
+  /** Every collection is copied, indexed and verified, and the target is at most a few seconds behind. */
+  caughtUp: flag,
+  /** The total is an estimate. */
+  bytes: amounts,
+  /** With views. */
+  collections: amounts,
+  /** The changed documents that this run has fetched again. */
+  changesApplied: number,
+  /** How old the newest change is that the target is known to have. It grows while the source is unreachable. */
+  lagMillis: number,
+  /** The time until the source discards changes that the target still needs; null if unknown or unlimited. */
+  windowLeftMillis: number.nullable(),
+  /** The size of the collections that the feed omits. The cutover copies them again. */
+  cutoverBytes: number,
+  /** Collections that are being copied again: they were replaced, or written on a source without a feed. */
+  recopying: list(text, LISTED_NAMES),
+  /** The target's collations have another version than the source's, so some texts may sort differently. */
+  collationVersionChanged: flag,
+  /** The error after which the copy is trying again. */
+  retrying: text.exactOptional(),
+  /** Why the cutover is waiting. */
+  sourceWrites: sourceWritesSchema.exactOptional(),
+});
+export type MigrationProgress = z.output<typeof migrationProgressSchema>;
+
+export const migrationDifferenceSchema = object({
+  namespace: text,
+  /** `missing` and `extra` describe the target. */
+  kind: z.enum(['missing', 'extra', 'document', 'order', 'options', 'index', 'view']),
+  /** An `_id` as Extended JSON, or the name of an option or index. Absent for a whole collection. */
+  subject: text.exactOptional(),
+});
+export type MigrationDifference = z.output<typeof migrationDifferenceSchema>;
+
+export const migrationFailureSchema = object({
+  code: z.enum([
+    'SourceHistoryLost',
+    'SourceReplaced',
+    'SourceRefused',
+    'UnsupportedCollection',
+    'DuplicateId',
+    'TargetNotEmpty',
+    'TargetRefused',
+    'VerificationFailed',
+    'MigrationStalled',
+    /** A later run has taken over. */
+    'MigrationSuperseded',
+  ]),
+  message: text,
+  fix: text,
+  /** Whether another run can continue from the checkpoint once the cause is removed. */
+  resumable: flag,
+  differences: list(migrationDifferenceSchema, LISTED_NAMES),
+});
+export type MigrationFailureReport = z.output<typeof migrationFailureSchema>;
