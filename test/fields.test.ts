@@ -85,6 +85,7 @@ const SAMPLES: Loose = {
   failureDomains: { rack: 'r1' },
   featureCompatibilityVersion: '7.0',
   healthMaxAge: '1h',
+  maxBytesPerSecond: '50Mi',
   maxParallelShards: '100%',
   memory: '4Gi',
   oplogSpan: '1m',

@@ -33,6 +33,7 @@ export const FORWARDED_FIELDS = {
   dataSource: withBelay('backup to create the database from'),
   dataAccess: withBelay('[data access for assistants](../tasks/mcp.md)'),
   adoption: onlyBelay('[takes over a running replica set](../tasks/kubernetes-adopt.md)'),
+  migration: onlyBelay('[copies another deployment into the new database](../tasks/migrate.md)'),
 } satisfies Record<string, Row>;
 
 /** The operator applies the fields that it does not forward, or they have no effect on Kubernetes. */

@@ -8,6 +8,7 @@ const COPIED_FIELDS = [
   'blocks',
   'drills',
   'expiryPaused',
+  'migration',
   'newerVersion',
   'operation',
   'primary',

@@ -51,12 +51,22 @@ export const isUnhealthy = (label: StatusLabel): boolean =>
 export const needsAttention = (label: StatusLabel): boolean => label === 'Blocked' || isUnhealthy(label);
 
 /** Reasons for a false condition that mean a feature is not in use at present. */
-const NOT_IN_USE = ['NotConfigured', 'NotCreated', 'Private', 'Suspended', 'Deleting', 'Restoring'];
+const NOT_IN_USE = [
+  'NotConfigured',
+  'NotCreated',
+  'Private',
+  'Suspended',
+  'Deleting',
+  'Restoring',
+  'Migrating',
+];
 
-/** Ready and Progressing only repeat the phase. */
+/** Ready and Progressing only repeat the phase, and CaughtUp the stage of a migration. */
 export function isProblem({ type, status, reason }: Pick<Condition, 'type' | 'status' | 'reason'>): boolean {
   if (type === 'Blocked' || type === 'DataMissing') return status === 'True';
-  return status === 'False' && type !== 'Ready' && type !== 'Progressing' && !NOT_IN_USE.includes(reason);
+  return (
+    status === 'False' && !['Ready', 'Progressing', 'CaughtUp'].includes(type) && !NOT_IN_USE.includes(reason)
+  );
 }
 
 /** A status of an earlier release has only the condition. */

@@ -5,6 +5,7 @@ import { envelope } from '../schema/meta.ts';
 import { adoptionSchema, replicaSetNameSchema } from './adoption.ts';
 import { connectivitySchema } from './horizons.ts';
 import { kubernetesSchema } from './kubernetes.ts';
+import { migrationSchema } from './migration.ts';
 import {
   backupSchema,
   dataAccessSchema,
@@ -145,6 +146,11 @@ const common = {
       "How a new or resynced member gets its data. Snapshot: from the newest usable snapshot. Auto: the same, if that has at least 1 GiB. Logical: by MongoDB's initial sync, which is also the fallback. Defaults to Auto with spec.backup.recoveryWindow, and otherwise to Logical.",
     ),
   dataSource: dataSourceSchema.optional().describe('Backup to initialize a new cluster from. Immutable.'),
+  migration: migrationSchema
+    .optional()
+    .describe(
+      'MongoDB deployment to copy into a new database. Remove it after the cutover, to stop looking for late writes.',
+    ),
   dataAccess: dataAccessSchema.optional().describe('Data access for assistants through mongodb-mcp-server.'),
   deletionProtection: z
     .boolean()

@@ -7,6 +7,7 @@ import type { Warning } from '../schema/problems.ts';
 import { parseBytes } from '../schema/quantity.ts';
 import { adoptionChangeProblems } from './adoption.ts';
 import { kubernetesChangeProblems } from './kubernetes.ts';
+import { migrationChange } from './migration.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
 import { checkOptionChanges } from './mongodbOptions.ts';
 import {
@@ -36,7 +37,9 @@ export function changeProblems(stored: Loose, after: Loose): Found {
   checkBackupRemoval(old, next, found.warnings);
   checkOptionChanges(before, after, found);
   found.problems.push(...kubernetesChangeProblems(before, next), ...adoptionChangeProblems(before, next));
-  found.warnings.push(...laterFcvWarnings(before, after));
+  const migration = migrationChange(stored, next);
+  if (!mayStartAgain(before)) found.problems.push(...migration.problems);
+  found.warnings.push(...laterFcvWarnings(before, after), ...migration.warnings);
   return found;
 }
 

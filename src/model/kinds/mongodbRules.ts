@@ -23,6 +23,7 @@ import { dataAccessProblems } from './dataAccess.ts';
 import { horizonProblems } from './horizons.ts';
 import { kubernetesProblems } from './kubernetes.ts';
 import { checkMembers } from './memberRules.ts';
+import { migrationSpecProblems } from './migration.ts';
 import {
   anyMongodbSpecSchema,
   FIELDS_BY_TYPE,
@@ -95,7 +96,7 @@ export function mongodbRules(document: Loose): { problems: Problem[]; warnings: 
   checkAuthentication(spec, found.problems);
   checkRoles(spec, found.problems);
   checkExposure(spec, found);
-  found.problems.push(...horizonProblems(spec), ...adoptionProblems(spec));
+  found.problems.push(...horizonProblems(spec), ...adoptionProblems(spec), ...migrationSpecProblems(spec));
   checkWindows(spec, found.problems);
   found.warnings.push(...windowWarnings(spec));
   checkSingles(spec, found);

@@ -4,6 +4,7 @@ import { commonStatus } from '../schema/meta.ts';
 import { adoptionStatusSchema } from './adoption.ts';
 import { drillSummarySchema } from './drill.ts';
 import { blockSchema, healthSchema, lockSchema } from './health.ts';
+import { migrationStatusSchema } from './migration.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { remedySchema, statusProblemSchema } from './statusProblem.ts';
 
@@ -406,6 +407,7 @@ export const mongodbStatusSchema = z.strictObject({
     .optional()
     .describe('Effective grants of spec.dataAccess.'),
   adoption: adoptionStatusSchema.optional().describe('Progress of spec.adoption.'),
+  migration: migrationStatusSchema.optional().describe('Progress of spec.migration.'),
   drills: drillSummarySchema.optional().describe('When a restore was last proven, and the next drill.'),
   planned: z.array(z.string()).optional().describe('Descriptions of the next planned steps.'),
 });

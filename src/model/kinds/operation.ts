@@ -10,6 +10,7 @@ import {
   timestampText,
 } from '../schema/fields.ts';
 import { commonStatus, envelope } from '../schema/meta.ts';
+import { cutoverFields } from './migration.ts';
 
 const target = {
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB that the operation applies to.'),
@@ -113,6 +114,8 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('FinishAdoption').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('AbortAdoption').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('ResumeAdoption').describe(TYPE_TEXT), ...target }),
+  z.strictObject({ type: z.literal('Cutover').describe(TYPE_TEXT), ...target, ...cutoverFields }),
+  z.strictObject({ type: z.literal('RestartMigration').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('ResumeExpiry').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('AcceptDataLoss').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('StartBalancer').describe(TYPE_TEXT), ...target }),
@@ -153,6 +156,8 @@ export const KUBERNETES_OPERATIONS = [
   'FinishAdoption',
   'AbortAdoption',
   'ResumeAdoption',
+  'Cutover',
+  'RestartMigration',
 ] as const satisfies readonly OperationType[];
 
 /** On Kubernetes, cancelling is an operation too, because scheduled backups have no resource to delete. */

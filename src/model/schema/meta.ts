@@ -30,7 +30,8 @@ export const CONDITION_TYPES = [
 
 /** Condition types of every kind that has some. */
 export const CONDITIONS_BY_KIND: Readonly<Record<string, readonly string[]>> = {
-  MongoDB: CONDITION_TYPES,
+  // Only a database with spec.migration has CaughtUp.
+  MongoDB: [...CONDITION_TYPES, 'CaughtUp'],
   MongoDBUser: ['Ready'],
   BackupStorage: ['Ready'],
   Topology: ['Accepted', 'HealthReported', 'Stale', 'Ready'],

@@ -195,6 +195,8 @@ const OPERATIONS: Readonly<Record<Exclude<OperationType, 'Suspend'>, readonly [o
   FinishAdoption: [{}, 'Refused'],
   AbortAdoption: [{}, 'Refused'],
   ResumeAdoption: [{}, 'Refused'],
+  Cutover: [{}, 'Refused'],
+  RestartMigration: [{}, 'Refused'],
 };
 
 test.each(Object.entries(OPERATIONS))(

@@ -430,6 +430,7 @@ spec:
                 dataSource: {description: Backup to initialize a new cluster from. Immutable., x-kubernetes-preserve-unknown-fields: true}
                 dataAccess: {description: Data access for assistants through mongodb-mcp-server., x-kubernetes-preserve-unknown-fields: true}
                 adoption: {description: Running replica set to take over instead of creating one. Can be removed once finished., x-kubernetes-preserve-unknown-fields: true}
+                migration: {description: "MongoDB deployment to copy into a new database. Remove it after the cutover, to stop looking for late writes.", x-kubernetes-preserve-unknown-fields: true}
               x-kubernetes-validations:
                 - {rule: self.type == oldSelf.type, fieldPath: .type, message: cannot be changed}
             status:

@@ -29,7 +29,7 @@ spec:
               required: [type]
               x-kubernetes-preserve-unknown-fields: true
               properties:
-                type: {description: Type of the operation., type: string, enum: [Restart, Resync, Switchover, Replace, ForceReconfig, RaiseFCV, RotateUsers, RotateKeyfile, OverrideWindows, StartBalancer, StopBalancer, ResumeExpiry, AcceptDataLoss, FinishAdoption, AbortAdoption, ResumeAdoption, Cancel]}
+                type: {description: Type of the operation., type: string, enum: [Restart, Resync, Switchover, Replace, ForceReconfig, RaiseFCV, RotateUsers, RotateKeyfile, OverrideWindows, StartBalancer, StopBalancer, ResumeExpiry, AcceptDataLoss, FinishAdoption, AbortAdoption, ResumeAdoption, Cutover, RestartMigration, Cancel]}
                 mongodbResourceRef:
                   description: The MongoDB that the operation applies to.
                   type: object
@@ -55,6 +55,8 @@ spec:
                 reason: {description: Reason for overriding the maintenance windows. Required unless end is true., type: string, minLength: 1}
                 duration: {description: "Duration of the override, from 1m to 30d.", type: string}
                 end: {description: End the active override., type: boolean}
+                timeout: {description: How long to wait for the writes on the source to stop. Defaults to 5m., type: string}
+                force: {description: "Use the verified copy as it is, without asking the source. Writes that have not been copied are lost.", type: boolean}
             status:
               description: The state that the operator last observed.
               type: object

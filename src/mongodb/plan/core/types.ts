@@ -5,6 +5,7 @@ import type { Bytes, Millis } from '../../../base/units.ts';
 import type { MongoDBSpec, TlsMode } from '../../../model/index.ts';
 import type { AdoptionSpec } from '../../../model/kinds/adoption.ts';
 import type { KubernetesSpec, PodProcess } from '../../../model/kinds/kubernetes.ts';
+import type { MigrationSpec } from '../../../model/kinds/migration.ts';
 import type { DataAccess } from '../../../model/kinds/mongodbParts.ts';
 import type { Capabilities } from '../../../model/kinds/platforms.ts';
 import type { Timing } from '../../../model/kinds/timing.ts';
@@ -73,6 +74,7 @@ export interface Desired extends DesiredExposure {
   /** The name of an unsharded database's replica set, if it differs from `name`. Read it with `replicaSetName`. */
   readonly replicaSetName?: string;
   readonly adoption?: AdoptionSpec;
+  readonly migration?: MigrationSpec;
   readonly generation: number;
   readonly type: 'Standalone' | 'ReplicaSet' | 'ShardedCluster';
   readonly platform: MongoDBSpec['platform'];

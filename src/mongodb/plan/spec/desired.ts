@@ -60,6 +60,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     name: metadata.name,
     ...setNameOf(source),
     ...(spec.type === 'ReplicaSet' && spec.adoption && { adoption: spec.adoption }),
+    ...(spec.migration && { migration: spec.migration }),
     generation: metadata.generation,
     ...(spec.dataSource === undefined ? {} : { clone: { backup: spec.dataSource.backup } }),
     type: spec.type,
