@@ -35,6 +35,8 @@ const recoverySource = object({
   password: secretText,
   /** restic's id. */
   snapshot: text.regex(/^[0-9a-f]{8,64}$/),
+  /** Names the snapshot's metadata, without which the oplog's file cannot be skipped. */
+  name: snapshotName.exactOptional(),
   /** The name under which the oplog is saved. */
   replicaSet: text,
   /** The time of the snapshot's last write or, for a sharded cluster, the second before which it has all writes. */
@@ -95,7 +97,13 @@ const collectionFields = {
 
 const recoveryJob = union('kind', {
   /** Creates a data directory that is set aside under this number. It has the snapshot's users, and none of the source's backup state. */
-  directory: { ...jobFields, directory: z.int().min(1), seed: replicaSetSeed },
+  directory: {
+    ...jobFields,
+    directory: z.int().min(1),
+    seed: replicaSetSeed,
+    /** Why the oplog's file is read even if the saved oplog could replace it. */
+    allFilesReason: text.exactOptional(),
+  },
   /** Creates such a directory for a member that is about to join the snapshot's replica set. Addresses are `host:port`. */
   seed: {
     source: recoverySource,
@@ -181,6 +189,8 @@ export const recoveryReport = object({
   replayBytes: number.exactOptional(),
   /** Identifies the last oplog entry in the result. It is equal on members with equal data. */
   position: text.exactOptional(),
+  /** Absent for agents before 0.5.0, which read all files. */
+  oplogFile: object({ skippedBytes: number, reason: text.exactOptional() }).exactOptional(),
   /** How the result differs from the source, such as an index that was still being built. */
   warnings: list(text).exactOptional(),
   /** The indexes that were left out for that reason. Another shard may have finished them. */

@@ -30,9 +30,9 @@ const EVICTION =
 const JOURNAL = 'log=(file_max=10MB)';
 
 /** The option `cacheSizeGB` accepts no less than 256 MiB. WiredTiger's own setting does. */
-const cacheOf = (budget: Bytes): Readonly<Record<string, unknown>> => ({
+const cacheOf = (budget: Bytes, suffix: string): Readonly<Record<string, unknown>> => ({
   [`${ENGINE_CONFIG}.cacheSizeGB`]: Math.max(0.25, Number((budget / 2 / GIB).toFixed(2))),
-  [`${ENGINE_CONFIG}.configString`]: `${EVICTION},${JOURNAL}${isSmall(budget) ? ',cache_size=48M' : ''}`,
+  [`${ENGINE_CONFIG}.configString`]: `${EVICTION},${JOURNAL}${isSmall(budget) ? ',cache_size=48M' : ''}${suffix}`,
 });
 
 /** The upper bounds of the batch and the threads are mongod's defaults. */
@@ -73,6 +73,8 @@ export interface Mode {
   /** Absent for a standalone. */
   readonly replicaSet?: string;
   readonly parameters?: Readonly<Record<string, boolean | string>>;
+  /** Starts with `--restore`, which forgets the collections whose files are absent. */
+  readonly restore?: boolean;
   /** Matches further options of the member that apply. */
   readonly inherits?: RegExp;
   /** The work sends commands whose values must not appear in an error. */
@@ -85,14 +87,15 @@ export interface Mode {
 
 export function configOf(
   context: MongodContext,
-  { replicaSet, parameters, inherits, altersTables, lacksTelemetry }: Mode,
+  { replicaSet, parameters, restore, inherits, altersTables, lacksTelemetry }: Mode,
 ): unknown {
   const { options, version } = context;
   const budget = context.memory();
   const kept = Object.entries(options).filter(
     ([key]) => inherits?.test(key) || FILE_OPTIONS.some((name) => key.startsWith(name)),
   );
-  const inherited = nestConfig({ ...Object.fromEntries(kept), ...cacheOf(budget) });
+  // `--restore` appends a setting to `configString`, without a separator.
+  const inherited = nestConfig({ ...Object.fromEntries(kept), ...cacheOf(budget, restore ? ',' : '') });
   return {
     ...inherited,
     net: { bindIp: OWN_ADDRESS, unixDomainSocket: { enabled: false } },

@@ -61,6 +61,9 @@ function describeLogLine(line: string, confidential: boolean): string {
   }
 }
 
+/** mongod has ended by itself, for another reason than a lack of memory or disk space. */
+export class MongodExit extends RecoveryFailure {}
+
 /** `text` is the end of its log. `oomKill`: the kernel has killed a process for lack of memory since its start. */
 export function exitFailure(
   text: string,
@@ -76,7 +79,7 @@ export function exitFailure(
     .flatMap((line) => describeLogLine(line, confidential) || [])
     .slice(0, 2)
     .join('; ');
-  return new RecoveryFailure(
+  return new MongodExit(
     cause === '' ? 'transient' : 'member',
     `mongod exited on the restored files (${status})${cause && `: ${cause}`}`,
     causeOfOutput(cause),
@@ -97,11 +100,15 @@ export async function withMongod<T>(
   const [program = '', ...args] = [...wrapper, context.mongod, '--config', configPathOf(directory)];
   const kills = oomKills('cgroup');
   const output = openSync(log, 'w', PRIVATE);
-  const child = spawn(program, [...args, '--dbpath', dataPathOf(context)], {
-    cwd: directory,
-    stdio: ['ignore', output, output],
-    env: processEnvironment(context.environment),
-  });
+  const child = spawn(
+    program,
+    [...args, '--dbpath', dataPathOf(context), ...(mode.restore ? ['--restore'] : [])],
+    {
+      cwd: directory,
+      stdio: ['ignore', output, output],
+      env: processEnvironment(context.environment),
+    },
+  );
   closeSync(output);
   let running = true;
   const gone = new AbortController();

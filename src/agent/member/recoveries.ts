@@ -367,14 +367,18 @@ export class Recoveries {
     entry: Entry,
     job: RecoveryJob,
   ): Promise<
-    Pick<RecoveryReport, 'message' | 'position' | 'unfinishedIndexes' | 'rehearsal' | 'replayBytes'>
+    Pick<
+      RecoveryReport,
+      'message' | 'position' | 'oplogFile' | 'unfinishedIndexes' | 'rehearsal' | 'replayBytes'
+    >
   > {
     if (job.kind === 'directory')
       return { ...(await prepareDirectory(context, job)), message: 'the data directory is prepared' };
-    if (job.kind === 'seed') {
-      await prepareSeed(context, job, this.#options.config);
-      return { message: 'the files are ready' };
-    }
+    if (job.kind === 'seed')
+      return {
+        oplogFile: await prepareSeed(context, job, this.#options.config),
+        message: 'the files are ready',
+      };
     if (job.kind === 'check')
       return { replayBytes: await checkSource(context, job), message: 'the snapshot is readable' };
     if (job.kind === 'rehearsal') {

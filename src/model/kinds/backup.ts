@@ -20,6 +20,7 @@ import {
   oplogPositionField,
   pauseExpiryField,
 } from './mongodbParts.ts';
+import { oplogFileSchema } from './oplogFile.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
 
@@ -555,6 +556,9 @@ const restoreStatus = z.strictObject({
     })
     .optional()
     .describe('Progress of the slowest member while a snapshot is being read.'),
+  oplogFile: oplogFileSchema
+    .optional()
+    .describe("Whether the restore of a snapshot skipped the oplog's file."),
   pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
   startedAt: timestampText().optional().describe('Start time.'),
   finishedAt: timestampText().optional().describe('Completion time.'),

@@ -13,6 +13,7 @@ import {
 } from '../schema/fields.ts';
 import { commonStatus, envelope } from '../schema/meta.ts';
 import { isMap } from '../schema/paths.ts';
+import { oplogFileSchema } from './oplogFile.ts';
 
 /** The operator keeps a project for each name, so the drills of one database share theirs. */
 export const scratchNameInPods = (database: string): string => `drill-${hash(database).toString(36)}`;
@@ -105,6 +106,10 @@ const drillStatus = z.strictObject({
   backup: z.string().optional().describe('The Backup that is restored.'),
   sourceUid: z.string().optional().describe('Uid of the MongoDB that the result applies to.'),
   pointInTime: timestampText().optional().describe('Time up to which the oplog is replayed.'),
+  allFiles: z.boolean().optional().describe("The drill must read the oplog's file of its snapshot too."),
+  oplogFile: oplogFileSchema
+    .optional()
+    .describe("Whether the restore of a snapshot skipped the oplog's file."),
   scratch: z.string().optional().describe('Name of the scratch MongoDB.'),
   scratchSpec: z
     .record(z.string(), z.unknown())

@@ -5,6 +5,7 @@ import { adoptionStatusSchema } from './adoption.ts';
 import { drillSummarySchema } from './drill.ts';
 import { blockSchema, healthSchema, lockSchema } from './health.ts';
 import { migrationStatusSchema } from './migration.ts';
+import { oplogFileSchema } from './oplogFile.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { remedySchema, statusProblemSchema } from './statusProblem.ts';
 
@@ -115,6 +116,7 @@ export const memberStatusSchema = z.strictObject({
       method: z.enum(['Snapshot', 'Logical']).describe("A snapshot, or MongoDB's initial sync."),
       reason: z.string().describe('Why this method is used.'),
       backup: z.string().optional().describe('The snapshot. With Logical, the one that was given up.'),
+      oplogFile: oplogFileSchema.optional().describe("Whether seeding skipped the oplog's file."),
     })
     .optional()
     .describe('How the member gets or got its data, as chosen by spec.initialSync.'),

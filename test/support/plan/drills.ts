@@ -42,6 +42,7 @@ export const drillInput = (change: Partial<DrillInput> = {}): DrillInput => ({
     backups: [pbmBackup(0)],
     ranges: [{ start: 0, end: HOUR }],
   }),
+  earlier: [],
   ahead: null,
   hosts: [{ name: 'db1', diskFreeBytes: 100 * GIB }],
   ...change,

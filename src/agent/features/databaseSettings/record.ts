@@ -189,11 +189,20 @@ export const writeRecordFile = (dataPath: string, record: SettingsRecord): Promi
 
 export const removeRecordFile = (dataPath: string): Promise<void> => rm(fileIn(dataPath), { force: true });
 
+async function contentsIn(dataPath: string): Promise<SettingsRecord['contents'][string] | undefined> {
+  const text = await readFile(fileIn(dataPath), 'utf8').catch(() => null);
+  return text === null ? undefined : Object.values(recordSchema.parse(JSON.parse(text)).contents)[0];
+}
+
+/** The oplog timestamp from which `compareSnapshot` needs the oplog; undefined if the snapshot has no record. */
+export async function recordTimestampIn(dataPath: string): Promise<bigint | undefined> {
+  const contents = await contentsIn(dataPath).catch(() => undefined);
+  return contents && BigInt(contents.at);
+}
+
 /** Compares recovered data, which still has its oplog, with the record. Null if they agree, or if the snapshot has no record. */
 export async function compareSnapshot(client: MongoClient, dataPath: string): Promise<string | null> {
-  const text = await readFile(fileIn(dataPath), 'utf8').catch(() => null);
-  if (text === null) return null;
-  const [contents] = Object.values(recordSchema.parse(JSON.parse(text)).contents);
+  const contents = await contentsIn(dataPath);
   // An older agent leaves the file in the data that it restores, so the record can be older than the oplog.
   const replayed = contents && (await changedSince(client, recordedAt(contents)));
   return contents && replayed ? compareWithRecord(client, contents, replayed) : null;

@@ -1,17 +1,18 @@
-/** Turns a snapshot into a data directory from which a new member can catch up. Its oplog and checkpoint stay as they are. */
+/** Turns a snapshot into a data directory from which a new member can catch up. Its checkpoint stays as it is. */
 import { type Document, Long, type MongoClient, Timestamp } from 'mongodb';
-import { readSnapshotMetadata } from '../../../backup/snapshots/metadata.ts';
-import { withStorage } from '../../../backup/stored/run.ts';
 import { type Bytes, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { oplogEdge, oplogOf, STORAGE_STATS } from '../../../driver/oplog.ts';
+import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import type { RecoveryJob } from '../../../protocol/recovery.ts';
+import type { RecoveryJob, RecoverySource } from '../../../protocol/recovery.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { withSpace } from '../../jobs/space.ts';
 import { removeRecordFile } from '../databaseSettings/record.ts';
 import { flushAll } from '../snapshotRestore/flush.ts';
-import { inspect, restoreFiles } from '../snapshotRestore/snapshotFiles.ts';
+import { type History, LARGE_ENTRIES, readLastWrite, rebuildOplog } from '../snapshotRestore/oplogHistory.ts';
+import { blameMissingFiles, requireAllViews, skippingOplogFile } from '../snapshotRestore/skipOplogFile.ts';
+import { inspect, missingBytes, restoreFiles } from '../snapshotRestore/snapshotFiles.ts';
 import { Primary } from './primary.ts';
 
 type SeedJob = Extract<RecoveryJob, { kind: 'seed' }>;
@@ -36,10 +37,11 @@ async function checkOplog(primary: MongoClient, { ts, t }: OpTime): Promise<void
   );
 }
 
-async function checkGain(primary: MongoClient, filesBytes: Bytes): Promise<void> {
+async function oplogSizes(
+  primary: MongoClient,
+): Promise<{ readonly storageSize: Bytes; readonly maxSize: Bytes }> {
   const stats = await oplogOf(primary).aggregate([STORAGE_STATS], LOCAL).next();
-  if (stats?.['storageStats'].storageSize > MAX_OPLOG_SHARE * filesBytes)
-    throw unusable('the oplog is much larger than the data, so an initial sync is faster');
+  return stats?.['storageStats'];
 }
 
 /** Ends a download that has outlasted the oplog. */
@@ -103,36 +105,59 @@ export async function adoptFiles(files: MongoClient, primary: MongoClient, self:
   await files.db('local').collection('system.replset').replaceOne({}, current.config);
 }
 
+/**
+ * Gives files that lack the oplog's one with the entries from their checkpoint on. It is then as short as after an initial sync.
+ * Its last entry is majority-committed, so no rollback needs an earlier one.
+ */
+export async function openWithNewOplog(
+  context: RecoveryContext,
+  source: RecoverySource,
+  history: History,
+  size: Bytes,
+  work: (files: MongoClient) => Promise<void>,
+): Promise<void> {
+  await withMongod(context, { restore: true, parameters: LARGE_ENTRIES }, async (files) => {
+    await requireAllViews(context);
+    await rebuildOplog(context, source, history, files, { size });
+    await files
+      .db('local')
+      .collection('replset.oplogTruncateAfterPoint')
+      .updateOne({}, { $set: { oplogTruncateAfterPoint: new Timestamp(history.lastWrite.ts) } });
+    await work(files);
+  }).catch((error: unknown) => Promise.reject(blameMissingFiles(error)));
+}
+
 export async function prepareSeed(
   context: RecoveryContext,
-  { source, name, self, peers, onlyIfFaster }: SeedJob,
+  { name, self, peers, onlyIfFaster, ...job }: SeedJob,
   config: () => MemberGoalConfig | null,
-): Promise<void> {
+): Promise<OplogFileUse> {
+  const source = { ...job.source, name };
   const primary = new Primary(config, peers);
   const contents = await inspect(context, source);
-  const metadata = await withStorage(source.storage, context.signal, (files) =>
-    readSnapshotMetadata(files, name),
-  );
-  const part = metadata?.cluster?.parts.find(({ id }) => id === source.snapshot) ?? metadata;
-  if (part === null) throw unusable("the snapshot's metadata is missing or damaged");
-  const { seconds, increment, term } = part.lastWrite;
+  const lastWrite = await readLastWrite(context, source);
+  if (lastWrite === null) throw unusable("the snapshot's metadata is missing or damaged");
   const check = (client: MongoClient): Promise<void> =>
-    checkOplog(client, { ts: new Timestamp({ t: seconds, i: increment }), t: term });
-  await primary.read(context, async (client) => {
-    await check(client);
-    if (onlyIfFaster) await checkGain(client, contents.size);
+    checkOplog(client, { ts: new Timestamp(lastWrite.ts), t: Number(lastWrite.term) });
+  const adopt = (files: MongoClient): Promise<void> =>
+    primary.read(context, (client) => adoptFiles(files, client, self));
+  const oplog = await primary.read(context, (client) => check(client).then(() => oplogSizes(client)));
+  return skippingOplogFile(context, source, contents, async (selection, oplogFile) => {
+    if (selection === null && onlyIfFaster && oplog.storageSize > MAX_OPLOG_SHARE * contents.size)
+      throw unusable('the oplog is much larger than the data, so an initial sync is faster');
+    const filesBytes = await missingBytes(context, contents);
+    await withSpace(context.directory, { filesBytes, replayBytes: 0 }, () =>
+      whileInOplog(
+        context,
+        () => primary.readOnce(check),
+        (watched) => restoreFiles(watched, source, contents, selection?.files),
+      ),
+    );
+    context.progress('finish', 0, 0, 'checking the files');
+    await removeRecordFile(dataPathOf(context));
+    if (selection === null) await withMongod(context, {}, adopt);
+    else await openWithNewOplog(context, source, selection.history, oplog.maxSize, adopt);
+    await flushAll(context);
+    return oplogFile;
   });
-  await withSpace(context.directory, { filesBytes: contents.size, replayBytes: 0 }, () =>
-    whileInOplog(
-      context,
-      () => primary.readOnce(check),
-      (watched) => restoreFiles(watched, source, contents),
-    ),
-  );
-  context.progress('finish', 0, 0, 'checking the files');
-  await removeRecordFile(dataPathOf(context));
-  await withMongod(context, {}, (files) =>
-    primary.read(context, (client) => adoptFiles(files, client, self)),
-  );
-  await flushAll(context);
 }

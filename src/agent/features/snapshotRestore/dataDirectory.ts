@@ -126,26 +126,34 @@ async function seedReplicaSet(
 export async function prepareDirectory(
   context: RecoveryContext,
   job: Extract<RecoveryJob, { kind: 'directory' }>,
-): Promise<Pick<RecoveryReport, 'position' | 'unfinishedIndexes'>> {
-  const { last, unfinishedIndexes } = await withRecoveredData(context, job, async (client, recovered) => {
-    const difference = job.skipChecks ? null : await compareSnapshot(client, dataPathOf(context));
-    if (difference !== null)
-      throw new RecoveryFailure(
-        'source',
-        `the restored data does not match the source: ${difference}`,
-        REPLAY_FAILED,
-      );
-    await removeRecordFile(dataPathOf(context));
-    await resetUndefinedWriteConcern(context, client, job.seed);
-    await removeWriteBlock(context, client);
-    await dropSourceState(client);
-    if (job.seed.cluster) await joinCluster(client, job.seed.cluster, job.source.replicaSet);
-    await correctCounts(context, client, recovered.written);
-    return recovered;
-  });
+): Promise<Pick<RecoveryReport, 'position' | 'oplogFile' | 'unfinishedIndexes'>> {
+  const { last, oplogFile, unfinishedIndexes } = await withRecoveredData(
+    context,
+    job,
+    async (client, recovered) => {
+      const difference = job.skipChecks ? null : await compareSnapshot(client, dataPathOf(context));
+      if (difference !== null)
+        throw new RecoveryFailure(
+          'source',
+          `the restored data does not match the source: ${difference}`,
+          REPLAY_FAILED,
+        );
+      await removeRecordFile(dataPathOf(context));
+      await resetUndefinedWriteConcern(context, client, job.seed);
+      await removeWriteBlock(context, client);
+      await dropSourceState(client);
+      if (job.seed.cluster) await joinCluster(client, job.seed.cluster, job.source.replicaSet);
+      await correctCounts(context, client, recovered.written);
+      return recovered;
+    },
+  );
   // This start also deletes the file of the old oplog, which would otherwise delay the member's.
   await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, last));
   await flushAll(context);
   const position = `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
-  return { position, ...(job.seed.cluster && unfinishedIndexes.length > 0 && { unfinishedIndexes }) };
+  return {
+    position,
+    oplogFile,
+    ...(job.seed.cluster && unfinishedIndexes.length > 0 && { unfinishedIndexes }),
+  };
 }

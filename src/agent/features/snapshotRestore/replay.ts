@@ -16,8 +16,9 @@ import { liveCollections } from '../../../backup/settings/liveCatalog.ts';
 import { directoryFiles } from '../../../backup/storage/files.ts';
 import { openStorage, withStorage } from '../../../backup/stored/run.ts';
 import type { RestorePoint } from '../../../base/oplogPosition.ts';
-import { type Bytes, formatMoment, SECOND } from '../../../base/units.ts';
+import { type Bytes, formatMoment, MIB, SECOND } from '../../../base/units.ts';
 import { OPLOG, oplogEdge } from '../../../driver/oplog.ts';
+import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
 import type { IndexName, RecoverySource } from '../../../protocol/recovery.ts';
 import { BACKUP_UNUSABLE, REPLAY_FAILED } from '../../../protocol/restoreCause.ts';
 import { PART_OPLOG } from '../../../protocol/snapshot.ts';
@@ -27,14 +28,25 @@ import { truncatesOplog } from '../../jobs/scratchConfig.ts';
 import { logPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { withSpace } from '../../jobs/space.ts';
 import { clusterEntries } from './clusterOplog.ts';
+import { type History, historyEntries, LARGE_ENTRIES, rebuildOplog } from './oplogHistory.ts';
 import { insertRaw } from './rawInsert.ts';
 import { savedEntries } from './savedOplog.ts';
-import { checkFiles, inspect, restoreFiles, restoreOplog } from './snapshotFiles.ts';
+import { blameMissingFiles, requireAllViews, skippingOplogFile } from './skipOplogFile.ts';
+import {
+  type Contents,
+  checkFiles,
+  inspect,
+  missingBytes,
+  NeedsMoreFiles,
+  restoreFiles,
+  restoreOplog,
+} from './snapshotFiles.ts';
 
 /** The last entry creates this collection in `admin`, which proves that recovery has applied them all. */
 const MARKER = 'belay.replayed';
 /** The largest size that mongod accepts, so that it truncates no entry. */
 const UNLIMITED_MB = 1024 ** 3;
+const PRE_IMAGES = 'system.preimages';
 
 /**
  * Recovery runs on a replica set member that is not in its own configuration, whose only host is a socket that does not
@@ -59,18 +71,32 @@ const RECOVERY = {
 };
 const APPLYING = /operations in batch".*?"firstOpTime":\D*(\d+)/g;
 const LOG_TAIL: Bytes = 64 * 1024;
-const APPEND = { parameters: { allowDocumentsGreaterThanMaxUserSize: true } };
 
-interface Target extends Partial<RestorePoint> {
+export interface Target extends Partial<RestorePoint> {
   readonly source: RecoverySource;
   readonly skipChecks?: boolean;
   /** Replaces the saved oplog. It yields the entries after `last`, and advances `last`. */
   readonly entries?: (last: Cursor) => AsyncGenerator<RawDocument>;
   /** The disk space for replaying `entries`. */
   readonly replayBytes?: Bytes;
+  /** Why the oplog's file is read even if the saved oplog could replace it. */
+  readonly allFilesReason?: string;
 }
 
-interface Recovered {
+/** Some of a snapshot's files. */
+export interface Selection {
+  readonly files: readonly string[];
+  /** Present if the files lack the oplog's. */
+  readonly history?: History | undefined;
+  /** The files lack collections other than the oplog. */
+  readonly lacksCollections?: boolean;
+  /** Selects among the entries that are added to the oplog after the checkpoint. It is called in their order. */
+  readonly keep?: (entry: RawDocument) => boolean;
+  /** Runs after the first start with `--restore`, while its log exists. */
+  readonly opened?: (client: MongoClient) => Promise<void>;
+}
+
+export interface Recovered {
   /** The last entry of the source that the data contains. */
   readonly last: Cursor;
   /** The UUIDs, in hex, of the collections that the saved entries wrote to. */
@@ -134,6 +160,40 @@ function entries(
   });
 }
 
+/** Yields the saved entries from the checkpoint, inclusive, to the target. */
+export async function* entriesFromCheckpoint(
+  context: RecoveryContext,
+  target: Target,
+  history: History,
+): AsyncGenerator<RawDocument> {
+  yield* historyEntries(context, target.source, history);
+  yield* entries(context, target, { ...history.lastWrite });
+}
+
+/** Creates the collections that a replay needs and the files lack. Returns the last entry of the snapshot's oplog. */
+async function completeFiles(
+  context: RecoveryContext,
+  source: RecoverySource,
+  selection: Selection | null,
+  client: MongoClient,
+): Promise<Cursor> {
+  const { history, lacksCollections, keep, opened } = selection ?? {};
+  await opened?.(client);
+  const config = client.db('config');
+  // Without it, mongod aborts at the first write to a collection with pre-images.
+  if (lacksCollections && !(await config.listCollections({ name: PRE_IMAGES }, { nameOnly: true }).hasNext()))
+    await config.command({ create: PRE_IMAGES, clusteredIndex: true });
+  if (history !== undefined) {
+    await rebuildOplog(context, source, history, client, { size: UNLIMITED_MB * MIB, keep });
+    return { ...history.lastWrite };
+  }
+  const top = await oplogEdge(client, 'newest');
+  if (top === null) throw new RecoveryFailure('source', 'the snapshot has no oplog', BACKUP_UNUSABLE);
+  if (truncatesOplog(context))
+    await client.db('admin').command({ replSetResizeOplog: 1, size: UNLIMITED_MB });
+  return { ts: top.ts.toBigInt(), term: BigInt(top.t) };
+}
+
 const markerAfter = ({ ts, term }: Cursor): RawDocument =>
   RawDocument.from({
     op: 'c',
@@ -149,13 +209,12 @@ const markerAfter = ({ ts, term }: Cursor): RawDocument =>
 async function appendOplog(
   context: RecoveryContext,
   target: Target,
+  selection: Selection | null,
   client: MongoClient,
   sample: OplogSample,
 ): Promise<Omit<Recovered, 'unfinishedIndexes'>> {
   const local = client.db('local');
-  const top = await oplogEdge(client, 'newest');
-  if (top === null) throw new RecoveryFailure('source', 'the snapshot has no oplog', BACKUP_UNUSABLE);
-  const last = { ts: top.ts.toBigInt(), term: BigInt(top.t) };
+  const last = await completeFiles(context, target.source, selection, client);
   const written = new Set<string>();
   const inFiles = last.ts;
   const noteWrites = (entry: RawDocument): void => {
@@ -164,6 +223,7 @@ async function appendOplog(
   };
   async function* appended(): AsyncGenerator<Buffer> {
     for await (const entry of target.entries?.(last) ?? entries(context, target, last)) {
+      if (selection?.keep?.(entry) === false) continue;
       noteWrites(entry);
       const { prepared = 0n } = outcomeOf(entry) ?? {};
       if (prepared > 0n && prepared <= inFiles)
@@ -173,8 +233,6 @@ async function appendOplog(
     }
     yield markerAfter(last).bytes;
   }
-  if (truncatesOplog(context))
-    await client.db('admin').command({ replSetResizeOplog: 1, size: UNLIMITED_MB });
   await insertRaw(local, { insert: OPLOG }, appended());
   await local
     .collection('replset.oplogTruncateAfterPoint')
@@ -229,44 +287,102 @@ function showReplay(context: RecoveryContext, last: Cursor): number {
 async function recover(
   context: RecoveryContext,
   target: Target,
+  contents: Contents,
+  selection: Selection | null,
   sample: OplogSample,
 ): ReturnType<typeof appendOplog> {
-  const contents = await inspect(context, target.source);
   const replayBytes =
     target.replayBytes ?? replaySpace(contents.oplogSize, '.zst') + (await spaceToReplay(context, target));
-  return withSpace(context.directory, { filesBytes: contents.size, replayBytes }, async () => {
-    await restoreFiles(context, target.source, contents);
+  // A restore of all collections claims the space for all files, because it may fall back to them.
+  const filesBytes = await missingBytes(
+    context,
+    contents,
+    selection?.lacksCollections ? selection.files : undefined,
+  );
+  return withSpace(context.directory, { filesBytes, replayBytes }, async () => {
+    await restoreFiles(context, target.source, contents, selection?.files);
     context.progress('oplog', 0, 0, 'opening the restored files');
-    const recovered = await withMongod(context, APPEND, (client) =>
-      appendOplog(context, target, client, sample),
+    const recovered = await withMongod(
+      context,
+      { parameters: LARGE_ENTRIES, restore: selection !== null },
+      (client) => appendOplog(context, target, selection, client, sample),
     );
     context.progress('replay');
     // Also without a target time: the files hold the last checkpoint, and only their oplog has the later writes.
     const reached = async (): Promise<number> => showReplay(context, recovered.last);
-    await measuring(context, reached, withMongod(context, RECOVERY, reached));
+    const mode = { ...RECOVERY, restore: selection?.lacksCollections === true };
+    await measuring(context, reached, withMongod(context, mode, reached));
     return recovered;
   });
 }
 
-/** Runs `work` on a standalone mongod that has the data of the target time. */
-export async function withRecoveredData<T>(
+/** Returns the indexes that it has dropped. */
+async function finishReplay(
+  context: RecoveryContext,
+  { skipChecks }: Target,
+  client: MongoClient,
+  sample: OplogSample,
+): Promise<readonly IndexName[]> {
+  if (!(await client.db('admin').listCollections({ name: MARKER }).hasNext()))
+    throw new RecoveryFailure('source', "mongod did not replay the snapshot's oplog");
+  await client.db('admin').dropCollection(MARKER);
+  if ((await client.db('config').collection('transactions').findOne({ state: 'prepared' })) !== null)
+    throw new RecoveryFailure('source', 'a transaction is still prepared after the oplog was replayed');
+  const unfinishedIndexes = await dropUnfinishedIndexes(context, client);
+  if (!skipChecks) await checkDocuments(client, sample);
+  return unfinishedIndexes;
+}
+
+/**
+ * Runs `work` on a standalone mongod that has the selected files, or all for null, at the target time. With a selection, a failure
+ * of mongod or of a check before `work` becomes `NeedsMoreFiles`, as does a check in `work` that throws `REPLAY_FAILED`.
+ */
+export async function withRecoveredFiles<T>(
   context: RecoveryContext,
   target: Target,
+  contents: Contents,
+  selection: Selection | null,
   work: (client: MongoClient, recovered: Recovered) => Promise<T>,
 ): Promise<T> {
   const sample = new OplogSample();
-  const recovered = await recover(context, target, sample);
-  context.progress('finish');
-  return withMongod(context, {}, async (client) => {
-    if (!(await client.db('admin').listCollections({ name: MARKER }).hasNext()))
-      throw new RecoveryFailure('source', "mongod did not replay the snapshot's oplog");
-    await client.db('admin').dropCollection(MARKER);
-    if ((await client.db('config').collection('transactions').findOne({ state: 'prepared' })) !== null)
-      throw new RecoveryFailure('source', 'a transaction is still prepared after the oplog was replayed');
-    const unfinishedIndexes = await dropUnfinishedIndexes(context, client);
-    if (!target.skipChecks) await checkDocuments(client, sample);
-    return work(client, { ...recovered, unfinishedIndexes });
-  });
+  let stage = 'recovery' as 'recovery' | 'checks' | 'work';
+  try {
+    const recovered = await recover(context, target, contents, selection, sample);
+    context.progress('finish');
+    return await withMongod(context, {}, async (client) => {
+      stage = 'checks';
+      const unfinishedIndexes = await finishReplay(context, target, client, sample);
+      stage = 'work';
+      return work(client, { ...recovered, unfinishedIndexes });
+    });
+  } catch (error) {
+    if (selection === null) throw error;
+    const isMismatch =
+      error instanceof RecoveryFailure &&
+      error.fault === 'source' &&
+      (stage === 'checks' || error.restoreCause.code === REPLAY_FAILED.code);
+    if (isMismatch) throw new NeedsMoreFiles(error.message);
+    throw stage === 'work' ? error : blameMissingFiles(error);
+  }
+}
+
+/** Runs `work` on a standalone mongod that has all data of the target time. */
+export async function withRecoveredData<T>(
+  context: RecoveryContext,
+  target: Target,
+  work: (client: MongoClient, recovered: Recovered & { readonly oplogFile: OplogFileUse }) => Promise<T>,
+): Promise<T> {
+  const contents = await inspect(context, target.source);
+  const restore = (selection: Selection | null, oplogFile: OplogFileUse): Promise<T> =>
+    withRecoveredFiles(
+      context,
+      target,
+      contents,
+      selection && { ...selection, opened: () => requireAllViews(context) },
+      (client, recovered) => work(client, { ...recovered, oplogFile }),
+    );
+  if (target.allFilesReason) return restore(null, { skippedBytes: 0, reason: target.allFilesReason });
+  return skippingOplogFile(context, target.source, contents, restore);
 }
 
 /**

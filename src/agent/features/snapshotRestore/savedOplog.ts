@@ -10,7 +10,7 @@ import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { pause } from '../../../base/clock.ts';
 import { formatPoint, type RestorePoint } from '../../../base/oplogPosition.ts';
-import { formatMoment, SECOND } from '../../../base/units.ts';
+import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
 import { oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
@@ -22,6 +22,8 @@ interface Range extends SavedOplog, RestorePoint {
   readonly last: Cursor;
   /** While this is true, the entries after the point are read too, as far as they are saved. */
   readonly needsMore?: () => boolean;
+  /** The entries replace the oplog's file of a snapshot. They begin right after `last`, and a failed read is hardly retried. */
+  readonly isHistory?: boolean;
 }
 
 export const cannotRestore = (point: RestorePoint, reason: string, cause = UNRELATED): RecoveryFailure =>
@@ -42,10 +44,12 @@ function mayPass(error: unknown): boolean {
 /** Counts the storage's errors since the last successful read. */
 class Retries {
   readonly #reader: Reader;
+  readonly #patience: Millis;
   #failures = 0;
 
-  constructor(reader: Reader) {
+  constructor(reader: Reader, patience: Millis) {
     this.#reader = reader;
+    this.#patience = patience;
   }
 
   succeeded(): void {
@@ -56,7 +60,7 @@ class Retries {
   /** Throws the error, or returns when the read should be repeated. */
   async failed(error: unknown): Promise<void> {
     const { signal, retrying } = this.#reader;
-    if (signal.aborted || !mayPass(error) || this.#failures * READ_RETRY > STALL_LIMIT) throw error;
+    if (signal.aborted || !mayPass(error) || this.#failures * READ_RETRY > this.#patience) throw error;
     retrying((error as Error).message);
     if (this.#failures++ > 0) await pause(systemClock, READ_RETRY);
   }
@@ -68,14 +72,14 @@ export async function* savedEntries(
   range: Range,
   reader: Reader,
 ): AsyncGenerator<RawDocument> {
-  const { last, time, increment, needsMore, ...oplog } = range;
+  const { last, time, increment, needsMore, isHistory, ...oplog } = range;
   const limit = timestampAt(time, increment);
   const after = (reason: string, cause?: RestoreCause): RecoveryFailure =>
     cannotRestore(range, `after ${formatMoment(timeOf(last.ts))}, ${reason}`, cause);
   if (last.ts >= limit && !needsMore?.())
     throw cannotRestore(range, `the snapshot has writes until ${formatMoment(timeOf(last.ts))}`);
   const until = needsMore === undefined ? time + SECOND : Number.POSITIVE_INFINITY;
-  const retries = new Retries(reader);
+  const retries = new Retries(reader, isHistory ? READ_RETRY : STALL_LIMIT);
   const damaged: SavedFile[] = [];
   /** Throws if the entries after `last` are only in a damaged file. */
   const refuseDamage = (): void => {
@@ -94,7 +98,9 @@ export async function* savedEntries(
   const isBefore = ({ start }: SavedFile): boolean => start < limit;
   const total = chunks.filter(isBefore).reduce((sum, { size }) => sum + size, 0);
   const cursor = last.term === 0n ? { ts: 0n, term: 0n } : { ...last };
-  let covered = last.term === 0n ? last.ts | 0xffff_ffffn : last.ts;
+  const lowerBound = last.term === 0n && !isHistory ? last.ts | 0xffff_ffffn : last.ts;
+  // A chunk of PBM also has the entry at which it starts.
+  let covered = isHistory ? lowerBound + 1n : lowerBound;
   let done = 0;
   for (let chunk = chunks.pop(); chunk !== undefined; chunk = chunks.pop()) {
     if (!isBefore(chunk) && !needsMore?.()) break;
@@ -107,7 +113,7 @@ export async function* savedEntries(
       for await (const entry of entries(cursor)) {
         retries.succeeded();
         if (cursor.ts >= limit && !needsMore?.()) return;
-        if (last.term === 0n && cursor.ts <= (last.ts | 0xffff_ffffn)) continue;
+        if (cursor.ts <= lowerBound) continue;
         const replaced = last.term !== 0n && isAnotherHistory(last.term, cursor.term);
         if (replaced || startsRestore(entry) || reopensData(entry)) throw after(RANGE_ENDS.Restored);
         last.ts = cursor.ts;

@@ -1,7 +1,7 @@
 /** Gets the files of a snapshot. The repository is not locked, so it may be read-only, and a crash leaves nothing in it. */
 
 import { createReadStream, createWriteStream } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -27,6 +27,16 @@ const MAX_WORKERS = 8;
 const MISSING =
   /does not exist|no such file|not found in|Unknown blob|no matching ID|failed to find snapshot/i;
 const DAMAGED = /ciphertext verification|invalid data|wrong (hash|data)|too short|decrypting|decompressing/i;
+
+/** A part of the snapshot's files is not enough, or is not known to be. The message says why. */
+export class NeedsMoreFiles extends Error {
+  readonly needs: 'oplogFile' | 'allFiles';
+
+  constructor(reason: string, needs: NeedsMoreFiles['needs'] = 'allFiles') {
+    super(reason);
+    this.needs = needs;
+  }
+}
 
 function classified(error: unknown): unknown {
   if (error instanceof MarkerMissing) return new RecoveryFailure('member', error.message);
@@ -85,12 +95,12 @@ async function read(
   }
 }
 
-interface Contents {
+export interface Contents {
   /** The data directory within the snapshot. */
   readonly tree: string;
   readonly size: Bytes;
-  /** Relative to the data directory. */
-  readonly largeFiles: readonly string[];
+  /** The size of each file, by its path relative to the data directory. */
+  readonly files: ReadonlyMap<string, Bytes>;
   /** Of the oplog of a sharded cluster's part. */
   readonly oplogSize: Bytes;
 }
@@ -106,29 +116,77 @@ export async function inspect(context: RecoveryContext, source: RecoverySource):
       });
     return sizes;
   };
-  const files = await list(source.snapshot);
+  const [files, oplog] = await Promise.all([list(source.snapshot), list(source.oplog)]);
   const catalog = [...files.keys()].find((path) => posix.basename(path) === '_mdb_catalog.wt');
   if (catalog === undefined)
     throw new RecoveryFailure('source', 'the snapshot has no MongoDB data directory', BACKUP_UNUSABLE);
   const root = posix.dirname(catalog);
   return {
     tree: `${source.snapshot}:${root}`,
-    largeFiles: [...files].flatMap(([path, size]) => (size < LARGE_FILE ? [] : posix.relative(root, path))),
+    files: new Map([...files].map(([path, size]) => [posix.relative(root, path), size])),
     size: [...files.values()].reduce((sum, size) => sum + size, 0),
-    oplogSize: (await list(source.oplog)).get(`/${PART_OPLOG}`) ?? 0,
+    oplogSize: oplog.get(`/${PART_OPLOG}`) ?? 0,
   };
 }
 
+export const sizeOf = ({ files }: Contents, names: readonly string[]): Bytes =>
+  names.reduce((sum, name) => sum + (files.get(name) ?? 0), 0);
+
+/** The space that these files need beyond what an earlier attempt of the job has written. */
+export async function missingBytes(
+  context: RecoveryContext,
+  { files }: Contents,
+  names: Iterable<string> = files.keys(),
+): Promise<Bytes> {
+  let missing = 0;
+  for (const name of names) {
+    const written = await stat(join(dataPathOf(context), name)).catch(() => null);
+    missing += Math.max(0, (files.get(name) ?? 0) - (written?.size ?? 0));
+  }
+  return missing;
+}
+
+/** restic reads a line of its pattern files as a glob, and expands variables in it. */
+const patternOf = (name: string): string => `/${name.replace(/[\\*?[]/g, '\\$&').replace(/\$/g, '$$$$')}`;
+
+/** restic matches every pattern against every file, so it gets the shorter of the two lists. */
+async function filterOption(
+  { directory }: RecoveryContext,
+  { files }: Contents,
+  names: readonly string[],
+): Promise<string> {
+  const wanted = new Set(names);
+  const others = [...files.keys()].filter((name) => !wanted.has(name));
+  const [option, listed] = others.length < names.length ? ['exclude', others] : ['include', names];
+  const path = join(directory, 'patterns');
+  await writeFile(path, listed.map(patternOf).join('\n'));
+  return `--${option}-file=${path}`;
+}
+
+/** restic succeeds even if a pattern matches nothing. */
+async function requireRestored(target: string, { files }: Contents, names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    const restored = await stat(join(target, name)).catch(() => null);
+    if (restored === null || restored.size !== files.get(name))
+      throw new NeedsMoreFiles(`restic did not restore ${name}`);
+  }
+}
+
+/** Restores the files with these names, and leaves the others alone. Without names, the directory becomes equal to the snapshot. */
 export async function restoreFiles(
   context: RecoveryContext,
   source: RecoverySource,
-  { tree, size, largeFiles }: Contents,
+  contents: Contents,
+  names?: readonly string[],
 ): Promise<void> {
   const target = dataPathOf(context);
+  const wanted = names ?? [...contents.files.keys()];
+  const size = sizeOf(contents, wanted);
   await mkdir(target, { recursive: true, mode: 0o700 });
   context.progress('files', 0, size);
+  const filter = names === undefined ? '--delete' : await filterOption(context, contents, names);
   // restic checks the hash of every block before writing it. --verify would hash the page cache a second time.
-  const args = ['restore', tree, `--target=${target}`, '--exclude-xattr=*'];
+  const args = ['restore', contents.tree, `--target=${target}`, '--exclude-xattr=*', filter];
   // From a directory, restic would use two workers, each of which waits for its reads.
   const workers = Math.max(2, workersWithin(context.memory(), WORKER_MEMORY, MAX_WORKERS));
   const writing = read(context, source, [...args, `--option=local.connections=${workers}`], {
@@ -136,9 +194,31 @@ export async function restoreFiles(
       if (typeof done === 'number') context.progress('files', done + Number(kept), size);
     },
   });
-  const paths = largeFiles.map((name) => join(target, name));
-  await whileFlushing(paths, writing);
+  const large = wanted.filter((name) => sizeOf(contents, [name]) >= LARGE_FILE);
+  await whileFlushing(
+    large.map((name) => join(target, name)),
+    writing,
+  );
+  if (names !== undefined) await requireRestored(target, contents, names);
   await rm(join(target, 'diagnostic.data'), { recursive: true, force: true });
+}
+
+/** Passes one file to `consume`, which must read it to its end. The result counts only if restic has succeeded. */
+export async function streamFile<T>(
+  context: RecoveryContext,
+  source: RecoverySource,
+  { tree }: Contents,
+  name: string,
+  consume: (stream: Readable) => Promise<T>,
+): Promise<T> {
+  let result: Promise<T> | undefined;
+  await read(context, source, ['dump', tree, `/${name}`], {
+    output: async (stream) => {
+      result = consume(stream);
+      await result.catch(() => stream.resume());
+    },
+  });
+  return result as Promise<T>;
 }
 
 /** Writes the oplog of a sharded cluster's part to an encrypted file, and opens that. */

@@ -1,4 +1,5 @@
 import type { Millis } from '../../../base/units.ts';
+import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
 import type { JobRecord } from '../core/jobRecord.ts';
 
@@ -19,6 +20,8 @@ export interface SyncMethod {
   readonly reason: string;
   /** With `Logical`, the snapshot that was given up. */
   readonly backup?: string;
+  /** Known once the snapshot is downloaded. */
+  readonly oplogFile?: OplogFileUse;
 }
 
 export interface MemberSeeding {

@@ -73,10 +73,21 @@ function follow(input: PlannerInput, view: MemberView, known: Seed): State {
   if (known.phase === 'discarding') return state;
   const seed = known.phase === 'catchingUp' ? withProgress(input, view, known) : known;
   const reason = failureOf(input, view, seed);
-  if (reason === null) return seed === known ? state : withMember(state, name, { seed });
+  if (reason === null) return withOplogFile(seed === known ? state : withMember(state, name, { seed }), view);
   return withMember(ended(), name, {
     initialSync: { ...initialSync, method: 'Logical', reason },
     seed: seed.phase === 'downloading' ? undefined : { ...seed, phase: 'discarding' },
+  });
+}
+
+/** The agent forgets the download when the member switches to its files. */
+function withOplogFile(state: State, view: MemberView): State {
+  const { name, initialSync } = view.member;
+  const { skippedBytes, reason } = downloadOf(view)?.oplogFile ?? {};
+  if (initialSync === undefined || initialSync.oplogFile !== undefined || skippedBytes === undefined)
+    return state;
+  return withMember(state, name, {
+    initialSync: { ...initialSync, oplogFile: { skippedBytes, ...(reason && { reason }) } },
   });
 }
 

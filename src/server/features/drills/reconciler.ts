@@ -75,9 +75,8 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
   const source = await store.get(key);
   const named = status.scratch === undefined ? null : await store.get({ ...key, name: status.scratch });
   const scratch = named !== null && isScratchOf(drill, named) ? named : null;
-  const [first = drill] = objectsOf(deps, 'RestoreDrill', key).filter(
-    (other) => !hasEnded(other.status ?? {}),
-  );
+  const drills = objectsOf(deps, 'RestoreDrill', key);
+  const first = drills.find((other) => !hasEnded(other.status ?? {})) ?? drill;
   // A restore that fails for lack of a mount would mark an intact backup.
   const unmounted = (source === null ? [] : storageNamesOf(source)).flatMap((name) => {
     const storage = engine.informer.get({ ...key, kind: 'BackupStorage', name });
@@ -96,6 +95,7 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
       status: backup.status ?? {},
       type: backup.spec.type,
     })),
+    earlier: drills.map((other) => other.status ?? {}).filter(hasEnded),
     ahead: first.metadata.uid === uid ? null : first.metadata.name,
     hosts: sharedHosts(agents).flatMap(({ connected, facts }) =>
       connected && supports(facts, 'backups') && !unmounted.includes(facts.name) ? facts : [],
@@ -154,10 +154,11 @@ async function markScratch({ store, drill, scratch }: Work): Promise<void> {
   await store.update(keyOf(scratch), { annotations }, scratch.metadata.resourceVersion);
 }
 
-/** A drill that failed for another reason, such as its time limit, says nothing about the backup. */
+/** A drill that failed for another reason, such as its time limit, says nothing about the backup. Nor does one that skipped a file. */
 async function markBackup({ store, drill, input: { status } }: Work): Promise<void> {
   const { namespace, name } = drill.metadata;
-  if (!status.unrestorable && status.collections === undefined) return;
+  const isProof = status.collections !== undefined && !status.oplogFile?.skippedBytes;
+  if (!status.unrestorable && !isProof) return;
   const backup = await store.get({ kind: 'Backup', namespace, name: status.backup ?? '' });
   if (backup === null) return;
   const {

@@ -2,10 +2,11 @@ import { expect, test } from 'vitest';
 import { drillInput, pbmBackup, scratchDatabase } from '../../../../../test/support/plan/drills.ts';
 import { DAY, GIB, HOUR } from '../../../../base/units.ts';
 import { API_VERSION, validate } from '../../../../model/index.ts';
-import { drillPolicySchema } from '../../../../model/kinds/drill.ts';
+import { type DrillStatus, drillPolicySchema } from '../../../../model/kinds/drill.ts';
 import { discoveredBackups } from '../backup/catalog/discovery.ts';
 import { cloneShape, selectBackup } from '../backup/catalog/selection.ts';
-import { type DrillInput, planDrill, withCheck } from './plan.ts';
+import { needsAllFiles } from './allFiles.ts';
+import { concluded, type DrillInput, planDrill, withCheck } from './plan.ts';
 import { advanceSchedule, withResult } from './summary.ts';
 
 const restoring = drillInput({
@@ -167,4 +168,31 @@ test('with the time limit auto, a drill lasts while its restore runs and its che
   input = { ...input, status: { ...input.status, stage: 'Validating' } };
   for (const progress of [1, 2, 3, 1]) expect(fiveHoursLater(progress)).toBeUndefined();
   expect(fiveHoursLater(2)).toBe('made no progress for 6 h: validating');
+});
+
+test('the first drill of a snapshot, every fourth, one after a failure and one of a doubted snapshot read all files', () => {
+  const backup = { name: 'b', status: {} };
+  const earlier: DrillStatus[] = [];
+  const run = (state: DrillStatus['state'] = 'Succeeded'): boolean => {
+    const allFiles = needsAllFiles(backup, earlier);
+    earlier.push({ state, oplogFile: { skippedBytes: allFiles ? 0 : GIB } });
+    return allFiles;
+  };
+  expect([run(), run(), run(), run(), run()]).toEqual([true, false, false, false, true]);
+  expect([run('Failed'), run(), run()]).toEqual([false, true, false]);
+  expect(needsAllFiles({ ...backup, status: { suspect: { member: 'm', since: '' } } }, earlier)).toBe(true);
+  expect(needsAllFiles(backup, [{ ...earlier[0], sourceUid: 'deleted' }])).toBe(true);
+});
+
+test.each([
+  [{ skippedBytes: GIB }, "in 42 s, without the oplog's file;"],
+  [undefined, 'in 42 s, reading all files;'],
+])("a drill's result says what its restore has read: %o", (oplogFile, text) => {
+  const scratch = scratchDatabase({ phase: 'Ready', conditions: [ready] });
+  const status = { ...restoring.status, allFiles: false };
+  const restored = planDrill({ ...restoring, status, scratch, restore: { oplogFile } });
+  const checked = concluded(restoring, 'status' in restored ? restored.status : {});
+  expect(planDrill(drillInput({ status: checked }))).toMatchObject({
+    status: { message: expect.stringContaining(text) },
+  });
 });

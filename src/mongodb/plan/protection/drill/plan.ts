@@ -33,6 +33,7 @@ import { blamesBackup } from '../backup/catalog/failedRestores.ts';
 import { timeOf, timeText } from '../backup/catalog/restorePoints.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/catalog/selection.ts';
 import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
+import { needsAllFiles } from './allFiles.ts';
 
 /** The scratch database may share a disk with production members, so a drill never takes the last of it. */
 const DISK_RESERVE: Bytes = 2 * GIB;
@@ -64,6 +65,8 @@ export interface DrillInput {
   /** The status of the Restore that fills it. */
   readonly restore: Partial<NonNullable<Restore['status']>>;
   readonly backups: readonly (Candidate & { readonly type?: string })[];
+  /** The finished drills that name the same database, oldest first. */
+  readonly earlier: readonly DrillStatus[];
   /** An earlier unfinished drill of the same database. */
   readonly ahead: string | null;
   /** Connected hosts that can restore. */
@@ -176,6 +179,7 @@ function begin(input: DrillInput): DrillAction {
     backup: name,
     sourceUid: status.source?.uid,
     pointInTime: spec.backup === undefined ? status.restorableUntil : undefined,
+    ...(status.snapshot && { allFiles: needsAllFiles(chosen.value, input.earlier) }),
     scratch: inPods(source) ? scratchNameInPods(database) : `drill-${uid.replaceAll('-', '').slice(-12)}`,
     startedAt: timeText(now),
   });
@@ -278,7 +282,14 @@ function awaitRestore(input: DrillInput, { status, createdAt }: Database): Drill
   if (status.phase !== 'Ready' || ready?.status !== 'True')
     return report(input, { message: status.now ?? status.message ?? input.status.message });
   const recoveryMillis = Date.parse(ready.lastTransitionTime) - createdAt;
-  return report(input, { stage: 'Validating', message: 'validating the collections', recoveryMillis });
+  // An agent that does not report it has read all files.
+  const { oplogFile = input.status.allFiles === undefined ? undefined : { skippedBytes: 0 } } = input.restore;
+  return report(input, {
+    stage: 'Validating',
+    message: 'validating the collections',
+    recoveryMillis,
+    ...(oplogFile && { oplogFile }),
+  });
 }
 
 function check(input: DrillInput, scratch: Database): DrillAction {
@@ -354,15 +365,19 @@ function cleanUp(input: DrillInput): DrillAction {
   };
 }
 
+const filesText = ({ skippedBytes }: NonNullable<DrillStatus['oplogFile']>): string =>
+  skippedBytes > 0 ? ", without the oplog's file" : ', reading all files';
+
 const successText = ({
   backup,
   recoveryMillis = 0,
   collections = 0,
   documents = 0,
   matched,
+  oplogFile,
 }: DrillStatus): string =>
   [
-    `restored ${backup} in ${formatDuration(recoveryMillis)}`,
+    `restored ${backup} in ${formatDuration(recoveryMillis)}${oplogFile ? filesText(oplogFile) : ''}`,
     `validated ${formatCount(collections, 'collection')} with ${formatCount(documents, 'document')}`,
     ...(matched === undefined ? [] : [`the query matched ${matched}`]),
   ].join('; ');

@@ -29,7 +29,7 @@ export function statusOf(
   message: string,
   restore: Partial<EndedRestore>,
 ): Status {
-  const { startedAt, at, rolledBack, outageMillis, cause = UNRELATED } = restore;
+  const { startedAt, at, rolledBack, outageMillis, oplogFile, cause = UNRELATED } = restore;
   return {
     state,
     phase: JOB_PHASES[state],
@@ -41,6 +41,7 @@ export function statusOf(
     ...withStoredName(storedNameOf(restore)),
     ...(startedAt === undefined ? {} : { startedAt: formatTime(startedAt) }),
     ...(outageMillis === undefined ? {} : { outageMillis }),
+    ...(oplogFile && { oplogFile }),
     ...(at === undefined ? {} : { finishedAt: formatTime(at) }),
   };
 }

@@ -5,6 +5,7 @@ import type { Period } from '../../../../base/uncertainTimes.ts';
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { DataSource } from '../../../../model/index.ts';
 import type { Restore, StoredName } from '../../../../model/kinds/backup.ts';
+import type { OplogFileUse } from '../../../../model/kinds/oplogFile.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
@@ -259,6 +260,7 @@ export interface ActiveRestore extends AcceptedRestore, StoredName {
   readonly unverified?: string;
   /** Those that a shard was still building at the target time. Other shards may have finished them. */
   readonly unfinishedIndexes?: readonly IndexName[];
+  readonly oplogFile?: OplogFileUse;
   /** The damage that this stage's check has found in the stored files. */
   readonly damage?: RestoreFailure | undefined;
   /** Appended to the message of the result. */
@@ -280,6 +282,7 @@ export interface EndedRestore extends RestoreOutcome, StoredName {
   readonly uid: string;
   readonly startedAt?: Millis;
   readonly outageMillis?: Millis;
+  readonly oplogFile?: OplogFileUse;
 }
 
 /** The data cannot be trusted, however healthy the members are. */

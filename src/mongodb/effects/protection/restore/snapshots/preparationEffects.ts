@@ -1,12 +1,16 @@
 /** Effects that start and remove the agents' jobs for a snapshot restore. */
 
 import { BelayError, check } from '../../../../../base/error.ts';
+import type { StoredObject } from '../../../../../engine/store.ts';
 import { JOURNAL_COMPRESSOR } from '../../../../../model/mongodb/serverOptions.ts';
 import { lacks } from '../../../../../protocol/features.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../../protocol/recovery.ts';
+import { isSnapshotName } from '../../../../../protocol/snapshot.ts';
 import { usesRclone } from '../../../../../protocol/storage.ts';
 import { views } from '../../../../plan/core/interpret.ts';
 import type { MemberState } from '../../../../plan/core/types.ts';
+import { isDoubted } from '../../../../plan/protection/drill/allFiles.ts';
+import { hasEnded } from '../../../../plan/protection/drill/plan.ts';
 import { agentProblems } from '../../../../plan/protection/restore/checks.ts';
 import {
   clusterSeedOf,
@@ -46,12 +50,28 @@ export async function recoverySource(
   return {
     ...(await storages.resolveRepository(namespace, storage, prefix)),
     snapshot: (set.part ?? snapshot).id,
+    ...(isSnapshotName(filesNameOf(source)) && { name: filesNameOf(source) }),
     replicaSet: set.name,
     restoreTo: startOf(source).time,
     ...(set.fileLayout && { fileLayout: { ...set.fileLayout, ...journalOption(source, set) } }),
     ...(source.continuous && { continuous: true }),
     ...(set.part && { oplog: set.part.oplog }),
   };
+}
+
+/** Why the restore must not skip the oplog's file; undefined if it may. */
+function allFilesReasonOf(
+  { informer, object }: Work,
+  { namespace, name }: RestoreSource,
+): string | undefined {
+  if (isDoubted(informer.get({ kind: 'Backup', namespace, name })?.status ?? {}))
+    return 'the snapshot is marked as damaged or suspect';
+  const isOwnDrill = ({ metadata, status }: StoredObject<'RestoreDrill'>): boolean =>
+    metadata.namespace === object.metadata.namespace &&
+    status?.scratch === object.metadata.name &&
+    !hasEnded(status);
+  const drill = informer.all('RestoreDrill').find(isOwnDrill);
+  return drill?.status?.allFiles ? 'the drill tests every file' : undefined;
 }
 
 async function jobOf(work: Work, target: MemberState): Promise<RecoveryJob> {
@@ -68,7 +88,9 @@ async function jobOf(work: Work, target: MemberState): Promise<RecoveryJob> {
   const config = preparation.shards?.find(({ _id }) => _id === target.replicaSet) ?? preparation.config;
   const cluster = clusterSeedOf(work, preparation);
   const seed = { config, term: epoch, at: startedAt, ...(cluster && { cluster }) };
-  return { kind: 'directory', ...recovery, directory: preparedDirectory(preparation), seed };
+  const allFilesReason = allFilesReasonOf(work, source);
+  const directory = preparedDirectory(preparation);
+  return { kind: 'directory', ...recovery, directory, seed, ...(allFilesReason && { allFilesReason }) };
 }
 
 /** A missing storage or secret fails the step permanently. */

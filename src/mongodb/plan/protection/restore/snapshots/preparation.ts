@@ -7,6 +7,7 @@ import { equalValues } from '../../../../../base/equal.ts';
 import { check } from '../../../../../base/error.ts';
 import { hash } from '../../../../../base/rng.ts';
 import { type Bytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
+import type { OplogFileUse } from '../../../../../model/kinds/oplogFile.ts';
 import type { ReplSetConfig } from '../../../../../protocol/facts.ts';
 import {
   type ClusterSeed,
@@ -343,6 +344,17 @@ export function unfinishedIndexesOf(input: PlannerInput, preparation: Preparatio
     (view) => reportOf(preparation, view)?.unfinishedIndexes ?? [],
   );
   return all.filter((index, i) => all.findIndex((other) => equalValues(other, index)) === i);
+}
+
+/** Counts one member of each replica set. Undefined if no agent reports it. */
+export function oplogFileOf(input: PlannerInput, preparation: Preparation): OplogFileUse | undefined {
+  const uses = bySet(preparation).map((members) =>
+    members.filter(isReady).flatMap((entry) => reportOf(preparation, viewOf(input, entry))?.oplogFile ?? []),
+  );
+  if (uses.flat().length === 0) return undefined;
+  const skipped = uses.map((ofSet) => Math.max(0, ...ofSet.map(({ skippedBytes }) => skippedBytes)));
+  const { reason } = uses.flat().find((use) => use.reason !== undefined) ?? {};
+  return { skippedBytes: skipped.reduce((sum, bytes) => sum + bytes, 0), ...(reason && { reason }) };
 }
 
 /** For the result of the restore. */

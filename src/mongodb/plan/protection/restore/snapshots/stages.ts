@@ -7,6 +7,7 @@ import { withActive } from '../state.ts';
 import { switchData } from '../switch.ts';
 import type { ActiveRestore } from '../types.ts';
 import {
+  oplogFileOf,
   preparationOf,
   preparationPending,
   preparationWarnings,
@@ -21,8 +22,10 @@ function switchToPrepared(input: PlannerInput, restore: ActiveRestore): State {
   const found = preparation === undefined ? [] : preparationWarnings(input, preparation);
   const warnings = [...(state.restore?.active?.warnings ?? []), ...found];
   const unfinishedIndexes = preparation === undefined ? [] : unfinishedIndexesOf(input, preparation);
+  const oplogFile = preparation && oplogFileOf(input, preparation);
   return withActive(switchData(input, restore, preparation), {
     warnings,
+    ...(oplogFile && { oplogFile }),
     ...(unfinishedIndexes.length > 0 && { unfinishedIndexes }),
   });
 }

@@ -1,0 +1,64 @@
+/** Restores a snapshot without the oplog's file if the saved oplog can replace it, and otherwise with all files. */
+import { createReadStream } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { MongoServerError } from 'mongodb';
+import { Redactor } from '../../../backup/redact.ts';
+import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
+import type { RecoverySource } from '../../../protocol/recovery.ts';
+import type { RecoveryContext } from '../../jobs/context.ts';
+import { logPathOf, MongodExit } from '../../jobs/scratchMongod.ts';
+import { readCheckpoint, requireRestoreMode } from './checkpoint.ts';
+import { findHistory, type History } from './oplogHistory.ts';
+import { type Contents, NeedsMoreFiles, sizeOf } from './snapshotFiles.ts';
+
+/** The id of mongod's log entry "Removing view on collection not restored". */
+const VIEW_REMOVED = /"id":6260803\b/;
+
+export interface WithoutOplogFile {
+  readonly files: readonly string[];
+  readonly history: History;
+}
+
+/** `--restore` deletes each view whose collection does not exist, even if the source never had that collection. */
+export async function requireAllViews(context: RecoveryContext): Promise<void> {
+  const removed: string[] = [];
+  for await (const line of createInterface({ input: createReadStream(logPathOf(context)) }))
+    if (VIEW_REMOVED.test(line)) removed.push(String(JSON.parse(line).attr?.view));
+  // MongoDB 7.0 has a view of the oplog, which each new primary creates again.
+  const view = removed.find((name) => !name.startsWith('local.system.'));
+  if (view !== undefined)
+    throw new NeedsMoreFiles(`mongod would delete the view ${view}, whose collection does not exist`);
+}
+
+/** mongod has failed on a part of the files, which says nothing about the snapshot. Other errors are returned as they are. */
+export function blameMissingFiles(error: unknown): unknown {
+  const hasFailed = error instanceof MongodExit && error.fault === 'member';
+  return hasFailed || error instanceof MongoServerError ? new NeedsMoreFiles(error.message) : error;
+}
+
+/** Calls `restore` with the files other than the oplog's. After `NeedsMoreFiles`, calls it with null, which means all files. */
+export async function skippingOplogFile<T>(
+  context: RecoveryContext,
+  source: RecoverySource,
+  contents: Contents,
+  restore: (selection: WithoutOplogFile | null, use: OplogFileUse) => Promise<T>,
+): Promise<T> {
+  try {
+    requireRestoreMode(context);
+    let oplogFile = '';
+    const history = await findHistory(context, source, async () => {
+      const checkpoint = await readCheckpoint(context, source, contents);
+      oplogFile = checkpoint.oplogFile;
+      return checkpoint.timestamp;
+    });
+    // The journal has only writes to `local`. Those of the other collections in it are also in the checkpoint, which was made under the lock.
+    const files = [...contents.files.keys()].filter(
+      (name) => name !== oplogFile && !name.startsWith('journal/'),
+    );
+    return await restore({ files, history }, { skippedBytes: contents.size - sizeOf(contents, files) });
+  } catch (error) {
+    if (!(error instanceof NeedsMoreFiles)) throw error;
+    // restic downloads only the blocks that are missing, or that mongod has changed.
+    return restore(null, { skippedBytes: 0, reason: new Redactor().add(source).message(error.message) });
+  }
+}
