@@ -6,6 +6,8 @@ export const MONGODB_8_3 = '8.3.7';
 export const MONGODB_8 = '8.0.23';
 export const MONGODB_7 = '7.0.34';
 export const MONGODB_6 = '6.0.16';
+/** Only as the source of a migration. */
+export const MONGODB_5 = '5.0.3';
 
 /** Belay's installation cache, laid out as `VERSION/bin/mongod`. */
 export const MONGODB_DIR =
