@@ -94,7 +94,8 @@ function parseEntry(line: string): readonly Document[] {
   return attempt(() => [JSON.parse(line)], []);
 }
 
-function clientOf(remote: unknown, metadata: Document | undefined): readonly Client[] {
+/** Empty for other servers and for Belay's own connections. */
+export function clientOf(remote: unknown, metadata: Document | undefined): readonly Client[] {
   const driver = String(metadata?.['driver']?.name ?? '');
   const application = String(metadata?.['application']?.name ?? driver);
   if (typeof remote !== 'string' || INTERNAL_DRIVER.test(driver) || OWN_APPLICATION.test(application))

@@ -1,0 +1,186 @@
+/** Observes whether clients write to a source: before the cutover to find it quiet, and afterwards to report late writes. */
+import { BSON } from 'mongodb';
+import { isDumped, publicNamespace, splitNamespace } from '../../backup/oplog/operation.ts';
+import { RawDocument, type RawField } from '../../backup/rawDocument.ts';
+import { codeOf } from '../../driver/command.ts';
+import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
+import { TTL } from '../catalog/definition.ts';
+import { type CatalogEntry, readCatalogParts, storedNamespace } from '../catalog/read.ts';
+import { rawDocuments } from '../cursor.ts';
+import { inLanes } from '../lanes.ts';
+import { CATALOG_LANES } from '../limits.ts';
+import { sourceClients, writesInProgress } from './clients.ts';
+import { inTime, migratedDatabases } from './commands.ts';
+import { timestampOf } from './position.ts';
+import type { Feed, FeedPosition, NamespaceWrites, SourceActivity, WriteMark } from './types.ts';
+
+const LISTED_IDS = 5;
+const LONGEST_ID = 200;
+const NAMESPACE_NOT_FOUND = 26;
+
+type Counters = Readonly<Record<string, string>>;
+
+/** The number of clients' writes on each shard. The TTL monitor does not raise it, and a time series counts under its public name. */
+async function writeCounter({ client }: Feed, namespace: string): Promise<string> {
+  const [database, name] = splitNamespace(publicNamespace(namespace));
+  const pipeline = [
+    { $collStats: { latencyStats: {} } },
+    { $project: { shard: 1, ops: '$latencyStats.writes.ops' } },
+  ];
+  const shards = await inTime(client.db(database).collection(name).aggregate(pipeline).toArray()).catch(
+    (error) => {
+      if (codeOf(error) === NAMESPACE_NOT_FOUND) return [];
+      throw error;
+    },
+  );
+  return shards
+    .filter(({ ops }) => ops > 0)
+    .map(({ shard = '', ops }) => `${shard} ${ops}`)
+    .sort()
+    .join();
+}
+
+async function writeCounters(feed: Feed, namespaces: readonly string[]): Promise<Counters> {
+  const counters: Record<string, string> = {};
+  await inLanes(namespaces, CATALOG_LANES, async (namespace) => {
+    counters[namespace] = await writeCounter(feed, namespace);
+  });
+  return counters;
+}
+
+const expires = ({ options, indexes }: CatalogEntry): boolean =>
+  options.has(TTL) || [...indexes.values()].some((index) => index.has(TTL));
+
+async function expiryCounters(feed: Feed, databases: Iterable<string>): Promise<Counters> {
+  // Without a feed, the TTL monitor's deletes are not seen.
+  if (feed.kind === 'none') return {};
+  const parts = [...databases].map((db) => ({ db }));
+  const { entries } = await readCatalogParts(feed.client, parts, { shardKeys: false });
+  return writeCounters(feed, [...entries.values()].filter(expires).map(storedNamespace));
+}
+
+/** Such a feed also omits creations, so the collections are listed each time. */
+async function uncoveredCounters(feed: Feed): Promise<Counters> {
+  const databases = (await migratedDatabases(feed)).filter((db) => !feed.covers(`${db}.system.js`));
+  const namespaces: string[] = [];
+  await inLanes(databases, CATALOG_LANES, async (db) => {
+    const listed = await rawDocuments(feed.client.db(db), { listCollections: 1, nameOnly: true });
+    const names = listed.map((each) => each.text('name')).filter(isDumped);
+    namespaces.push(...names.map((name) => `${db}.${name}`).filter((namespace) => !feed.covers(namespace)));
+  });
+  return writeCounters(feed, namespaces);
+}
+
+export async function markWrites(feed: Feed): Promise<WriteMark> {
+  const expiring = await expiryCounters(feed, await migratedDatabases(feed));
+  return { expiring, uncovered: await uncoveredCounters(feed), position: await feed.latestPosition() };
+}
+
+function idText(id: RawField): string {
+  const text = BSON.EJSON.stringify(RawDocument.decode(id));
+  return text.length > LONGEST_ID ? `${text.slice(0, LONGEST_ID).toWellFormed()}…` : text;
+}
+
+function sumByNamespace(writes: readonly NamespaceWrites[]): NamespaceWrites[] {
+  return [...Map.groupBy(writes, ({ namespace }) => namespace)].map(([namespace, group]) => ({
+    namespace,
+    count: group.reduce((sum, { count }) => sum + count, 0),
+    ids: [...new Set(group.flatMap(({ ids }) => ids))].slice(0, LISTED_IDS),
+  }));
+}
+
+/** The sum of two reports, limited to the namespaces with the most writes. */
+export const addWrites = (
+  earlier: readonly NamespaceWrites[],
+  later: readonly NamespaceWrites[],
+): NamespaceWrites[] =>
+  sumByNamespace([...earlier, ...later])
+    .sort((a, b) => b.count - a.count)
+    .slice(0, LISTED_NAMES);
+
+interface Changed {
+  position: FeedPosition;
+  writes: readonly NamespaceWrites[];
+  /** The namespaces with a change that the TTL monitor cannot have made. */
+  readonly written: Set<string>;
+  /** The databases whose collections or indexes changed. */
+  readonly redefined: Set<string>;
+  readonly userDigests: Set<string>;
+}
+
+/** Reads past every write that the source has acknowledged so far. */
+async function changedSince(feed: Feed, position: FeedPosition): Promise<Changed> {
+  const end = feed.kind === 'none' ? 0n : timestampOf(await feed.latestPosition());
+  const changed: Changed = {
+    position,
+    writes: [],
+    written: new Set(),
+    redefined: new Set(),
+    userDigests: new Set(),
+  };
+  do {
+    const batch = await feed.read(changed.position);
+    const writes = [...batch.writes].map(([namespace, { total, plainDeletes }]) => {
+      if (total > plainDeletes) changed.written.add(namespace);
+      const documents = batch.documents.get(namespace)?.slice(0, LISTED_IDS) ?? [];
+      return { namespace, count: total, ids: documents.map(({ id }) => idText(id)) };
+    });
+    for (const namespace of [...batch.replaced, ...batch.altered])
+      changed.redefined.add(splitNamespace(namespace)[0]);
+    for (const digest of batch.userDigests) changed.userDigests.add(digest);
+    changed.writes = sumByNamespace([...changed.writes, ...writes]);
+    changed.position = batch.position;
+  } while (timestampOf(changed.position) < end);
+  return changed;
+}
+
+/**
+ * The deletes of the TTL monitor look like those of `deleteMany`. They are excused in a collection with expiry whose write
+ * counter stood still from before the mark's position until after the deletes were read.
+ */
+async function withoutExpiry(
+  feed: Feed,
+  mark: WriteMark,
+  changed: Changed,
+): Promise<readonly NamespaceWrites[]> {
+  const candidates = changed.writes
+    .map(({ namespace }) => namespace)
+    .filter((namespace) => !changed.written.has(namespace) && namespace in mark.expiring);
+  if (candidates.length === 0) return changed.writes;
+  // A write is counted only when it ends.
+  const running = (await writesInProgress(feed))?.map(({ ns }) => ns) ?? [];
+  const counters = await writeCounters(feed, candidates);
+  const isExpiry = (namespace: string): boolean =>
+    candidates.includes(namespace) &&
+    counters[namespace] === mark.expiring[namespace] &&
+    !running.includes(namespace);
+  return changed.writes.filter(({ namespace }) => !isExpiry(namespace));
+}
+
+const withPublicName = (writes: NamespaceWrites): NamespaceWrites => ({
+  ...writes,
+  namespace: publicNamespace(writes.namespace),
+});
+
+/** The writes since a mark. It throws while a write that the source has acknowledged cannot reach a majority. */
+export async function activitySince(feed: Feed, mark: WriteMark): Promise<SourceActivity> {
+  // What ends after this call is in the changes that are read below.
+  const inProgress = await writesInProgress(feed);
+  const expiring = await writeCounters(feed, Object.keys(mark.expiring));
+  const uncovered = await uncoveredCounters(feed);
+  const changed = await changedSince(feed, mark.position);
+  const unnamed = Object.keys({ ...mark.uncovered, ...uncovered })
+    .filter((namespace) => uncovered[namespace] !== mark.uncovered[namespace])
+    .map((namespace) => ({ namespace, count: 1, ids: [] }));
+  const named = await withoutExpiry(feed, mark, changed);
+  const writes = addWrites(named.map(withPublicName), unnamed.map(withPublicName));
+  const newlyExpiring = await expiryCounters(feed, changed.redefined);
+  const quiet = writes.length === 0 && (inProgress?.length ?? 0) === 0;
+  return {
+    mark: { position: changed.position, expiring: { ...newlyExpiring, ...expiring }, uncovered },
+    quiet,
+    writes,
+    inProgress: inProgress?.length ?? null,
+    clients: quiet ? [] : await sourceClients(feed, inProgress ?? [], changed.userDigests),
+  };
+}

@@ -1,0 +1,123 @@
+/** The feed of a sharded cluster, or of a replica set whose oplog the user may not read. Each read opens its own stream. */
+import type { Document } from 'mongodb';
+import { splitNamespace } from '../../backup/oplog/operation.ts';
+import { timeOf, timestampAt } from '../../backup/oplog/space.ts';
+import { hasCode } from '../../base/error.ts';
+import { DAY, HOUR, MINUTE, type Millis } from '../../base/units.ts';
+import {
+  addEvent,
+  type ChangeEvent,
+  contactShards,
+  type EventSource,
+  eventsBetween,
+} from './changeEvents.ts';
+import { Changes } from './changes.ts';
+import { afterLastWrite, hello, nullIfRefused, run } from './commands.ts';
+import { sourceReplaced, timestampOf } from './position.ts';
+import type { ChangeBatch, Feed, FeedPosition, FeedSource } from './types.ts';
+
+/** A read ends after this many events even if they name few documents, so that the position is saved regularly. */
+const MAX_EVENTS = 100_000;
+/** A stream does not tell where the oplogs begin, so these distances before a position are tried. */
+const WINDOW_PROBES: readonly Millis[] = [DAY, 6 * HOUR, HOUR, 20 * MINUTE, 5 * MINUTE, MINUTE];
+
+const WIRE_VERSION_6_0 = 17;
+const WIRE_VERSION_7_0 = 21;
+
+/** Whether a server's streams report the writes to time series and to `system.js`. */
+export const showsSystemCollections = (greeting: Document): boolean =>
+  greeting['maxWireVersion'] >= WIRE_VERSION_7_0;
+
+/** The id of the cluster or the replica set; empty if the user may not see it. */
+async function deploymentId({ client, isRouter }: EventSource): Promise<string> {
+  if (isRouter) {
+    const reply = await run(client, { find: 'version' }, 'config').catch(nullIfRefused);
+    return String(reply?.['cursor'].firstBatch[0]?.clusterId ?? '');
+  }
+  const reply = await run(client, { replSetGetConfig: 1 }).catch(nullIfRefused);
+  return String(reply?.['config'].settings?.replicaSetId ?? '');
+}
+
+/** A router knows of the writes through other routers only after it has heard from every shard. */
+async function currentTime({ client, isRouter }: EventSource, level: 'majority' | 'latest'): Promise<bigint> {
+  if (isRouter) return (await contactShards(client)).toBigInt();
+  const committed = level === 'majority' && (await hello(client))['lastWrite']?.majorityOpTime?.ts.toBigInt();
+  return (
+    committed ||
+    afterLastWrite(client, (ts, options) => contactShards(client, options).then(() => ts.toBigInt()))
+  );
+}
+
+/** Null if there is none, and 'lost' if the oplog no longer has that time. */
+async function firstEventAt(source: EventSource, ts: bigint): Promise<ChangeEvent | null | 'lost'> {
+  try {
+    for await (const event of eventsBetween(source, ts, ts, 1)) return event;
+    return null;
+  } catch (error) {
+    if (hasCode(error, 'SourceHistoryLost')) return 'lost';
+    throw error;
+  }
+}
+
+/** A stream starts at any time without complaint, also on a new deployment or on one that was restored to an earlier time. */
+async function checkHistory(source: EventSource, from: FeedPosition): Promise<void> {
+  const id = await deploymentId(source);
+  if (id !== '' && from.history !== '' && id !== from.history) throw sourceReplaced(timestampOf(from));
+  if (from.lastEvent === undefined) return;
+  if ((await firstEventAt(source, BigInt(from.lastEvent))) === null)
+    throw sourceReplaced(BigInt(from.lastEvent));
+}
+
+async function read(source: EventSource, from: FeedPosition, changes: Changes): Promise<ChangeBatch> {
+  await checkHistory(source, from);
+  const [start, end] = [timestampOf(from), await currentTime(source, 'majority')];
+  if (end <= start) return changes.batch(from, end);
+  let [lastEvent, count, reached] = [start, 0, end];
+  for await (const event of eventsBetween(source, start, end)) {
+    const ts = event.clusterTime.toBigInt();
+    if (ts === start) continue;
+    // The events of a transaction share their timestamp, and a position cannot divide them.
+    if (ts > lastEvent && (changes.isFull || count >= MAX_EVENTS)) {
+      reached = lastEvent;
+      break;
+    }
+    addEvent(changes, event);
+    [lastEvent, count] = [ts, count + 1];
+  }
+  return changes.batch(
+    { ...from, time: String(reached), ...(count > 0 && { lastEvent: String(lastEvent) }) },
+    end,
+  );
+}
+
+/** A lower bound. An oplog that has never been truncated accepts every start. */
+async function windowLeft(source: EventSource, position: FeedPosition): Promise<Millis> {
+  const time = timeOf(timestampOf(position));
+  for (const distance of WINDOW_PROBES)
+    if ((await firstEventAt(source, timestampAt(time - distance))) !== 'lost') return distance;
+  return 0;
+}
+
+/** `greeting` is the server's reply to `hello`. */
+export function changeStreamFeed(feedSource: FeedSource, greeting: Document): Feed {
+  const source: EventSource = {
+    client: feedSource.client,
+    isRouter: greeting['msg'] === 'isdbgrid',
+    isExpanded: greeting['maxWireVersion'] >= WIRE_VERSION_6_0,
+  };
+  const position = async (level: 'majority' | 'latest'): Promise<FeedPosition> => ({
+    kind: 'changeStream',
+    history: await deploymentId(source),
+    time: String(await currentTime(source, level)),
+  });
+  return {
+    ...feedSource,
+    kind: 'changeStream',
+    covers: (namespace) =>
+      showsSystemCollections(greeting) || !splitNamespace(namespace)[1].startsWith('system.'),
+    position: () => position('majority'),
+    latestPosition: () => position('latest'),
+    read: (from, maxIds) => read(source, from, new Changes(feedSource.includes, maxIds)),
+    windowLeft: (from) => windowLeft(source, from),
+  };
+}

@@ -1,0 +1,108 @@
+/** Lists the source's clients, and the writes and transactions that are in progress. */
+import { hash } from 'node:crypto';
+import type { Document } from 'mongodb';
+import { isApplicationDatabase, splitNamespace } from '../../backup/oplog/operation.ts';
+import { clientOf } from '../../driver/clients.ts';
+import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
+import { hello, inTime, nullIfRefused } from './commands.ts';
+import type { FeedSource, SourceClient } from './types.ts';
+
+const WRITE_COMMANDS = ['insert', 'update', 'delete', 'findAndModify', 'findandmodify', 'mapReduce'];
+const OUTPUT_STAGES = ['$out', '$merge'];
+
+/** A write, or a transaction. An idle transaction does not tell which databases it has written to. */
+const IN_PROGRESS: Document = {
+  $or: [
+    { 'transaction.parameters.autocommit': false },
+    { active: true, op: { $in: ['insert', 'update', 'remove', 'bulkWrite'] } },
+    ...WRITE_COMMANDS.map((name) => ({ active: true, [`command.${name}`]: { $exists: true } })),
+    { active: true, 'command.pipeline': { $exists: true } },
+  ],
+};
+
+const CONNECTED: Document = { type: 'op', clientMetadata: { $exists: true } };
+
+/** A router lists its own clients only with `localOps`, and the operations on the shards only without it. */
+async function currentOps(
+  { client }: FeedSource,
+  idleConnections: boolean,
+  match: Document,
+): Promise<Document[]> {
+  const isRouter = (await hello(client))['msg'] === 'isdbgrid';
+  const options = {
+    allUsers: true,
+    idleSessions: true,
+    idleConnections,
+    localOps: isRouter && idleConnections,
+  };
+  const fields = ['ns', 'active', 'client', 'effectiveUsers', 'lsid.uid', 'transaction.parameters'];
+  const metadata = ['driver.name', 'application', 'mongos.client'].map((field) => `clientMetadata.${field}`);
+  const projection = Object.fromEntries([...fields, ...metadata].map((field) => [field, 1]));
+  // The stages' arguments may hold the application's data, so only the name of the last one is read.
+  const lastStage = { $cond: [{ $isArray: '$command.pipeline' }, { $last: '$command.pipeline' }, null] };
+  const stage = { $first: { $let: { vars: { fields: { $objectToArray: lastStage } }, in: '$$fields.k' } } };
+  const pipeline = [{ $currentOp: options }, { $match: match }, { $project: { ...projection, stage } }];
+  return inTime(client.db('admin').aggregate(pipeline).toArray());
+}
+
+/** Null if the user lacks the privilege `inprog`. */
+export async function writesInProgress(source: FeedSource): Promise<readonly Document[] | null> {
+  const isMigrated = (namespace: string): boolean => {
+    const [database] = splitNamespace(namespace);
+    return isApplicationDatabase(database) && source.includes(database);
+  };
+  const isWrite = ({ transaction, stage, ns = '', clientMetadata }: Document): boolean => {
+    if (transaction !== undefined) return true;
+    // An aggregation can write to any database. The TTL monitor and the balancer have no client.
+    return stage === null || stage === undefined
+      ? isMigrated(ns) && clientMetadata !== undefined
+      : OUTPUT_STAGES.includes(stage);
+  };
+  const operations = await currentOps(source, false, IN_PROGRESS).catch(nullIfRefused);
+  return operations?.filter(isWrite) ?? null;
+}
+
+function userOf({ effectiveUsers }: Document): string | undefined {
+  const account = effectiveUsers?.[0];
+  return account && `${account.user}@${account.db}`;
+}
+
+/** A session's `uid` is the digest of its user's name, which is empty without a login. */
+const digestOf = (user = ''): string => hash('sha256', user);
+
+function describe(
+  { client, clientMetadata }: Document,
+  user: string | undefined,
+  writing: boolean,
+): SourceClient[] {
+  const described = clientOf(clientMetadata?.mongos?.client ?? client, clientMetadata);
+  return described.map((fields) => ({ ...fields, ...(user && { user }), writing }));
+}
+
+/** `writerDigests` come from the feed. Through a router, only that router's idle clients are known. */
+export async function sourceClients(
+  source: FeedSource,
+  inProgress: readonly Document[],
+  writerDigests: ReadonlySet<string>,
+): Promise<SourceClient[]> {
+  const connections = (await currentOps(source, true, CONNECTED).catch(nullIfRefused)) ?? [];
+  const users = new Map(
+    connections.flatMap((each) => userOf(each) ?? []).map((user) => [digestOf(user), user]),
+  );
+  const writing = inProgress.flatMap((operation) =>
+    describe(operation, userOf(operation) ?? users.get(operation['lsid']?.uid.toString('hex')), true),
+  );
+  const connected = connections
+    // A driver's monitoring connections do not log in.
+    .filter((connection) => userOf(connection) !== undefined || users.size === 0)
+    .flatMap((connection) =>
+      describe(connection, userOf(connection), writerDigests.has(digestOf(userOf(connection)))),
+    );
+  const groups = Map.groupBy([...writing, ...connected], ({ address, application, user }) =>
+    JSON.stringify([address, application, user]),
+  );
+  return [...groups.values()]
+    .map((group) => group[0]!)
+    .sort((a, b) => Number(b.writing) - Number(a.writing) || a.address.localeCompare(b.address))
+    .slice(0, LISTED_NAMES);
+}

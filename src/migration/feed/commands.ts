@@ -1,0 +1,53 @@
+/** The commands with which the feeds read a source. */
+import type { Document, MongoClient, Timestamp } from 'mongodb';
+import { isApplicationDatabase } from '../../backup/oplog/operation.ts';
+import { BelayError } from '../../base/error.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import { codeOf } from '../../driver/command.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
+import { COMMAND_TIMEOUT } from '../limits.ts';
+import type { FeedSource } from './types.ts';
+
+/** Unauthorized, CommandNotFound, CommandNotSupported, and the code with which Atlas refuses a command. */
+const REFUSALS: readonly (number | null)[] = [13, 59, 115, 8000];
+const TIME_LIMIT_EXPIRED = 50;
+const MAJORITY_WAIT: Millis = 15 * SECOND;
+
+export const inTime = <T>(answer: Promise<T>): Promise<T> => bounded(systemClock, answer, COMMAND_TIMEOUT);
+
+export const run = (client: MongoClient, command: Document, database = 'admin'): Promise<Document> =>
+  inTime(client.db(database).command(command));
+
+/** The first releases of MongoDB 4.4 lack the command `hello`. */
+export const hello = (client: MongoClient): Promise<Document> => run(client, { isMaster: 1 });
+
+/** A rejection handler for a command that the user may not run, or that the service does not offer. */
+export function nullIfRefused(error: unknown): null {
+  if (REFUSALS.includes(codeOf(error))) return null;
+  throw error;
+}
+
+/** Calls `read` with the options of a command that waits until a majority has the primary's last write. */
+export async function afterLastWrite<T>(
+  client: MongoClient,
+  read: (ts: Timestamp, options: Document) => Promise<T>,
+): Promise<T> {
+  const { lastWrite } = await hello(client);
+  if (lastWrite === undefined)
+    throw new BelayError('SourceUnreachable', 'the source no longer runs as a replica set');
+  const { ts } = lastWrite.opTime;
+  const options = { readConcern: { level: 'majority', afterClusterTime: ts }, maxTimeMS: MAJORITY_WAIT };
+  return read(ts, options).catch((error: unknown) => {
+    if (codeOf(error) !== TIME_LIMIT_EXPIRED) throw error;
+    throw new BelayError(
+      'SourceUnreachable',
+      "the source's latest writes have not reached a majority of its members",
+    );
+  });
+}
+
+export async function migratedDatabases({ client, includes }: FeedSource): Promise<string[]> {
+  const { databases } = await run(client, { listDatabases: 1, nameOnly: true });
+  const names = (databases as Document[]).map(({ name }) => String(name));
+  return names.filter((name) => isApplicationDatabase(name) && includes(name));
+}

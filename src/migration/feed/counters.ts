@@ -1,0 +1,55 @@
+/**
+ * Stands in for a feed on a server that has none. It tells which collections were written, but not which documents. A position
+ * has each collection's UUID and the number of write locks that clients took on it.
+ */
+import type { Document } from 'mongodb';
+import { isDumped, publicNamespace } from '../../backup/oplog/operation.ts';
+import { rawDocuments } from '../cursor.ts';
+import { inLanes } from '../lanes.ts';
+import { CATALOG_LANES } from '../limits.ts';
+import { Changes } from './changes.ts';
+import { hello, migratedDatabases, run } from './commands.ts';
+import type { ChangeBatch, Feed, FeedPosition, FeedSource } from './types.ts';
+
+/** No namespace lacks a dot, so this key cannot be taken for one. */
+const EXPIRED = 'expired';
+
+async function currentPosition(source: FeedSource): Promise<FeedPosition> {
+  const { client } = source;
+  const { totals } = await run(client, { top: 1 });
+  const locksOf = (namespace: string): number => Number(totals[namespace]?.writeLock.count ?? 0);
+  const counters: Record<string, string> = {};
+  await inLanes(await migratedDatabases(source), CATALOG_LANES, async (db) => {
+    for (const listed of await rawDocuments(client.db(db), { listCollections: 1 })) {
+      const [name, uuid] = [listed.text('name'), listed.document('info').uuid('uuid')];
+      const namespace = `${db}.${name}`;
+      // The writes to a time series are counted under its public name.
+      const locks = [...new Set([namespace, publicNamespace(namespace)])].map(locksOf);
+      if (uuid !== '' && isDumped(name)) counters[namespace] = [uuid, ...locks].join(' ');
+    }
+  });
+  const status: Document = await run(client, { serverStatus: 1 });
+  counters[EXPIRED] = String(status['metrics'].ttl.deletedDocuments);
+  // The counters start again with each process. A transaction's writes are counted before they become visible.
+  const history = `${(await hello(client))['topologyVersion'].processId} ${status['transactions']?.totalCommitted ?? 0}`;
+  return { kind: 'none', history, counters };
+}
+
+/** After a restart, every collection counts as written: nothing tells what happened before the shutdown. */
+function changesBetween(from: FeedPosition, to: FeedPosition, changes: Changes): ChangeBatch {
+  const { [EXPIRED]: expiredBefore, ...before } = from.counters ?? {};
+  const { [EXPIRED]: expiredAfter, ...after } = to.counters ?? {};
+  for (const namespace of Object.keys({ ...before, ...after }))
+    if (from.history !== to.history || before[namespace] !== after[namespace]) changes.replace(namespace);
+  return changes.batch(to, 0n, expiredBefore !== expiredAfter);
+}
+
+export const counterFeed = (source: FeedSource): Feed => ({
+  ...source,
+  kind: 'none',
+  covers: () => true,
+  position: () => currentPosition(source),
+  latestPosition: () => currentPosition(source),
+  read: async (from) => changesBetween(from, await currentPosition(source), new Changes(source.includes)),
+  windowLeft: async () => null,
+});

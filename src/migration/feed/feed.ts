@@ -1,0 +1,63 @@
+/** Chooses the best feed that a source and its user allow. */
+import type { MongoClient } from 'mongodb';
+import { codeOf } from '../../driver/command.ts';
+import { OPLOG } from '../../driver/oplog.ts';
+import { MigrationFailure } from '../failure.ts';
+import { contactShards } from './changeEvents.ts';
+import { changeStreamFeed, showsSystemCollections } from './changeStream.ts';
+import { hello, nullIfRefused, run } from './commands.ts';
+import { counterFeed } from './counters.ts';
+import { oplogFeed } from './oplog.ts';
+import type { Feed, FeedChoice, FeedKind, FeedSource } from './types.ts';
+
+export { readConcernAt } from './position.ts';
+
+const MAJORITY_READS_NOT_ENABLED = 148;
+
+async function canReadOplog(client: MongoClient): Promise<boolean> {
+  const find = { find: OPLOG, projection: { ts: 1 }, limit: 1, singleBatch: true };
+  const reply = await run(client, { ...find, readConcern: { level: 'majority' } }, 'local').catch(
+    nullIfRefused,
+  );
+  return reply?.['cursor'].firstBatch.length === 1;
+}
+
+/** Throws `SourceRefused` for a router that refuses a change stream, because nothing else tells whether it is written. */
+export async function chooseFeed(client: MongoClient): Promise<FeedChoice> {
+  const greeting = await hello(client);
+  const isRouter = greeting['msg'] === 'isdbgrid';
+  const none = (reason: FeedChoice['reason']): FeedChoice => ({
+    kind: 'none',
+    reason,
+    coversSystemCollections: true,
+  });
+  if (!isRouter && greeting['setName'] === undefined) return none('Standalone');
+  try {
+    if (!isRouter && (await canReadOplog(client)))
+      return { kind: 'oplog', reason: null, coversSystemCollections: true };
+  } catch (error) {
+    if (codeOf(error) === MAJORITY_READS_NOT_ENABLED) return none('NoMajorityReads');
+    throw error;
+  }
+  if ((await contactShards(client).catch(nullIfRefused)) !== null)
+    return {
+      kind: 'changeStream',
+      reason: isRouter ? 'Router' : 'OplogNotReadable',
+      coversSystemCollections: showsSystemCollections(greeting),
+    };
+  if (isRouter)
+    throw new MigrationFailure('SourceRefused', 'the source refuses a change stream on all databases');
+  return none('ChangeStreamRefused');
+}
+
+/** To resume, pass the kind of the saved position. */
+export async function openFeed(source: FeedSource, kind?: FeedKind): Promise<Feed> {
+  switch (kind ?? (await chooseFeed(source.client)).kind) {
+    case 'oplog':
+      return oplogFeed(source);
+    case 'changeStream':
+      return changeStreamFeed(source, await hello(source.client));
+    case 'none':
+      return counterFeed(source);
+  }
+}

@@ -1,0 +1,45 @@
+/** What an oplog entry changes. Updates are not interpreted, because the documents are fetched again. */
+import { INDEX_COMMANDS, operationOf, operationsOf } from '../../backup/oplog/operation.ts';
+import type { RawDocument } from '../../backup/rawDocument.ts';
+import type { Changes, WriteKind } from './changes.ts';
+
+const WRITES: Readonly<Record<string, WriteKind>> = { i: 'insert', u: 'update', d: 'delete' };
+const WITHOUT_CHANGES = ['commitTransaction', 'abortTransaction', 'dbCheck'];
+
+/** The entry belongs to a transaction that a later entry commits or aborts. */
+export function isUncommitted(entry: RawDocument): boolean {
+  if (entry.text('op') !== 'c') return false;
+  const body = entry.document('o');
+  return body.has('applyOps') && (body.has('partialTxn') || body.has('prepare'));
+}
+
+/** The entry commits a transaction that has earlier entries. A retryable write also links entries, but each stands alone. */
+export function commitsEarlierEntries(entry: RawDocument): boolean {
+  if (entry.text('op') !== 'c' || entry.document('prevOpTime').uint64('ts') === 0n) return false;
+  const body = entry.document('o');
+  return body.has('commitTransaction') || (body.has('count') && !entry.has('multiOpType'));
+}
+
+function addCommand(changes: Changes, entry: RawDocument): void {
+  const { command, db, collection } = operationOf(entry);
+  const body = entry.document('o');
+  if (WITHOUT_CHANGES.includes(command)) return;
+  if (command === 'renameCollection') for (const field of [command, 'to']) changes.replace(body.text(field));
+  else if (command === 'collMod' || INDEX_COMMANDS.has(command)) changes.alter(`${db}.${collection}`);
+  else if (command === 'create' || command === 'drop') changes.replace(`${db}.${collection}`);
+  // This is `dropDatabase`, or a command of a later release, which may have changed anything.
+  else changes.replaceDatabase(db);
+}
+
+export function addEntry(changes: Changes, entry: RawDocument): void {
+  const session = entry.has('lsid') ? entry.document('lsid') : null;
+  for (const operation of operationsOf(entry)) {
+    const op = operation.text('op');
+    const kind = WRITES[op];
+    if (op === 'c') addCommand(changes, operation);
+    else if (kind !== undefined) {
+      const id = operation.document(op === 'u' ? 'o2' : 'o').rawField('_id');
+      changes.write(operation.text('ns'), kind, id, session);
+    } else if (op !== 'n') changes.replace(operation.text('ns'));
+  }
+}
