@@ -24,7 +24,7 @@ const DEFAULTS: MongoClientOptions = {
 const FIXES: Readonly<Record<ConnectionFailure['cause'], string>> = {
   name: 'check the host name; the control plane and the hosts must resolve the names that the members give themselves',
   refused: 'check the host and the port, and that the server listens on that address',
-  tls: 'match the source with tls=true, its CA (--ca-file) and a client certificate (--client-certificate)',
+  tls: 'match the source with tls=true, its CA (--source-ca) and a client certificate (--source-certificate)',
   credentials: 'correct the user, the password or authSource in the connection string',
   version: 'upgrade the source to MongoDB 4.4 or later',
   other: "let the control plane and the hosts through the source's firewall or IP access list",

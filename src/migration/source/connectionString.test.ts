@@ -22,11 +22,11 @@ test("an application's string is accepted, and its tuning is dropped", () => {
 });
 
 test.each([
-  ['tlsCAFile=/canary', /--ca-file/],
-  ['TLSCAFILE=/canary', /--ca-file/],
-  ['tls%43AFile=/canary', /--ca-file/],
-  ['tlsCertificateKeyFile=/canary', /--client-certificate/],
-  ['tlsCertificateKeyFilePassword=canary', /--client-certificate/],
+  ['tlsCAFile=/canary', /--source-ca/],
+  ['TLSCAFILE=/canary', /--source-ca/],
+  ['tls%43AFile=/canary', /--source-ca/],
+  ['tlsCertificateKeyFile=/canary', /--source-certificate/],
+  ['tlsCertificateKeyFilePassword=canary', /--source-certificate/],
   ['tlsCRLFile=/canary', /local file/],
   ['mongodbLogPath=/canary', /local file/],
   ['ProxyHost=canary', /proxy/],
@@ -84,7 +84,7 @@ test('a failed connection names the server and a fix', async () => {
   await expect(connectSource(secrets)).rejects.toMatchObject({
     code: 'SourceUnreachable',
     message: `cannot connect to the source: ${address}: it closed the connection; it may require TLS or a client certificate`,
-    fix: expect.stringContaining('--ca-file'),
+    fix: expect.stringContaining('--source-ca'),
   });
   await expect(connectSource({ ...secrets, caPem: new Secret('text') })).rejects.toThrow('the CA is not');
   await expect(connectSource({ ...secrets, clientPem: new Secret('text') })).rejects.toThrow('must be PEM');

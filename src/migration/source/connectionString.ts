@@ -22,10 +22,10 @@ const TUNING_OPTIONS = lowerCase(`appName compressors zlibCompressionLevel direc
 const TXT_OPTIONS: readonly string[] = ['authSource', 'replicaSet'];
 
 const REFUSALS: readonly (readonly [option: RegExp, reason: string])[] = [
-  [/^(tls|ssl)ca/i, 'names a local file; pass the CA with --ca-file, or as ca.crt in the Secret'],
+  [/^(tls|ssl)ca/i, 'names a local file; pass the CA with --source-ca, or as ca.crt in the Secret'],
   [
     /^(tlsCertificate|sslCert|sslKey|sslPEM)/i,
-    'is for a local file; pass the key and the certificate with --client-certificate, or as client.pem in the Secret',
+    'is for a local file; pass the key and the certificate with --source-certificate, or as client.pem in the Secret',
   ],
   [/(file|path)$/i, 'names a local file; remove it'],
   [/^proxy/i, 'names a proxy; remove it, and let the hosts reach the source directly'],

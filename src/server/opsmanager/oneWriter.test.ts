@@ -137,7 +137,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
     dropMaintenance switchMaintenance createMaintenanceTask replaceMaintenanceTask patchMaintenanceTask deleteMaintenanceTask
     replaceMaintenanceTaskByName patchMaintenanceTaskByName deleteMaintenanceTaskByName`,
   'nowhere: they act on data or sessions, or only read': `
-    readConnectionWithPassword explainMaintenance discoverReplicaSet killOp
+    readConnectionWithPassword explainMaintenance discoverReplicaSet inspectSource killOp
     sendMcpMessage endMcpSession sendMcpMessageReadWrite endMcpSessionReadWrite`,
   'nowhere: they change nothing that a resource describes': `
     createToken revokeToken signIn signOut createSignInLink createJoinToken createApiKey revokeApiKey registerPodAgent

@@ -105,8 +105,8 @@ test(
   SLOW,
   async () => {
     const shared = KINDS.filter(({ scope }) => scope === 'cluster').map(({ plural }) => plural);
-    // A discovery connects to addresses that the caller names, so it needs a role for the whole installation.
-    shared.push('discoveries');
+    // These connect to addresses that the caller names, so they need a role for the whole installation.
+    shared.push('discoveries', 'inspections');
     for (const { method, path } of apiRoutes(api.deps, () => '').filter((route) =>
       route.path.includes('{ns}'),
     )) {

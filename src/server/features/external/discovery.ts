@@ -23,10 +23,10 @@ import { type MemberLogins, surveyServers } from './survey.ts';
 
 type Values = Readonly<Record<string, Secret<string>>>;
 
-const hidden = (text: string | undefined): Secret<string> | null =>
+export const hidden = (text: string | undefined): Secret<string> | null =>
   text === undefined ? null : new Secret(text);
 
-const invalidField = (path: string, message: string): BelayError =>
+export const invalidField = (path: string, message: string): BelayError =>
   invalidInput('the request', [{ path, message }]);
 
 export async function discover(
@@ -124,7 +124,7 @@ function uncertified(pem: Secret<string> | null, hosts: DiscoveryInput['hosts'])
   }
 }
 
-const hostsOf = ({ agents, informer }: ApiDeps): DiscoveryInput['hosts'] =>
+export const hostsOf = ({ agents, informer }: ApiDeps): DiscoveryInput['hosts'] =>
   sharedHosts(agents).flatMap(({ connected, facts: { name, address, diskFreeBytes } }) => {
     const host = informer.get({ kind: 'Host', namespace: 'default', name });
     return connected && !host?.spec.unschedulable ? { name, address, freeBytes: diskFreeBytes } : [];

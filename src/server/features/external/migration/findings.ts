@@ -1,0 +1,219 @@
+/** What stands in the way of a migration, what may go wrong, and what it leaves behind. */
+import type { Finding, InspectionReport } from '../../../../api/external.ts';
+import { isApplicationDatabase } from '../../../../backup/oplog/operation.ts';
+import { formatBytes, formatCount, formatDuration, formatList } from '../../../../base/units.ts';
+import { grantCommand, type Role } from '../../../../migration/source/privileges.ts';
+import { MAX_ACCOUNTS, type SourceSurvey } from '../../../../migration/source/survey.ts';
+import { compareSeries } from '../../../../model/mongodb/series.ts';
+import { blocker, type DiscoveryInput, warning, warnings } from '../../../../mongodb/plan/external/discovery/types.ts';
+import { type Documents, memberShare, shardsOf, type Target, versionOf } from './documents.ts';
+import { type Estimate, hasFeed, recopiedAtCutover } from './estimate.ts';
+
+const CLUSTER_MONITOR: Role = { role: 'clusterMonitor', db: 'admin' };
+const READ_OPLOG: Role = { role: 'read', db: 'local' };
+const READ_USERS: Role = { role: 'backup', db: 'admin' };
+
+const grant = ({ user }: SourceSurvey, roles: readonly Role[]): string =>
+  `on the source, run ${grantCommand(user ?? { user: 'USER', db: 'admin' }, roles)}`;
+
+/** These hide the source's contents, so the other findings would be wrong. */
+export function accessBlockers(survey: SourceSurvey): readonly Finding[] {
+  const { user, allDatabases } = survey;
+  if (user === null)
+    return allDatabases === null
+      ? [blocker('LoginMissing', 'the source requires a login', 'put a user and its password into the connection string')]
+      : [];
+  const missing = [...user.missingReadRoles, ...(user.canMonitor ? [] : [CLUSTER_MONITOR])];
+  if (missing.length > 0) {
+    const roles = formatList(missing.map(({ role, db }) => `${role} on ${db}`));
+    const useful = survey.feed?.reason === 'OplogNotReadable' || survey.feed?.reason === 'ChangeStreamRefused';
+    const fix = grant(survey, useful && survey.topology === 'ReplicaSet' ? [...missing, READ_OPLOG] : missing);
+    return [blocker('PrivilegeMissing', `the user ${user.user} lacks the privileges of ${roles}`, fix)];
+  }
+  return allDatabases === null
+    ? [blocker('SourceUnreachable', 'the source did not list its databases', 'check its health, and try again')]
+    : [];
+}
+
+export function contentFindings(target: Target, survey: SourceSurvey): readonly Finding[] {
+  const { databases, sizes, uninspected, collated, collationVersions } = survey;
+  const existing = new Set(survey.allDatabases);
+  const unknown = [...(target.includeDatabases ?? []), ...(target.excludeDatabases ?? [])].filter((db) => !existing.has(db));
+  const unsupported = Map.groupBy(survey.unsupported, ({ reason }) => reason);
+  const version = versionOf(target, survey);
+  return [
+    ...(unknown.length > 0
+      ? [blocker('DatabaseNotFound', `the source has no database ${formatList(unknown)}`, 'correct the name, including its letter case, or omit it')]
+      : []),
+    ...[...unsupported].map(([reason, [first, ...others]]) =>
+      blocker(
+        'UnsupportedCollection',
+        `${first?.namespace} ${reason}${others.length > 0 ? `, like ${formatList(others.map(({ namespace }) => namespace))}` : ''}`,
+        'leave its database out with --exclude and move it another way, or change the collection on the source',
+      ),
+    ),
+    ...warnings([
+      [databases.length === 0 && unknown.length === 0, 'NothingToCopy', 'the source has no database to copy', 'check that the connection string names the right deployment'],
+      [
+        compareSeries(survey.version, version) > 0,
+        'SourceNewer',
+        `the source runs MongoDB ${survey.version}, which is newer than the target's ${version}; the migration fails if a collection has an option that the target lacks`,
+        "choose the source's release series with --version, or test your applications with the older one",
+      ],
+      [
+        compareSeries(survey.version, version) < 0,
+        'VersionChanges',
+        `applications move from MongoDB ${survey.version} to ${version}`,
+        `check that their drivers and queries work with ${version}`,
+      ],
+      [
+        collated.length > 0,
+        'CollationVersion',
+        `the collations of ${formatList(collated)} have the ICU version ${collationVersions.join(', ')}, and get that of the target's build; if it differs, a few strings can sort or match differently`,
+        'check the queries that depend on these collations after the cutover',
+      ],
+      [
+        sizes.length < databases.length,
+        'SizeUnknown',
+        `the source did not report the size of ${databases.length - sizes.length} of ${formatCount(databases.length, 'database')} in time, so the sizes and estimates may be far too low`,
+        'inspect it again, or set the volume size and the memory yourself',
+      ],
+      [
+        uninspected.length > 0,
+        'InspectionIncomplete',
+        `the collections of ${formatList(uninspected)} were not all inspected in time`,
+        'none is needed for the data, because the migration checks every collection; look for search indexes and collations yourself',
+      ],
+    ]),
+  ];
+}
+
+export function feedFindings(survey: SourceSurvey, { durationMillis }: Estimate): readonly Finding[] {
+  const { feed, oplogWindow } = survey;
+  if (feed === null)
+    return [blocker('SourceUnreachable', 'the source did not say whether it has a change feed', 'check its health, and try again')];
+  if (!hasFeed(survey)) {
+    const fix = {
+      Standalone: 'for a short downtime, restart it as a replica set with one member, and run rs.initiate()',
+      NoMajorityReads: 'for a short downtime, restart its members with replication.enableMajorityReadConcern: true',
+    }[feed.reason as string];
+    const roles = survey.topology === 'ReplicaSet' ? [READ_OPLOG] : [{ role: 'readAnyDatabase', db: 'admin' }];
+    const message = 'Belay can read neither an oplog nor a change stream of the source, so writes must stop for the whole copy';
+    return [warning('NoChangeFeed', message, fix ?? grant(survey, roles))];
+  }
+  const recopied = recopiedAtCutover(survey);
+  const duration = formatDuration(durationMillis);
+  return warnings([
+    [
+      feed.reason === 'OplogNotReadable',
+      'OplogNotReadable',
+      'the user cannot read the oplog, so Belay follows a change stream, which is slower',
+      grant(survey, [READ_OPLOG]),
+    ],
+    [
+      recopied.length > 0,
+      'RecopiedAtCutover',
+      `the source's change stream omits time series, so the cutover copies ${formatList(recopied)} again (${formatBytes(survey.timeseriesBytes)})`,
+      'allow for the longer downtime, or delete old measurements first',
+    ],
+    [
+      oplogWindow !== null && oplogWindow < 2 * durationMillis,
+      'OplogWindowShort',
+      `the source's oplog holds about ${formatDuration(oplogWindow ?? 0)} of writes, and the copy may take ${duration}; if Belay falls further behind than the oplog reaches, the copy must start again`,
+      `on each member of the source, run db.adminCommand({replSetResizeOplog: 1, minRetentionHours: ${Math.ceil((2 * durationMillis) / 3_600_000)}})`,
+    ],
+  ]);
+}
+
+/** `hosts` is null on Kubernetes. */
+export function targetFindings(target: Target, survey: SourceSurvey, hosts: DiscoveryInput['hosts']): readonly Finding[] {
+  const { disk } = memberShare(target, survey);
+  const shards = shardsOf(target, survey);
+  const needed = target.members * Math.max(1, shards);
+  const room = hosts?.reduce((count, { freeBytes }) => count + Math.floor(freeBytes / Math.max(1, disk)), 0) ?? needed;
+  return warnings([
+    [
+      room < needed,
+      'HostsTooSmall',
+      `the connected hosts have room for ${room} of ${formatCount(needed, 'member')} with ${formatBytes(Math.round(disk))} each`,
+      'connect more hosts with belay agent, or free space',
+    ],
+    [
+      shards > 1 && survey.topology !== 'ShardedCluster',
+      'CollectionsUnsharded',
+      'the source has no shard keys, so each database is copied to one shard',
+      'after the cutover, shard the large collections with sh.shardCollection()',
+    ],
+  ]);
+}
+
+function usersNotCopied(survey: SourceSurvey, { users, undeclaredUsers, declaresRoles }: Documents): readonly Finding[] {
+  const { accounts, roles } = survey;
+  if (accounts === null)
+    return [
+      warning(
+        'Users',
+        'users and roles, which this login cannot list',
+        `declare them as MongoDBUsers and in spec.security.roles; to have them printed, ${grant(survey, [READ_USERS])}`,
+      ),
+    ];
+  const roleNames = (roles ?? []).map(({ role, db }) => `${role}@${db}`);
+  return warnings([
+    [accounts.length === 0, 'Users', 'users, because the source has none; the target requires a login', 'declare a MongoDBUser for each application'],
+    [
+      users.length > 0,
+      'Passwords',
+      `the passwords of ${formatCount(users.length, 'user')}; the documents declare these users with new ones`,
+      'delete the MongoDBUsers that you do not need; to keep a password, set spec.passwordSecretKeyRef',
+    ],
+    [undeclaredUsers.length > 0, 'Users', `the users ${formatList(undeclaredUsers)}`, 'declare those that you need as MongoDBUsers'],
+    [accounts.length >= MAX_ACCOUNTS, 'Users', `any users after the first ${MAX_ACCOUNTS}`, 'declare them as MongoDBUsers'],
+    [!declaresRoles && roleNames.length > 0, 'Roles', `the roles ${formatList(roleNames)}`, 'declare them in spec.security.roles'],
+  ]);
+}
+
+export function notCopied(target: Target, survey: SourceSurvey, documents: Documents): InspectionReport['notCopied'] {
+  const { searchable, sharding, adminCollections } = survey;
+  const copied = new Set(survey.databases);
+  const leftOut = (survey.allDatabases ?? []).filter((db) => isApplicationDatabase(db) && !copied.has(db));
+  const others = warnings([
+    [leftOut.length > 0, 'Databases', `the databases that you left out: ${formatList(leftOut)}`, 'keep the source for them, or migrate them separately'],
+    [
+      adminCollections.length > 0,
+      'AdminCollections',
+      `the collections ${formatList(adminCollections)}`,
+      'if an application uses one, for example as its key vault, move it to another database first',
+    ],
+    [
+      searchable?.length !== 0,
+      'SearchIndexes',
+      searchable === null ? 'any search and vector search indexes' : `the search indexes of ${formatList(searchable)}`,
+      'replace queries with $search or $vectorSearch, because Belay runs no search service',
+    ],
+    [
+      (sharding?.databases.length ?? 0) > 0 && shardsOf(target, survey) === 0,
+      'ShardKeys',
+      `the shard keys in ${formatList(sharding?.databases ?? [])}, because the target is a replica set`,
+      'none is needed; their indexes are copied',
+    ],
+    [
+      (sharding?.zoned.length ?? 0) > 0,
+      'Zones',
+      `the zones of ${formatList(sharding?.zoned ?? [])}`,
+      'on a sharded target, define them again with sh.addShardToZone() and sh.updateZoneKeyRange()',
+    ],
+    [
+      true,
+      'Settings',
+      'server options and parameters, default read and write concerns, and profiler data',
+      'set those that you need in spec.additionalMongodConfig, or after the cutover',
+    ],
+    [
+      survey.topology !== 'Standalone',
+      'History',
+      "the oplog, so change streams cannot resume with the source's tokens",
+      'let the consumers catch up before the cutover, and start them without a token afterwards',
+    ],
+  ]);
+  return [...usersNotCopied(survey, documents), ...others].map(({ code, message, fix }) => ({ code, message, fix }));
+}

@@ -1,0 +1,64 @@
+/** Inspects the source of a migration, and stores the Secret that its document refers to. The source is not changed. */
+import type { InspectionReport, InspectionRequest } from '../../../../api/external.ts';
+import { belay } from '../../../../base/commandLine.ts';
+import { BelayError } from '../../../../base/error.ts';
+import { Secret } from '../../../../base/secret.ts';
+import { SECOND } from '../../../../base/units.ts';
+import type { AccessSecrets } from '../../../../driver/connectionString.ts';
+import { describeFailure } from '../../../../driver/failures.ts';
+import { connectSource } from '../../../../migration/source/connect.ts';
+import { type SourceSurvey, surveySource } from '../../../../migration/source/survey.ts';
+import { WATCH_KEYS } from '../../../../model/kinds/watch.ts';
+import { blocker } from '../../../../mongodb/plan/external/discovery/types.ts';
+import type { ApiDeps } from '../../../deps.ts';
+import { applySecret } from '../../../objects/secretDocuments.ts';
+import { hidden, hostsOf, invalidField } from '../discovery.ts';
+import { secretNameOf } from './documents.ts';
+import { inspectionReport, isBlocked, refusal } from './report.ts';
+
+const CLIENT_OPTIONS = { serverSelectionTimeoutMS: 10 * SECOND, maxPoolSize: 20 };
+
+export async function inspect(deps: ApiDeps, namespace: string, request: InspectionRequest): Promise<InspectionReport> {
+  const { name, kubernetes } = request;
+  if (request.includeDatabases !== undefined && request.excludeDatabases !== undefined)
+    throw invalidField('excludeDatabases', 'cannot be combined with includeDatabases; remove one of them');
+  const secretName = secretNameOf(name);
+  // A running migration must not get another source's connection string.
+  const existing = await deps.store.get({ kind: 'MongoDB', namespace, name });
+  if (existing !== null) {
+    const fix =
+      existing.spec.migration === undefined
+        ? 'choose another name'
+        : `follow its migration with ${belay(namespace, 'describe', 'mongodb', name)}; to correct its connection string, apply the Secret ${existing.spec.migration.secretRef.name}`;
+    return refusal([blocker('NameTaken', `the database ${namespace}/${name} already exists`, fix)]);
+  }
+
+  const secrets = { uri: new Secret(request.connectionString), caPem: hidden(request.caPem), clientPem: hidden(request.clientPem) };
+  const survey = await surveyWith(secrets, request).catch(asFailure);
+  if (survey instanceof BelayError)
+    return refusal([blocker(survey.code, survey.message, survey.fix ?? 'correct it, and try again')]);
+  const report = inspectionReport({ ...request, namespace }, survey, kubernetes ? null : hostsOf(deps));
+  if (kubernetes || !request.saveSecrets || isBlocked(report)) return report;
+
+  const values = {
+    [WATCH_KEYS.uri]: secrets.uri,
+    ...(secrets.caPem && { [WATCH_KEYS.caPem]: secrets.caPem }),
+    ...(secrets.clientPem && { [WATCH_KEYS.clientPem]: secrets.clientPem }),
+  };
+  await applySecret(deps, { namespace, name: secretName, values }, { dryRun: false, by: null });
+  return { ...report, secrets: [secretName] };
+}
+
+async function surveyWith(secrets: AccessSecrets, request: InspectionRequest): Promise<SourceSurvey> {
+  const client = await connectSource(secrets, CLIENT_OPTIONS);
+  try {
+    return await surveySource(client, { include: request.includeDatabases, exclude: request.excludeDatabases });
+  } finally {
+    void client.close().catch(() => undefined);
+  }
+}
+
+const asFailure = (error: unknown): BelayError =>
+  error instanceof BelayError
+    ? error
+    : new BelayError('SourceUnreachable', `cannot read the source: ${describeFailure(error).message}`);
