@@ -3,6 +3,7 @@ export const CONSOLE_ROUTES = [
   '/',
   '/new',
   '/adopt',
+  '/migrate',
   '/databases/:namespace/:name/:tab?',
   '/incidents',
   '/incidents/:namespace/:id',

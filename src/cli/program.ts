@@ -16,7 +16,7 @@ import {
 } from './features/daemons/definitions.ts';
 import { demoCommand } from './features/demo/definitions.ts';
 import { doctorCommand } from './features/doctor/definitions.ts';
-import { adoptCommands } from './features/external/definitions.ts';
+import { adoptCommands, migrateCommands } from './features/external/definitions.ts';
 import { hostCommands } from './features/hosts/definitions.ts';
 import { incidentCommands, silenceCommand } from './features/incidents/definitions.ts';
 import { initCommand } from './features/init/definitions.ts';
@@ -43,7 +43,7 @@ import { keyCommands, stateCommands } from './features/state/definitions.ts';
 /** The commands of all features, under the headings and in the order of `belay --help`. */
 const COMMANDS: Readonly<Record<string, readonly ((program: CliCommand) => void)[]>> = {
   Inspect: [readCommands, incidentCommands, queryCommands, waitCommand, connectCommand, doctorCommand],
-  Change: [initCommand, changeCommands, planCommand, deleteCommand, rehearseCommand, adoptCommands],
+  Change: [initCommand, changeCommands, planCommand, deleteCommand, rehearseCommand, adoptCommands, migrateCommands],
   Operate: [operationCommands, notificationCommands, silenceCommand, selftestCommand],
   Backups: [backupCommands, restoreCommands],
   Maintenance: [maintenanceCommands],

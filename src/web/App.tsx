@@ -19,6 +19,7 @@ import { Empty, Failure, Loaded, Loading, Notice, SmallButton } from './ui/parts
 
 const Database = lazy(async () => ({ default: (await import('./database/Database.tsx')).Database }));
 const Adopt = lazy(async () => ({ default: (await import('./adopt/Adopt.tsx')).Adopt }));
+const Migrate = lazy(async () => ({ default: (await import('./migrate/Migrate.tsx')).Migrate }));
 const NewDatabase = lazy(async () => ({ default: (await import('./change/Change.tsx')).NewDatabase }));
 const IncidentPage = lazy(async () => ({
   default: (await import('./incidents/IncidentPage.tsx')).IncidentPage,
@@ -30,6 +31,7 @@ const VIEWS: Readonly<Record<ConsoleRoute, (params: Params) => ReactNode>> = {
   '/': () => <Fleet />,
   '/new': () => <NewDatabase />,
   '/adopt': () => <Adopt />,
+  '/migrate': () => <Migrate />,
   '/databases/:namespace/:name/:tab?': ({ namespace = '', name = '', tab }) => (
     <Database key={`${namespace}/${name}`} namespace={namespace} name={name} tab={tab} />
   ),

@@ -95,6 +95,7 @@ const WITHOUT_NAME_OUTPUT: ReadonlySet<string> = new Set([
   'doctor',
   'selftest',
   'adopt',
+  'migrate',
   'connect',
   'queries',
   'current-ops',

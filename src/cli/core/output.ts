@@ -75,7 +75,7 @@ const COLORS: ReadonlyMap<string, Color> = new Map(
     red: ['Down', 'Failed', 'Missing'],
     yellow: ['Degraded', 'Unknown', 'Cancelled'],
     magenta: ['Blocked'],
-    cyan: ['Pending', 'Reconciling', 'Interrupted', 'Deleting', 'Waiting', 'Running'],
+    cyan: ['Pending', 'Reconciling', 'Migrating', 'Interrupted', 'Deleting', 'Waiting', 'Running'],
     green: ['Ready', 'True', 'Succeeded'],
   }).flatMap(([color, words]) => words.map((word) => [word, color as Color] as const)),
 );

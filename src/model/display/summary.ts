@@ -6,7 +6,7 @@ import type { MongoDBStatus } from '../kinds/mongodbStatus.ts';
 import { type StatusProblem, warningText } from '../kinds/statusProblem.ts';
 import type { Condition } from '../schema/meta.ts';
 
-/** The labels and their severity. A label is a health state, Blocked, or else the phase. */
+/** The labels and their severity. A label is a health state, Blocked, Migrating, or else the phase. */
 export const SEVERITIES = {
   Down: 'outage',
   Failed: 'failure',
@@ -16,6 +16,7 @@ export const SEVERITIES = {
   Interrupted: 'progress',
   Pending: 'progress',
   Reconciling: 'progress',
+  Migrating: 'progress',
   Deleting: 'progress',
   Ready: 'ready',
   Suspended: 'idle',
@@ -86,6 +87,8 @@ export function labelOf({ metadata, status = {} }: Database): StatusLabel {
   if (phase === 'Failed' || (phase === 'Degraded' && health === undefined)) return phase;
   if (blocksOf(status).length > 0) return 'Blocked';
   if (health?.state === 'Interrupted') return health.state;
+  const isMigrating = status.migration !== undefined && status.migration.stage !== 'Finished';
+  if (isMigrating && (phase === 'Reconciling' || phase === 'Ready')) return 'Migrating';
   return phase === 'Ready' && status.observedGeneration !== metadata.generation ? 'Reconciling' : phase;
 }
 

@@ -57,7 +57,7 @@ function checkBackupRemoval(old: Loose, next: Loose, warnings: Warning[]): void 
 
 const CLONE = 'take a backup and create a new database from it with spec.dataSource';
 /** For data that a clone refuses: another topology or feature compatibility version. */
-const COPY = 'copy the data with mongodump and mongorestore';
+const COPY = 'copy the data with belay migrate';
 
 function checkImmutable(old: Loose, next: Loose, problems: Problem[]): void {
   const sharded = [old['type'], next['type']].includes('ShardedCluster');

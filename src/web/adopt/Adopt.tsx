@@ -1,33 +1,24 @@
 /** Discovers an external replica set, and leads to the plan that watches it or takes it over. */
-import { Button, FileInput, PasswordInput, Radio, SimpleGrid, TextInput } from '@mantine/core';
+import { Button, PasswordInput, Radio, SimpleGrid } from '@mantine/core';
 import { useMutation } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { useSearch } from 'wouter';
 import type { DiscoveryReport } from '../../api/external.ts';
-import { formatBytes, formatCount, KIB } from '../../base/units.ts';
+import { formatBytes } from '../../base/units.ts';
 import { editable } from '../../model/schema/editable.ts';
 import { at, call, hasStatus } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import type { MongoDB } from '../api/types.ts';
 import { Change } from '../change/Change.tsx';
-import { Card, Empty, Failure, Notice, PageHeader, Pill, Table } from '../ui/parts.tsx';
-
-const MAX_FILE = 256 * KIB;
-const FILES = {
-  keyfile: ['Keyfile', 'A copy of the file that security.keyFile names'],
-  certificatePem: ['Certificate for the new members', 'With TLS: key and certificate from the same CA'],
-  caPem: ['CA certificate', 'If the members use TLS with your own CA'],
-  clientPem: ['Client certificate', 'If the members require one: key and certificate'],
-} as const;
-type FileField = keyof typeof FILES;
-const FOR_WATCHING: readonly FileField[] = ['caPem', 'clientPem'];
+import { Card, Empty, Failure, PageHeader, Pill, Table } from '../ui/parts.tsx';
+import { type FileField, FileInputs, type Files, Findings, NameInputs, readFiles, TLS_FILES } from './discovery.tsx';
 
 interface Input {
   readonly name: string;
   readonly namespace: string;
   readonly watch: boolean;
   readonly connectionString: string;
-  readonly files: Readonly<Partial<Record<FileField, File | null>>>;
+  readonly files: Files;
 }
 
 interface Result {
@@ -37,15 +28,10 @@ interface Result {
 }
 
 const fieldsFor = (watch: boolean): readonly FileField[] =>
-  watch ? FOR_WATCHING : (Object.keys(FILES) as FileField[]);
+  watch ? TLS_FILES : ['keyfile', 'certificatePem', ...TLS_FILES];
 
 async function discover({ namespace, files, ...input }: Input): Promise<Result> {
-  const body: typeof input & Partial<Record<FileField, string>> = { ...input };
-  for (const field of fieldsFor(input.watch)) {
-    const file = files[field];
-    if (file && file.size > MAX_FILE) throw new Error(`${file.name} is larger than ${formatBytes(MAX_FILE)}`);
-    if (file) body[field] = await file.text();
-  }
+  const body = { ...input, ...(await readFiles(files, fieldsFor(input.watch))) };
   const report = await call('POST namespaces/{ns}/discoveries', { params: { ns: namespace }, body });
   const live = await call('GET namespaces/{ns}/mongodb/{name}', at({ namespace, name: input.name })).catch(
     (error) => {
@@ -103,20 +89,7 @@ export function Adopt(): ReactNode {
               />
             </SimpleGrid>
           </Radio.Group>
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            <TextInput
-              label="Name in Belay"
-              required
-              value={input.name}
-              onChange={(e) => set({ name: e.target.value })}
-            />
-            <TextInput
-              label="Namespace"
-              required
-              value={input.namespace}
-              onChange={(e) => set({ namespace: e.target.value })}
-            />
-          </SimpleGrid>
+          <NameInputs value={input} onChange={set} />
           <PasswordInput
             label="Connection string"
             description={
@@ -129,21 +102,7 @@ export function Adopt(): ReactNode {
             value={input.connectionString}
             onChange={(e) => set({ connectionString: e.target.value })}
           />
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            {fieldsFor(input.watch).map((field) => (
-              <FileInput
-                key={field}
-                name={field}
-                label={FILES[field][0]}
-                description={FILES[field][1]}
-                placeholder={<span className="muted">Choose a file</span>}
-                clearable
-                clearButtonProps={{ 'aria-label': `Remove ${FILES[field][0]}` }}
-                value={input.files[field] ?? null}
-                onChange={(file) => set({ files: { ...input.files, [field]: file } })}
-              />
-            ))}
-          </SimpleGrid>
+          <FileInputs fields={fieldsFor(input.watch)} files={input.files} onChange={(files) => set({ files })} />
           <Failure error={error} title="Discovery failed" />
           <div>
             <Button type="submit" loading={isPending} variant={data ? 'default' : 'filled'}>
@@ -158,7 +117,7 @@ export function Adopt(): ReactNode {
 }
 
 function Report({ report: { replicaSet, findings, document }, live }: Result): ReactNode {
-  const blockers = findings.filter(({ level }) => level === 'blocker').length;
+  const isBlocked = findings.some(({ level }) => level === 'blocker');
   return (
     <>
       <Card
@@ -184,23 +143,9 @@ function Report({ report: { replicaSet, findings, document }, live }: Result): R
             Version: ({ version = '–' }) => version,
           }}
         />
-        {blockers > 0 && (
-          <Notice tone="bad" title={`Fix ${formatCount(blockers, 'blocker')}, then discover again`}>
-            Nothing was changed.
-          </Notice>
-        )}
-        <Table
-          rows={findings}
-          rowKey={({ code, message }) => code + message}
-          empty={null}
-          columns={{
-            Level: ({ level }) => <Pill tone={level === 'blocker' ? 'bad' : 'warn'}>{level}</Pill>,
-            Finding: ({ message }) => message,
-            Fix: ({ fix }) => fix,
-          }}
-        />
+        <Findings findings={findings} verb="discover" />
       </Card>
-      {blockers === 0 &&
+      {!isBlocked &&
         document &&
         (live ? (
           <Change initial={editable(live)} live={live} proposal={document} />

@@ -75,6 +75,7 @@ async function replace(base: MongoDB, document: unknown, attempts = 5): Promise<
 
 function externalVerb(document: unknown): string | undefined {
   if (textAt(document, 'spec', 'watch', 'secretRef', 'name') !== undefined) return 'Watch';
+  if (textAt(document, 'spec', 'migration', 'secretRef', 'name') !== undefined) return 'Migrate';
   return textAt(document, 'spec', 'adoption', 'keyFileSecretRef', 'name') === undefined ? undefined : 'Adopt';
 }
 

@@ -3,6 +3,7 @@ import { Link } from 'wouter';
 import { problemOverview } from '../../model/display/problems.ts';
 import { isProblem, summarize } from '../../model/display/summary.ts';
 import type { Condition } from '../../model/index.ts';
+import { Migration } from '../migrate/Migration.tsx';
 import { Adoption } from '../adopt/Adoption.tsx';
 import { DatabaseIncidents } from '../incidents/DatabaseIncidents.tsx';
 import { databaseUrl, labelTone, type Tone, words } from '../ui/format.ts';
@@ -38,6 +39,7 @@ export function Overview({ database }: DatabaseProps): ReactNode {
       <NextSteps database={database} steps={steps} />
       <Problems title="Problems" database={database} problems={faults} />
       <Adoption database={database} />
+      <Migration database={database} />
       <Topology database={database} />
       <Problems title="Warnings" database={database} problems={warnings} />
       <DatabaseIncidents of={database.metadata} recent />

@@ -4,6 +4,7 @@ import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, notFound, permanent } from '../../../base/error.ts';
 import { formatLimit, type Millis } from '../../../base/units.ts';
+import { migrationText } from '../../../model/display/migration.ts';
 import {
   activityOf,
   blocksOf,
@@ -64,6 +65,10 @@ export function progressLines(object: ApiObject, showLag = true): readonly strin
     for (const set of sets) lines.push(setLine(set, sets.length === 1 ? 'set' : set.name, width));
   const urgent = needsAttention(summary.label);
   if (lines.length === 0 && !urgent) return [phaseLine(object)];
+  if (status.migration !== undefined && status.migration.stage !== 'Finished') {
+    const migration = showLag ? status.migration : { ...status.migration, lagMillis: undefined };
+    lines.push(`  ${'copy'.padEnd(width)}   ${migrationText(migration)}`);
+  }
   const now = urgent ? activityOf(object) : (status.now ?? (status.phase === 'Ready' ? '' : status.message));
   if (now) lines.push(`  ${'now'.padEnd(width)}   ${now}`);
   return [...lines, ...problemLines(object, width)];

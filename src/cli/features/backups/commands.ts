@@ -375,7 +375,7 @@ function cloneWarnings(
 }
 
 /** They applied only to the creation, or would keep the clone from starting. */
-const NOT_CLONED = ['adoption', 'featureCompatibilityVersion', 'paused', 'suspend'];
+const NOT_CLONED = ['adoption', 'migration', 'featureCompatibilityVersion', 'paused', 'suspend'];
 
 /** The settings of the backup's database, if its deletion has recorded them. */
 async function deletedSource(

@@ -1,6 +1,8 @@
-/** Declares `belay adopt` and its subcommands. */
+/** Declares the commands that adopt or migrate an existing deployment. */
 
+import { Option } from 'commander';
 import type { CliCommand } from '../../core/command.ts';
+import { collect, numberOrText, parseTimeout } from '../../core/options.ts';
 
 export function adoptCommands(program: CliCommand): void {
   const adopt = program
@@ -31,4 +33,39 @@ export function adoptCommands(program: CliCommand): void {
   add('resume', 'continue after another tool has changed the members, or instead of an abort').examples(
     'belay adopt resume orders',
   );
+}
+
+export function migrateCommands(program: CliCommand): void {
+  program
+    .subcommand('migrate <name>', 'inspect another MongoDB, and print the documents that copy it into Belay')
+    .option('--include <database>', 'copy only this database (repeatable)', collect)
+    .addOption(new Option('--exclude <database>', 'leave this database out (repeatable)').argParser(collect).conflicts('include'))
+    .option('--source-ca <file>', "CA of the source's certificates")
+    .option('--source-certificate <file>', 'client key and certificate, if the source requires one')
+    .option('--version <version>', "MongoDB version of the target (default: the closest to the source's)")
+    .option('--shards <count>', "shards of the target, or 0 for a replica set (default: the source's)", numberOrText)
+    .option('--members <count>', 'members of each replica set (default: 3)', numberOrText)
+    .option('--kubernetes', 'print custom resources, which copy the data into pods')
+    .option('--dry-run', 'do not store the Secret that the document refers to')
+    .examples(
+      'export BELAY_MIGRATE_URI=mongodb+srv://USER:PASSWORD@shop.example.com/   # or enter it at the prompt',
+      'belay migrate orders > orders.yaml',
+      'belay migrate orders --exclude scratch --shards 2 | belay apply -f -',
+    )
+    .run(async (c, o, name) => (await import('./migrate.ts')).migrate(c, name, o));
+  program
+    .subcommand('cutover <name>', 'finish a migration once the writes on its source have stopped')
+    .option('--timeout <duration>', 'how long to wait for the writes to stop (default: 5m)', parseTimeout)
+    .option('--force', 'use the copy without asking the source; writes that were not copied are lost')
+    .option('-y, --yes', 'do not ask before --force')
+    .option('--no-wait', 'do not wait for the operation to finish')
+    .option('--plan', 'show the steps without running them')
+    .examples('belay cutover orders')
+    .run(async (c, o, name) => (await import('./cutover.ts')).cutover(c, name, o));
+  program
+    .subcommand('restart-migration <name>', 'delete the data that a migration has copied, and copy it again')
+    .waits('the operation to finish', '6h')
+    .option('--plan', 'show the steps without running them')
+    .examples('belay restart-migration orders')
+    .run(async (c, o, name) => (await import('./cutover.ts')).restart(c, name, o));
 }

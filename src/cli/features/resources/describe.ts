@@ -3,6 +3,7 @@ import { hostPort } from '../../../base/address.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
 import { formatBytes, formatCount, formatLimit, formatList, SECOND } from '../../../base/units.ts';
+import { migrationText, writerText } from '../../../model/display/migration.ts';
 import {
   activityOf,
   isShown,
@@ -182,8 +183,19 @@ function phaseLines(
 const adoptionText = ({ stage, externalMembers }: NonNullable<AnyStatus['adoption']>): string =>
   externalMembers.length === 0 ? stage : `${stage}; old members: ${externalMembers.join(', ')}`;
 
+function migrationLines({ migration }: AnyStatus): readonly string[] {
+  if (migration === undefined) return [];
+  const { writers = [], lateWrites, cutoverAt } = migration;
+  return [
+    pair('Migration', cutoverAt === undefined ? migrationText(migration) : `${migration.stage} at ${cutoverAt}`),
+    ...writers.map((writer) => pair('Writer', writerText(writer))),
+    ...(lateWrites?.samples ?? []).map(({ namespace, id }) => pair('Late write', `${namespace} ${id}`)),
+  ];
+}
+
 const detailLines = (status: AnyStatus, summary: Summary | null): readonly string[] => [
   ...(status.adoption ? [pair('Adoption', adoptionText(status.adoption))] : []),
+  ...migrationLines(status),
   ...(status.connectionString ? [pair('Connect', status.connectionString)] : []),
   ...(status.publicConnectionString ? [pair('Public', status.publicConnectionString)] : []),
   ...(status.newerVersion
@@ -384,6 +396,8 @@ function adviceLines(
     advice.push(
       `  end the maintenance window override:   ${belay(namespace, 'override-windows', name, '--end')}`,
     );
+  if (status.migration?.stage === 'Following')
+    advice.push(`  stop the writes on the source, and finish:   ${belay(namespace, 'cutover', name)}`);
   if (isWatched(object))
     advice.push(`  take it over:   ${belay(namespace, 'adopt', name, '--keyfile', 'FILE')}`);
   else if (kind === 'MongoDB' && status.phase === 'Ready')

@@ -138,7 +138,7 @@ function refusalOf(
     case 'sharded':
       return cannotAdopt(
         `${host} belongs to a sharded cluster, which cannot be adopted`,
-        manual('create a new database, and copy the data with mongodump and mongorestore'),
+        manual('copy it into a new database with belay migrate'),
       );
     default: {
       const found = database.kind === 'reachable' ? database.setName : null;

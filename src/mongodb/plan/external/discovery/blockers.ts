@@ -12,8 +12,8 @@ import { majority } from '../../core/availability/check.ts';
 import { certifiedHosts, memberCount, secretNames, tlsModeOf, usesX509 } from './document.ts';
 import { blocker, type DiscoveryInput, type Survey, type SurveyedServer, warning } from './types.ts';
 
-const UPGRADE = `upgrade the replica set to one of ${SUPPORTED_SERIES.join(', ')} first`;
-const COPY = 'create a new database and copy the data with mongodump and mongorestore';
+const UPGRADE = `upgrade the replica set to one of ${SUPPORTED_SERIES.join(', ')} first, or copy it with belay migrate`;
+const COPY = 'copy it into a new database with belay migrate';
 
 const FAILURES: Readonly<Record<ConnectionFailure['cause'], readonly [code: string, fix: string]>> = {
   name: ['NameNotResolved', 'add the name to DNS or /etc/hosts of the control plane and of all hosts'],
@@ -31,7 +31,7 @@ const KINDS: Readonly<Record<string, readonly [code: string, what: string, fix: 
   standalone: [
     'Standalone',
     'is a standalone server',
-    'restart it with replication.replSetName and security.keyFile, and run rs.initiate()',
+    'restart it with replication.replSetName and security.keyFile, and run rs.initiate(); or copy it with belay migrate',
   ],
   uninitiated: ['NotInitiated', 'has no replica set configuration', 'run rs.initiate() on it'],
   router: ['Sharded', 'is a router, and sharded clusters cannot be adopted or watched', COPY],

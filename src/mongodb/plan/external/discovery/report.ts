@@ -80,7 +80,7 @@ const FIXES: Readonly<Record<string, string>> = {
   FcvKept: 'raise it after the adoption with spec.featureCompatibilityVersion',
 };
 
-export function resourceOf({ metadata, spec: given }: Loose): Loose {
+function resourceOf({ metadata, spec: given }: Loose): Loose {
   const { security, additionalMongodConfig: options, ...spec } = mapAt(given);
   const { certsSecretPrefix, ...tls } = mapAt(security, 'tls');
   const modes = listAt(security, 'authentication', 'modes');

@@ -6,7 +6,6 @@ import { API_VERSION, MONGODB_COM, validate } from '../../../../model/index.ts';
 import { EXTERNAL_DB } from '../../../../model/kinds/user.ts';
 import { compareSeries, DEFAULT_SERIES, SERIES, seriesOf } from '../../../../model/mongodb/series.ts';
 import { type Loose, mapAt } from '../../../../model/schema/paths.ts';
-import { resourceOf } from '../../../../mongodb/plan/external/discovery/report.ts';
 
 const MIN_VOLUME_GIB = 10;
 const [MIN_MEMORY_GIB, MAX_MEMORY_GIB] = [2, 32];
@@ -138,23 +137,15 @@ export function documentsOf(target: Target, survey: SourceSurvey): Documents {
 
 /** The documents as custom resources. Like `belay init`, they expect a supplied certificate. */
 export function resourcesOf({ database, users }: Documents): readonly Loose[] {
-  const { shard, ...spec } = mapAt(database, 'spec');
-  const security = { tls: { certsSecretPrefix: 'tls' }, authentication: { modes: ['SCRAM'] } };
-  const resource = resourceOf({ ...database, spec: { ...spec, ...(shard !== undefined && podSizes(shard)), security } });
-  const roles = mapAt(spec, 'security');
-  const resourceSpec = mapAt(resource, 'spec');
-  return [
-    { ...resource, spec: { ...resourceSpec, security: { ...mapAt(resourceSpec, 'security'), ...roles } } },
-    ...users.map((user) => ({ ...user, apiVersion: MONGODB_COM })),
-  ];
-}
-
-function podSizes(shard: unknown): Loose {
-  const container = { name: 'mongodb-enterprise-database', resources: { limits: mapAt(shard, 'resources') } };
-  return {
-    shardPodSpec: {
-      persistence: { single: { storage: mapAt(shard, 'storage')['size'] } },
-      podTemplate: { spec: { containers: [container] } },
-    },
+  const { shard, security, ...spec } = mapAt(database, 'spec');
+  const configVolume = { persistence: { single: { storage: `${MIN_VOLUME_GIB}Gi` } } };
+  const resourceSpec = {
+    ...spec,
+    // A resource has no sizes in spec.shard, so those of the shards become the defaults.
+    ...(shard !== undefined && { ...mapAt(shard), configSrvPodSpec: configVolume }),
+    opsManager: { configMapRef: { name: 'belay-project' } },
+    credentials: 'belay-credentials',
+    security: { certsSecretPrefix: 'tls', authentication: { enabled: true, modes: ['SCRAM'] }, ...mapAt(security) },
   };
+  return [{ ...database, spec: resourceSpec }, ...users].map((document) => ({ ...document, apiVersion: MONGODB_COM }));
 }

@@ -1,7 +1,7 @@
 /** What stands in the way of a migration, what may go wrong, and what it leaves behind. */
 import type { Finding, InspectionReport } from '../../../../api/external.ts';
 import { isApplicationDatabase } from '../../../../backup/oplog/operation.ts';
-import { formatBytes, formatCount, formatDuration, formatList } from '../../../../base/units.ts';
+import { formatBytes, formatCount, formatDuration, formatList, HOUR } from '../../../../base/units.ts';
 import { grantCommand, type Role } from '../../../../migration/source/privileges.ts';
 import { MAX_ACCOUNTS, type SourceSurvey } from '../../../../migration/source/survey.ts';
 import { compareSeries } from '../../../../model/mongodb/series.ts';
@@ -10,6 +10,7 @@ import { type Documents, memberShare, shardsOf, type Target, versionOf } from '.
 import { type Estimate, hasFeed, recopiedAtCutover } from './estimate.ts';
 
 const CLUSTER_MONITOR: Role = { role: 'clusterMonitor', db: 'admin' };
+const READ_ALL: Role = { role: 'readAnyDatabase', db: 'admin' };
 const READ_OPLOG: Role = { role: 'read', db: 'local' };
 const READ_USERS: Role = { role: 'backup', db: 'admin' };
 
@@ -91,13 +92,13 @@ export function contentFindings(target: Target, survey: SourceSurvey): readonly 
 export function feedFindings(survey: SourceSurvey, { durationMillis }: Estimate): readonly Finding[] {
   const { feed, oplogWindow } = survey;
   if (feed === null)
-    return [blocker('SourceUnreachable', 'the source did not say whether it has a change feed', 'check its health, and try again')];
+    return [blocker('ChangeFeedUnknown', 'the source refused a change stream on all databases, or did not answer', `check its health; if the user lacks the role, ${grant(survey, [READ_ALL])}`)];
   if (!hasFeed(survey)) {
     const fix = {
       Standalone: 'for a short downtime, restart it as a replica set with one member, and run rs.initiate()',
       NoMajorityReads: 'for a short downtime, restart its members with replication.enableMajorityReadConcern: true',
     }[feed.reason as string];
-    const roles = survey.topology === 'ReplicaSet' ? [READ_OPLOG] : [{ role: 'readAnyDatabase', db: 'admin' }];
+    const roles = survey.topology === 'ReplicaSet' ? [READ_OPLOG] : [READ_ALL];
     const message = 'Belay can read neither an oplog nor a change stream of the source, so writes must stop for the whole copy';
     return [warning('NoChangeFeed', message, fix ?? grant(survey, roles))];
   }
@@ -119,8 +120,8 @@ export function feedFindings(survey: SourceSurvey, { durationMillis }: Estimate)
     [
       oplogWindow !== null && oplogWindow < 2 * durationMillis,
       'OplogWindowShort',
-      `the source's oplog holds about ${formatDuration(oplogWindow ?? 0)} of writes, and the copy may take ${duration}; if Belay falls further behind than the oplog reaches, the copy must start again`,
-      `on each member of the source, run db.adminCommand({replSetResizeOplog: 1, minRetentionHours: ${Math.ceil((2 * durationMillis) / 3_600_000)}})`,
+      `the source's oplog may hold only ${formatDuration(oplogWindow ?? 0)} of writes, and the copy may take ${duration}; if Belay falls further behind than the oplog reaches, the copy must start again`,
+      `on each member of the source, run db.adminCommand({replSetResizeOplog: 1, minRetentionHours: ${Math.ceil((2 * durationMillis) / HOUR)}})`,
     ],
   ]);
 }

@@ -1,0 +1,67 @@
+/** Ends a migration, or starts its copy again. */
+import { belay } from '../../../base/commandLine.ts';
+import { type Millis, SECOND, DAY } from '../../../base/units.ts';
+import { getObject } from '../../core/connection/client.ts';
+import { type Context, databaseName, inform } from '../../core/context.ts';
+import { confirm } from '../../core/input/confirm.ts';
+import { inLine, table } from '../../core/output.ts';
+import { type OperationOptions, requestOperation } from '../operations/commands.ts';
+import { showPlans } from '../preview/commands.ts';
+import { planText } from '../preview/display.ts';
+
+interface CutoverOptions extends Omit<OperationOptions, 'timeout'> {
+  /** How long the operation waits for a quiet source. */
+  readonly timeout?: Millis;
+  readonly force?: boolean;
+  readonly yes?: boolean;
+}
+
+/** The operation ends at its own timeout, so the command need not give up first. */
+const WAIT_LIMIT: Millis = 2 * DAY;
+
+/** Shows the plan, so that a refusal comes before any question. */
+async function review(context: Context, name: string, spec: object): Promise<void> {
+  const body = { spec: { ...spec, mongodbResourceRef: { name } } };
+  const request = { params: { ns: context.namespace }, body, query: { dryRun: 'plan' } } as const;
+  const plan = await context.client.call('POST namespaces/{ns}/operations', request);
+  if (plan.refusals.length > 0) await showPlans(context, [plan]);
+  inform(context, `${planText(plan)}\n`);
+}
+
+export async function cutover(context: Context, word: string, options: CutoverOptions): Promise<void> {
+  const name = databaseName(word);
+  const { timeout, force } = options;
+  const spec = {
+    type: 'Cutover',
+    ...(timeout !== undefined && { timeout: `${Math.ceil(timeout / SECOND)}s` }),
+    ...(force && { force }),
+  };
+  if (!options.plan) await review(context, name, spec);
+  if (force && !options.yes && !options.plan)
+    await confirm(context, 'loses the writes on the source that have not been copied', 'add --yes to confirm');
+  await requestOperation(context, name, spec, { ...options, timeout: WAIT_LIMIT });
+  if (options.wait && !options.plan) inform(context, await nextSteps(context, name));
+}
+
+async function nextSteps({ client, namespace }: Context, name: string): Promise<string> {
+  const { spec, status } = await getObject(client, 'mongodb', namespace, name);
+  const backups = spec.backup === undefined ? [['  set up backups', 'add spec.backup; the database has none']] : [];
+  return [
+    '',
+    inLine(`Point your applications at ${status?.connectionString ?? name}`),
+    'Next steps',
+    table(null, [
+      ["  get a user's connection string and the CA", belay(namespace, 'connect', name, '--user', 'USER', '--print')],
+      ['  look for writes that still reach the source', belay(namespace, 'describe', 'mongodb', name)],
+      ...backups,
+      ['  before you shut the source down', 'remove spec.migration, and delete its Secret'],
+    ]),
+  ].join('\n');
+}
+
+export async function restart(context: Context, word: string, options: OperationOptions): Promise<void> {
+  const name = databaseName(word);
+  const spec = { type: 'RestartMigration' };
+  if (!options.plan) await review(context, name, spec);
+  await requestOperation(context, name, spec, options);
+}

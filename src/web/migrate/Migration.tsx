@@ -1,0 +1,74 @@
+/** The progress of a migration, and the ways to end it. */
+import { Button, Progress } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import { lateWritesText, migrationFigures, migrationPercent, writerText } from '../../model/display/migration.ts';
+import type { MigrationStage } from '../../model/kinds/migration.ts';
+import { type Job, JobDialog } from '../change/Review.tsx';
+import { type DatabaseProps, useRights } from '../database/rights.ts';
+import { words } from '../ui/format.ts';
+import { Card, Copyable, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
+
+const UNFINISHED = 'Your applications keep using the source. To abort, delete this database.';
+const STAGES: Readonly<Record<MigrationStage, string>> = {
+  Preparing: UNFINISHED,
+  Copying: UNFINISHED,
+  Verifying: UNFINISHED,
+  Following: 'Stop the writes on the source, then cut over.',
+  CuttingOver: 'This database accepts writes once the source is quiet and its last changes are copied.',
+  Finished: 'Point your applications at this database. Before you shut the source down, remove spec.migration.',
+  Failed: 'The source is unchanged. Start the copy again, or delete this database.',
+};
+
+export function Migration({ database }: DatabaseProps): ReactNode {
+  const { migration, connectionString, conditions = [] } = database.status ?? {};
+  const { edit } = useRights(database);
+  const [job, setJob] = useState<Job>();
+  if (migration === undefined || database.spec.migration === undefined) return null;
+  const { stage, message, writers = [], lateWrites } = migration;
+  const percent = migrationPercent(migration);
+  const isCaughtUp = conditions.some(({ type, status }) => type === 'CaughtUp' && status === 'True');
+  const start = (type: string, title: string) => () => setJob({ title, kind: 'Operation', spec: { type } });
+  return (
+    <Card
+      title="Migration"
+      actions={
+        <>
+          <Pill tone={stage === 'Failed' ? 'bad' : 'info'}>{words(stage)}</Pill>
+          {edit && stage === 'Failed' && (
+            <SmallButton onClick={start('RestartMigration', 'Start the copy again')}>Start again…</SmallButton>
+          )}
+          {edit && stage === 'Following' && (
+            <Button size="xs" variant={isCaughtUp ? 'filled' : 'default'} onClick={start('Cutover', 'Cut over')}>
+              Cut over…
+            </Button>
+          )}
+        </>
+      }
+    >
+      {percent !== undefined && <Progress aria-label="Progress of the migration" value={percent} />}
+      <div className="muted">{[message, ...migrationFigures(migration)].join(' · ')}</div>
+      <div>{STAGES[stage]}</div>
+      {stage === 'Finished' && connectionString && <Copyable text={connectionString} />}
+      <Table
+        rows={writers}
+        rowKey={writerText}
+        empty={null}
+        columns={{ 'Client that may still write to the source': writerText }}
+      />
+      {lateWrites && (
+        <>
+          <Notice tone="warn" title={lateWritesText(lateWrites)}>
+            Belay does not copy them. Stop their client, and repeat them on this database.
+          </Notice>
+          <Table
+            rows={lateWrites.samples}
+            rowKey={({ namespace, id }) => `${namespace} ${id}`}
+            empty={null}
+            columns={{ Collection: ({ namespace }) => namespace, _id: ({ id }) => <code>{id}</code> }}
+          />
+        </>
+      )}
+      {job && <JobDialog database={database} job={job} onClose={() => setJob(undefined)} />}
+    </Card>
+  );
+}
