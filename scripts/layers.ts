@@ -236,7 +236,10 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/certificates/', 'client certificates and CA rotation'],
     ['features/backups/', 'listing and importing the backups of a storage'],
     ['features/drills/', 'restore drills'],
-    ['features/external/', 'discovering and watching external replica sets, and inspecting the sources of migrations'],
+    [
+      'features/external/',
+      'discovering and watching external replica sets, and inspecting the sources of migrations',
+    ],
     ['features/maintenance/', 'maintenance tasks and the health of topologies'],
     ['features/mcp/', 'data access over MCP'],
     ['features/queries/', 'logs, samples, slow queries and index advice'],

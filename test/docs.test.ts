@@ -121,7 +121,7 @@ test('documents shown in pages are valid', () => {
       if (lines[0]?.endsWith('.patch.yaml')) continue;
       const { documents, problems } = parseDocuments(lines.join('\n'), `${page}:${line}`);
       expect(problems, `${page}:${line} ${language}`).toEqual([]);
-      const checked = /kubernetes-(recovery|adopt)|tasks\/from-/.test(page)
+      const checked = /kubernetes-(recovery|adopt)|tasks\/(from-|migrate)/.test(page)
         ? (value: unknown) => check(value as Manifest)
         : validate;
       for (const { value } of documents) expect(checked(value).problems, `${page}:${line}`).toEqual([]);

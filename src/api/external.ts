@@ -61,12 +61,19 @@ const inspectionRequest = z.strictObject({
   clientPem: file('A client key and certificate, if the source requires one.'),
   includeDatabases: migrationSchema.shape.includeDatabases.describe('Databases to copy. Defaults to all.'),
   excludeDatabases: migrationSchema.shape.excludeDatabases.describe('Databases to leave out.'),
-  version: z.string().max(64).optional().describe("The target's version. Defaults to the series closest to the source's."),
+  version: z
+    .string()
+    .max(64)
+    .optional()
+    .describe("The target's version. Defaults to the series closest to the source's."),
   shards: wholeNumber(0, MAX_SHARDS)
     .optional()
     .describe("The target's shards, or 0 for a replica set. Defaults to the source's."),
   members: wholeNumber(1, 7).default(3).describe('Members of each replica set of the target.'),
-  kubernetes: z.boolean().default(false).describe('Return custom resources for the operator. No Secret is stored.'),
+  kubernetes: z
+    .boolean()
+    .default(false)
+    .describe('Return custom resources for the operator. No Secret is stored.'),
   saveSecrets: z
     .boolean()
     .default(true)
@@ -78,14 +85,16 @@ const source = object({
   topology: z.enum(['ReplicaSet', 'ShardedCluster', 'Standalone']),
   version: text,
   feed: z.enum(['oplog', 'changeStream', 'none']).describe('How Belay learns of writes during the copy.'),
-  oplogWindowMillis: number.nullable().describe('How long the source keeps a change. Null if that is unknown.'),
+  oplogWindowMillis: number
+    .nullable()
+    .describe('How long the source keeps a change. Null if that is unknown.'),
   databaseCount: integer.describe('The databases that are copied.'),
   collections: integer,
   dataBytes: number.describe('The uncompressed size of the documents.'),
   indexBytes: number,
-  databases: list(object({ name: text, collections: integer, documents: number, dataBytes: number })).describe(
-    'The largest 20.',
-  ),
+  databases: list(
+    object({ name: text, collections: integer, documents: number, dataBytes: number }),
+  ).describe('The largest 20.'),
 });
 
 const estimate = object({
@@ -100,7 +109,9 @@ const inspectionReport = named('InspectionReport', {
   estimate: estimate.nullable(),
   notCopied: list(object({ code: text, message: text, fix: text })),
   findings: list(finding).describe('Blockers come first.'),
-  documents: list(json).describe('The MongoDB, and a MongoDBUser for each visible user. Empty if there is a blocker.'),
+  documents: list(json).describe(
+    'The MongoDB, and a MongoDBUser for each visible user. Empty if there is a blocker.',
+  ),
   secrets: list(text).describe('The names of the Secrets that were stored.'),
 });
 export type InspectionReport = z.output<typeof inspectionReport>;

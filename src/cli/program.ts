@@ -43,7 +43,15 @@ import { keyCommands, stateCommands } from './features/state/definitions.ts';
 /** The commands of all features, under the headings and in the order of `belay --help`. */
 const COMMANDS: Readonly<Record<string, readonly ((program: CliCommand) => void)[]>> = {
   Inspect: [readCommands, incidentCommands, queryCommands, waitCommand, connectCommand, doctorCommand],
-  Change: [initCommand, changeCommands, planCommand, deleteCommand, rehearseCommand, adoptCommands, migrateCommands],
+  Change: [
+    initCommand,
+    changeCommands,
+    planCommand,
+    deleteCommand,
+    rehearseCommand,
+    adoptCommands,
+    migrateCommands,
+  ],
   Operate: [operationCommands, notificationCommands, silenceCommand, selftestCommand],
   Backups: [backupCommands, restoreCommands],
   Maintenance: [maintenanceCommands],

@@ -3,7 +3,12 @@ import type { Document, MongoClient } from 'mongodb';
 import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 import { abortable } from '../../system/clock.ts';
-import { type CatalogEntry, dataSizeOf, readCatalogParts, type UnsupportedCollection } from '../catalog/read.ts';
+import {
+  type CatalogEntry,
+  dataSizeOf,
+  readCatalogParts,
+  type UnsupportedCollection,
+} from '../catalog/read.ts';
 import { inLanes } from '../lanes.ts';
 
 /** The number of requests of one kind that run at once. */
@@ -99,7 +104,9 @@ export async function readContents(
     inLanes(databases, LANES, async (db) => {
       if (!deadline.aborted) await work(db).catch(() => undefined);
     });
-  await abortable(Promise.all([forEachDatabase(measure), forEachDatabase(inspect)]), deadline).catch(() => undefined);
+  await abortable(Promise.all([forEachDatabase(measure), forEachDatabase(inspect)]), deadline).catch(
+    () => undefined,
+  );
   return {
     sizes: [...sizes],
     uninspected: [...uninspected],
@@ -115,5 +122,7 @@ export async function readContents(
 /** Rejects if the source has no search service, or the user may not list its indexes. */
 async function hasSearchIndexes(client: MongoClient, namespace: string): Promise<boolean> {
   const [db, name] = splitNamespace(namespace);
-  return (await client.db(db).collection(name).listSearchIndexes({ maxTimeMS: MAX_TIME }).toArray()).length > 0;
+  return (
+    (await client.db(db).collection(name).listSearchIndexes({ maxTimeMS: MAX_TIME }).toArray()).length > 0
+  );
 }

@@ -32,7 +32,9 @@ export function sourceUserOf(status: Document, databases: readonly string[] | un
   if (login === undefined) return null;
   const privileges: readonly Privilege[] = authenticatedUserPrivileges;
   const allows = (actions: readonly string[], matches: (resource: Document) => boolean): boolean => {
-    const granted = privileges.filter(({ resource }) => resource['anyResource'] === true || matches(resource));
+    const granted = privileges.filter(
+      ({ resource }) => resource['anyResource'] === true || matches(resource),
+    );
     return actions.every((action) =>
       granted.some((each) => each.actions.includes(action) || each.actions.includes('anyAction')),
     );

@@ -54,7 +54,8 @@ export async function surveySource(
   timeLimit: Millis = TIME_LIMIT,
 ): Promise<SourceSurvey> {
   const deadline = AbortSignal.timeout(timeLimit);
-  const optional = <T>(answer: Promise<T>): Promise<T | null> => abortable(answer, deadline).catch(() => null);
+  const optional = <T>(answer: Promise<T>): Promise<T | null> =>
+    abortable(answer, deadline).catch(() => null);
   const admin = client.db('admin');
   const ask = (command: Document): Promise<Document> => abortable(admin.command(command), deadline);
   const [hello, build, status, listing] = await Promise.all([
@@ -64,7 +65,8 @@ export async function surveySource(
     optional(ask({ listDatabases: 1, nameOnly: true })),
   ]);
   const isRouter = hello['msg'] === 'isdbgrid';
-  const allDatabases = (listing?.['databases'] as Document[] | undefined)?.map(({ name }) => String(name)) ?? null;
+  const allDatabases =
+    (listing?.['databases'] as Document[] | undefined)?.map(({ name }) => String(name)) ?? null;
   const includes = (db: string): boolean => isSelected(selection, db);
   const databases = allDatabases?.filter(includes) ?? [];
   const readAll = <T extends Document>(collection: string, fields: readonly string[]): Promise<T[]> => {
@@ -91,14 +93,19 @@ export async function surveySource(
     feed,
     oplogWindow,
     sharding,
-    adminCollections: (inAdmin ?? []).flatMap(({ name }) => (name.startsWith('system.') ? [] : `admin.${name}`)),
+    adminCollections: (inAdmin ?? []).flatMap(({ name }) =>
+      name.startsWith('system.') ? [] : `admin.${name}`,
+    ),
     accounts,
     roles,
   };
 }
 
 /** How long the source will keep a change that is made now. */
-async function readOplogWindow(client: MongoClient, includes: (db: string) => boolean): Promise<Millis | null> {
+async function readOplogWindow(
+  client: MongoClient,
+  includes: (db: string) => boolean,
+): Promise<Millis | null> {
   const feed = await openFeed({ client, includes });
   return feed.kind === 'none' ? null : feed.windowLeft(await feed.position());
 }

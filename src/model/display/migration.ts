@@ -16,7 +16,8 @@ interface SourceFeed {
 export function feedText({ feed, oplogWindowMillis }: SourceFeed): string {
   if (feed === 'none') return 'none';
   const window = oplogWindowMillis === null ? null : formatDuration(oplogWindowMillis);
-  if (feed === 'oplog') return window === null ? 'the oplog' : `the oplog, which holds about ${window} of writes`;
+  if (feed === 'oplog')
+    return window === null ? 'the oplog' : `the oplog, which holds about ${window} of writes`;
   return window === null ? 'a change stream' : `a change stream, which reaches back at least ${window}`;
 }
 

@@ -11,7 +11,15 @@ import { useCan } from '../api/session.ts';
 import type { MongoDB } from '../api/types.ts';
 import { Change } from '../change/Change.tsx';
 import { Card, Empty, Failure, PageHeader, Pill, Table } from '../ui/parts.tsx';
-import { type FileField, FileInputs, type Files, Findings, NameInputs, readFiles, TLS_FILES } from './discovery.tsx';
+import {
+  type FileField,
+  FileInputs,
+  type Files,
+  Findings,
+  NameInputs,
+  readFiles,
+  TLS_FILES,
+} from './discovery.tsx';
 
 interface Input {
   readonly name: string;
@@ -102,7 +110,11 @@ export function Adopt(): ReactNode {
             value={input.connectionString}
             onChange={(e) => set({ connectionString: e.target.value })}
           />
-          <FileInputs fields={fieldsFor(input.watch)} files={input.files} onChange={(files) => set({ files })} />
+          <FileInputs
+            fields={fieldsFor(input.watch)}
+            files={input.files}
+            onChange={(files) => set({ files })}
+          />
           <Failure error={error} title="Discovery failed" />
           <div>
             <Button type="submit" loading={isPending} variant={data ? 'default' : 'filled'}>

@@ -60,10 +60,26 @@ interface Names {
   readonly namespace: string;
 }
 
-export const NameInputs = ({ value, onChange }: { value: Names; onChange: (change: Partial<Names>) => void }): ReactNode => (
+export const NameInputs = ({
+  value,
+  onChange,
+}: {
+  value: Names;
+  onChange: (change: Partial<Names>) => void;
+}): ReactNode => (
   <SimpleGrid cols={{ base: 1, sm: 2 }}>
-    <TextInput label="Name in Belay" required value={value.name} onChange={(e) => onChange({ name: e.target.value })} />
-    <TextInput label="Namespace" required value={value.namespace} onChange={(e) => onChange({ namespace: e.target.value })} />
+    <TextInput
+      label="Name in Belay"
+      required
+      value={value.name}
+      onChange={(e) => onChange({ name: e.target.value })}
+    />
+    <TextInput
+      label="Namespace"
+      required
+      value={value.namespace}
+      onChange={(e) => onChange({ namespace: e.target.value })}
+    />
   </SimpleGrid>
 );
 

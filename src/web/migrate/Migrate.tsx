@@ -24,9 +24,26 @@ interface Input {
   readonly members: number | string;
 }
 
-const BLANK: Input = { name: '', namespace: 'default', connectionString: '', files: {}, include: [], exclude: [], shards: '', members: 3 };
+const BLANK: Input = {
+  name: '',
+  namespace: 'default',
+  connectionString: '',
+  files: {},
+  include: [],
+  exclude: [],
+  shards: '',
+  members: 3,
+};
 
-async function inspect({ namespace, files, include, exclude, shards, members, ...input }: Input): Promise<InspectionReport> {
+async function inspect({
+  namespace,
+  files,
+  include,
+  exclude,
+  shards,
+  members,
+  ...input
+}: Input): Promise<InspectionReport> {
   const body = {
     ...input,
     ...(await readFiles(files, TLS_FILES)),
@@ -50,7 +67,8 @@ export function Migrate(): ReactNode {
   return (
     <>
       <PageHeader title="Migrate a database">
-        Belay copies any MongoDB into a new database while your applications keep running. It never writes to the source.
+        Belay copies any MongoDB into a new database while your applications keep running. It never writes to
+        the source.
       </PageHeader>
       <Card title="Source">
         <form
@@ -161,7 +179,9 @@ function Report({ source, estimate, notCopied, findings, documents }: Inspection
         <Findings findings={findings} verb="inspect" />
         {users.length > 0 && (
           <details>
-            <summary>{formatCount(users.length, 'MongoDBUser')} for belay apply; this page creates only the database</summary>
+            <summary>
+              {formatCount(users.length, 'MongoDBUser')} for belay apply; this page creates only the database
+            </summary>
             <Copyable text={users.map((user) => stringify(user)).join('---\n')} />
           </details>
         )}

@@ -1,7 +1,12 @@
 /** The progress of a migration, and the ways to end it. */
 import { Button, Progress } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
-import { lateWritesText, migrationFigures, migrationPercent, writerText } from '../../model/display/migration.ts';
+import {
+  lateWritesText,
+  migrationFigures,
+  migrationPercent,
+  writerText,
+} from '../../model/display/migration.ts';
 import type { MigrationStage } from '../../model/kinds/migration.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
@@ -15,7 +20,8 @@ const STAGES: Readonly<Record<MigrationStage, string>> = {
   Verifying: UNFINISHED,
   Following: 'Stop the writes on the source, then cut over.',
   CuttingOver: 'This database accepts writes once the source is quiet and its last changes are copied.',
-  Finished: 'Point your applications at this database. Before you shut the source down, remove spec.migration.',
+  Finished:
+    'Point your applications at this database. Before you shut the source down, remove spec.migration.',
   Failed: 'The source is unchanged. Start the copy again, or delete this database.',
 };
 
@@ -35,10 +41,16 @@ export function Migration({ database }: DatabaseProps): ReactNode {
         <>
           <Pill tone={stage === 'Failed' ? 'bad' : 'info'}>{words(stage)}</Pill>
           {edit && stage === 'Failed' && (
-            <SmallButton onClick={start('RestartMigration', 'Start the copy again')}>Start again…</SmallButton>
+            <SmallButton onClick={start('RestartMigration', 'Start the copy again')}>
+              Start again…
+            </SmallButton>
           )}
           {edit && stage === 'Following' && (
-            <Button size="xs" variant={isCaughtUp ? 'filled' : 'default'} onClick={start('Cutover', 'Cut over')}>
+            <Button
+              size="xs"
+              variant={isCaughtUp ? 'filled' : 'default'}
+              onClick={start('Cutover', 'Cut over')}
+            >
               Cut over…
             </Button>
           )}

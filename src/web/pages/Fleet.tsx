@@ -74,9 +74,14 @@ export function Fleet(): ReactNode {
           mayCreate && (
             <>
               {mayAdopt && (
-<><Button component={Link} href="/adopt" variant="default">
-                  Adopt a replica set
-                </Button><Button component={Link} href="/migrate" variant="default">Migrate a database</Button></>
+                <>
+                  <Button component={Link} href="/adopt" variant="default">
+                    Adopt a replica set
+                  </Button>
+                  <Button component={Link} href="/migrate" variant="default">
+                    Migrate a database
+                  </Button>
+                </>
               )}
               <Button component={Link} href="/new">
                 New database

@@ -2,11 +2,20 @@
 import { test } from 'vitest';
 import { noMongosh } from '../../support/clients.ts';
 import { commandsOf } from '../../support/markdown.ts';
-import { ADOPT, DISASTER_RECOVERY, expectPageToRun, isRun, PAGES, read, WATCH } from '../../support/pages.ts';
+import {
+  ADOPT,
+  DISASTER_RECOVERY,
+  expectPageToRun,
+  isRun,
+  MIGRATE,
+  PAGES,
+  read,
+  WATCH,
+} from '../../support/pages.ts';
 
 const runnable = PAGES.filter((page) => commandsOf(read(page)).some(({ text }) => isRun(text)));
 
-test.for(runnable.filter((page) => !['README.md', DISASTER_RECOVERY, WATCH, ADOPT].includes(page)))(
+test.for(runnable.filter((page) => !['README.md', DISASTER_RECOVERY, WATCH, ADOPT, MIGRATE].includes(page)))(
   '%s: every command does what the page shows',
   (page, { skip }) => {
     skip(noMongosh && /^\$ belay connect .*--eval/m.test(read(page)), 'mongosh is not installed');

@@ -4,7 +4,7 @@ import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, notFound, permanent } from '../../../base/error.ts';
 import { formatLimit, type Millis } from '../../../base/units.ts';
-import { migrationText } from '../../../model/display/migration.ts';
+import { migrationPercent, migrationText } from '../../../model/display/migration.ts';
 import {
   activityOf,
   blocksOf,
@@ -66,8 +66,10 @@ export function progressLines(object: ApiObject, showLag = true): readonly strin
   const urgent = needsAttention(summary.label);
   if (lines.length === 0 && !urgent) return [phaseLine(object)];
   if (status.migration !== undefined && status.migration.stage !== 'Finished') {
-    const migration = showLag ? status.migration : { ...status.migration, lagMillis: undefined };
-    lines.push(`  ${'copy'.padEnd(width)}   ${migrationText(migration)}`);
+    const { migration } = status;
+    // A log gets a line for each percent.
+    const text = showLag ? migrationText(migration) : `${migration.stage} ${migrationPercent(migration)}`;
+    lines.push(`  ${'copy'.padEnd(width)}   ${text}`);
   }
   const now = urgent ? activityOf(object) : (status.now ?? (status.phase === 'Ready' ? '' : status.message));
   if (now) lines.push(`  ${'now'.padEnd(width)}   ${now}`);

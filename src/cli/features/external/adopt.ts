@@ -41,8 +41,7 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   else {
     // A pipe into belay apply must not start what a blocker has stopped.
     if (report.document !== null && blockers === 0) terminal.out(await asText(report.document, 'yaml'));
-    if (!context.quiet || blockers > 0)
-      terminal.err(describe(report, namespace, options).join('\n'));
+    if (!context.quiet || blockers > 0) terminal.err(describe(report, namespace, options).join('\n'));
   }
   if (blockers > 0) throw new Exit(EXIT.refused);
 }
@@ -67,15 +66,16 @@ function describe(
           '',
         ];
   const apply = belay(namespace, 'apply', '-f', 'FILE');
-  const next = (): string => kubernetes
-        ? kubernetesSteps(report.document, namespace)
-        : dryRun
-          ? 'No blockers. Run this command without --dry-run to store the Secrets that the document needs.'
-          : `The replica set is unchanged. Stored in Belay: Secret ${secrets.join(', ')}.\n${
-              watch
-                ? `Save the document, and start watching with ${apply}.`
-                : `Save the document, review ${belay(namespace, 'plan', '-f', 'FILE')}, and start with ${apply}.`
-            }`;
+  const next = (): string =>
+    kubernetes
+      ? kubernetesSteps(report.document, namespace)
+      : dryRun
+        ? 'No blockers. Run this command without --dry-run to store the Secrets that the document needs.'
+        : `The replica set is unchanged. Stored in Belay: Secret ${secrets.join(', ')}.\n${
+            watch
+              ? `Save the document, and start watching with ${apply}.`
+              : `Save the document, review ${belay(namespace, 'plan', '-f', 'FILE')}, and start with ${apply}.`
+          }`;
   return [...summary, ...findingLines(findings, next)];
 }
 

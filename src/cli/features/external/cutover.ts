@@ -1,6 +1,6 @@
 /** Ends a migration, or starts its copy again. */
 import { belay } from '../../../base/commandLine.ts';
-import { type Millis, SECOND, DAY } from '../../../base/units.ts';
+import { DAY, type Millis, SECOND } from '../../../base/units.ts';
 import { getObject } from '../../core/connection/client.ts';
 import { type Context, databaseName, inform } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
@@ -38,20 +38,28 @@ export async function cutover(context: Context, word: string, options: CutoverOp
   };
   if (!options.plan) await review(context, name, spec);
   if (force && !options.yes && !options.plan)
-    await confirm(context, 'loses the writes on the source that have not been copied', 'add --yes to confirm');
+    await confirm(
+      context,
+      'loses the writes on the source that have not been copied',
+      'add --yes to confirm',
+    );
   await requestOperation(context, name, spec, { ...options, timeout: WAIT_LIMIT });
   if (options.wait && !options.plan) inform(context, await nextSteps(context, name));
 }
 
 async function nextSteps({ client, namespace }: Context, name: string): Promise<string> {
   const { spec, status } = await getObject(client, 'mongodb', namespace, name);
-  const backups = spec.backup === undefined ? [['  set up backups', 'add spec.backup; the database has none']] : [];
+  const backups =
+    spec.backup === undefined ? [['  set up backups', 'add spec.backup; the database has none']] : [];
   return [
     '',
     inLine(`Point your applications at ${status?.connectionString ?? name}`),
     'Next steps',
     table(null, [
-      ["  get a user's connection string and the CA", belay(namespace, 'connect', name, '--user', 'USER', '--print')],
+      [
+        "  get a user's connection string and the CA",
+        belay(namespace, 'connect', name, '--user', 'USER', '--print'),
+      ],
       ['  look for writes that still reach the source', belay(namespace, 'describe', 'mongodb', name)],
       ...backups,
       ['  before you shut the source down', 'remove spec.migration, and delete its Secret'],

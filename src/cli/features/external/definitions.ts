@@ -39,11 +39,19 @@ export function migrateCommands(program: CliCommand): void {
   program
     .subcommand('migrate <name>', 'inspect another MongoDB, and print the documents that copy it into Belay')
     .option('--include <database>', 'copy only this database (repeatable)', collect)
-    .addOption(new Option('--exclude <database>', 'leave this database out (repeatable)').argParser(collect).conflicts('include'))
+    .addOption(
+      new Option('--exclude <database>', 'leave this database out (repeatable)')
+        .argParser(collect)
+        .conflicts('include'),
+    )
     .option('--source-ca <file>', "CA of the source's certificates")
     .option('--source-certificate <file>', 'client key and certificate, if the source requires one')
     .option('--version <version>', "MongoDB version of the target (default: the closest to the source's)")
-    .option('--shards <count>', "shards of the target, or 0 for a replica set (default: the source's)", numberOrText)
+    .option(
+      '--shards <count>',
+      "shards of the target, or 0 for a replica set (default: the source's)",
+      numberOrText,
+    )
     .option('--members <count>', 'members of each replica set (default: 3)', numberOrText)
     .option('--kubernetes', 'print custom resources, which copy the data into pods')
     .option('--dry-run', 'do not store the Secret that the document refers to')

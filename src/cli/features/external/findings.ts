@@ -14,6 +14,8 @@ export function findingLines(findings: readonly Finding[], nextSteps: () => stri
       inLine(`  fix: ${fix}`),
     ]),
     ...(findings.length > 0 ? [''] : []),
-    blockers > 0 ? `Fix ${formatCount(blockers, 'blocker')} and run this command again. Nothing was changed.` : nextSteps(),
+    blockers > 0
+      ? `Fix ${formatCount(blockers, 'blocker')} and run this command again. Nothing was changed.`
+      : nextSteps(),
   ];
 }

@@ -69,7 +69,9 @@ function summaryLines({ source, estimate, notCopied }: InspectionReport): readon
       `${SOURCE_TOPOLOGIES[source.topology]}, MongoDB ${source.version}: ${formatBytes(source.dataBytes)} of documents and ${formatBytes(source.indexBytes)} of indexes`,
     ),
     table(['DATABASE', 'COLLECTIONS', 'DOCUMENTS', 'SIZE'], rows),
-    ...(databaseCount > rows.length ? [`and ${formatCount(databaseCount - rows.length, 'other database')}`] : []),
+    ...(databaseCount > rows.length
+      ? [`and ${formatCount(databaseCount - rows.length, 'other database')}`]
+      : []),
     '',
     table(null, [
       ['Change feed', feedText(source)],
@@ -83,9 +85,15 @@ function summaryLines({ source, estimate, notCopied }: InspectionReport): readon
   ];
 }
 
-function nextSteps(report: InspectionReport, namespace: string, name: string, options: MigrateOptions): string {
+function nextSteps(
+  report: InspectionReport,
+  namespace: string,
+  name: string,
+  options: MigrateOptions,
+): string {
   if (options.kubernetes) return kubernetesSteps(report, namespace, name, options);
-  if (options.dryRun) return 'No blockers. Run this command without --dry-run to store the Secret that the document needs.';
+  if (options.dryRun)
+    return 'No blockers. Run this command without --dry-run to store the Secret that the document needs.';
   const stopWrites = 'stop the writes';
   const hasFeed = report.source?.feed !== 'none';
   return [
@@ -105,10 +113,19 @@ function kubernetesSteps(
   name: string,
   { sourceCa, sourceCertificate }: MigrateOptions,
 ): string {
-  const files = Object.entries({ connectionString: '/dev/stdin', 'ca.crt': sourceCa, 'client.pem': sourceCertificate });
+  const files = Object.entries({
+    connectionString: '/dev/stdin',
+    'ca.crt': sourceCa,
+    'client.pem': sourceCertificate,
+  });
   const create = kubectl(
     namespace,
-    ...['create', 'secret', 'generic', textAt(documents[0], 'spec', 'migration', 'secretRef', 'name') ?? name],
+    ...[
+      'create',
+      'secret',
+      'generic',
+      textAt(documents[0], 'spec', 'migration', 'secretRef', 'name') ?? name,
+    ],
     ...files.flatMap(([key, file]) => (file === undefined ? [] : `--from-file=${key}=${file}`)),
   );
   const passwords = documents.length > 1 ? ", and the users' password Secrets" : '';

@@ -187,7 +187,10 @@ function migrationLines({ migration }: AnyStatus): readonly string[] {
   if (migration === undefined) return [];
   const { writers = [], lateWrites, cutoverAt } = migration;
   return [
-    pair('Migration', cutoverAt === undefined ? migrationText(migration) : `${migration.stage} at ${cutoverAt}`),
+    pair(
+      'Migration',
+      cutoverAt === undefined ? migrationText(migration) : `${migration.stage} at ${cutoverAt}`,
+    ),
     ...writers.map((writer) => pair('Writer', writerText(writer))),
     ...(lateWrites?.samples ?? []).map(({ namespace, id }) => pair('Late write', `${namespace} ${id}`)),
   ];

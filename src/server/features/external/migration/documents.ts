@@ -22,7 +22,8 @@ export const secretNameOf = (name: string): string => `${name}-migration`;
 export function versionOf({ version }: Target, survey: SourceSurvey): string {
   const source = seriesOf(survey.version) ?? DEFAULT_SERIES;
   const closest = SERIES.findLast(
-    ({ name, supported, deprecated }) => supported.length > 0 && !deprecated && compareSeries(name, source) >= 0,
+    ({ name, supported, deprecated }) =>
+      supported.length > 0 && !deprecated && compareSeries(name, source) >= 0,
   );
   return version ?? closest?.name ?? source;
 }
@@ -32,7 +33,10 @@ export const shardsOf = ({ shards }: Target, { topology, sharding }: SourceSurve
   shards ?? (topology === 'ShardedCluster' ? (sharding?.shards ?? 1) : 0);
 
 /** What one member stores. The unsharded databases may all end up on one shard. */
-export function memberShare(target: Target, survey: SourceSurvey): { readonly disk: Bytes; readonly indexes: Bytes } {
+export function memberShare(
+  target: Target,
+  survey: SourceSurvey,
+): { readonly disk: Bytes; readonly indexes: Bytes } {
   const sharded = new Set(survey.sharding?.databases);
   const shards = Math.max(1, shardsOf(target, survey));
   const unmeasuredFactor = survey.databases.length / Math.max(1, survey.sizes.length);
@@ -90,7 +94,12 @@ function userDocument(target: Target, name: string, account: Account): Loose {
     // On hosts, Belay generates the password.
     ...(target.kubernetes && { passwordSecretKeyRef: { name: `${name}-password`, key: 'password' } }),
   };
-  return { apiVersion: API_VERSION, kind: 'MongoDBUser', metadata: { name, namespace: target.namespace }, spec };
+  return {
+    apiVersion: API_VERSION,
+    kind: 'MongoDBUser',
+    metadata: { name, namespace: target.namespace },
+    spec,
+  };
 }
 
 function uniqueName(wanted: string, taken: Set<string>): string {
@@ -145,7 +154,14 @@ export function resourcesOf({ database, users }: Documents): readonly Loose[] {
     ...(shard !== undefined && { ...mapAt(shard), configSrvPodSpec: configVolume }),
     opsManager: { configMapRef: { name: 'belay-project' } },
     credentials: 'belay-credentials',
-    security: { certsSecretPrefix: 'tls', authentication: { enabled: true, modes: ['SCRAM'] }, ...mapAt(security) },
+    security: {
+      certsSecretPrefix: 'tls',
+      authentication: { enabled: true, modes: ['SCRAM'] },
+      ...mapAt(security),
+    },
   };
-  return [{ ...database, spec: resourceSpec }, ...users].map((document) => ({ ...document, apiVersion: MONGODB_COM }));
+  return [{ ...database, spec: resourceSpec }, ...users].map((document) => ({
+    ...document,
+    apiVersion: MONGODB_COM,
+  }));
 }

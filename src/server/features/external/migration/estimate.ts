@@ -16,7 +16,10 @@ const TIME_PER_COMPARISON: Millis = 2;
 export type Estimate = NonNullable<InspectionReport['estimate']>;
 
 /** A database that could not be measured counts as an average one. */
-export function totalOf({ sizes, databases }: SourceSurvey, field: Exclude<keyof DatabaseSize, 'name'>): number {
+export function totalOf(
+  { sizes, databases }: SourceSurvey,
+  field: Exclude<keyof DatabaseSize, 'name'>,
+): number {
   const measured = sizes.reduce((sum, size) => sum + size[field], 0);
   return sizes.length === 0 ? 0 : Math.round((measured * databases.length) / sizes.length);
 }
@@ -43,7 +46,10 @@ export function estimateOf(survey: SourceSurvey): Estimate {
       downtimeBasis: 'without a change feed, writes must stop for the whole copy',
     };
   const recopied = recopiedAtCutover(survey);
-  const recopy = recopied.length === 0 ? '' : `, and copies ${formatCount(recopied.length, 'time series collection')} again`;
+  const recopy =
+    recopied.length === 0
+      ? ''
+      : `, and copies ${formatCount(recopied.length, 'time series collection')} again`;
   return {
     durationMillis,
     durationBasis,

@@ -5,7 +5,12 @@ import { formatBytes, formatCount, formatDuration, formatList, HOUR } from '../.
 import { grantCommand, type Role } from '../../../../migration/source/privileges.ts';
 import { MAX_ACCOUNTS, type SourceSurvey } from '../../../../migration/source/survey.ts';
 import { compareSeries } from '../../../../model/mongodb/series.ts';
-import { blocker, type DiscoveryInput, warning, warnings } from '../../../../mongodb/plan/external/discovery/types.ts';
+import {
+  blocker,
+  type DiscoveryInput,
+  warning,
+  warnings,
+} from '../../../../mongodb/plan/external/discovery/types.ts';
 import { type Documents, memberShare, shardsOf, type Target, versionOf } from './documents.ts';
 import { type Estimate, hasFeed, recopiedAtCutover } from './estimate.ts';
 
@@ -22,29 +27,53 @@ export function accessBlockers(survey: SourceSurvey): readonly Finding[] {
   const { user, allDatabases } = survey;
   if (user === null)
     return allDatabases === null
-      ? [blocker('LoginMissing', 'the source requires a login', 'put a user and its password into the connection string')]
+      ? [
+          blocker(
+            'LoginMissing',
+            'the source requires a login',
+            'put a user and its password into the connection string',
+          ),
+        ]
       : [];
   const missing = [...user.missingReadRoles, ...(user.canMonitor ? [] : [CLUSTER_MONITOR])];
   if (missing.length > 0) {
     const roles = formatList(missing.map(({ role, db }) => `${role} on ${db}`));
-    const useful = survey.feed?.reason === 'OplogNotReadable' || survey.feed?.reason === 'ChangeStreamRefused';
-    const fix = grant(survey, useful && survey.topology === 'ReplicaSet' ? [...missing, READ_OPLOG] : missing);
+    const useful =
+      survey.feed?.reason === 'OplogNotReadable' || survey.feed?.reason === 'ChangeStreamRefused';
+    const fix = grant(
+      survey,
+      useful && survey.topology === 'ReplicaSet' ? [...missing, READ_OPLOG] : missing,
+    );
     return [blocker('PrivilegeMissing', `the user ${user.user} lacks the privileges of ${roles}`, fix)];
   }
   return allDatabases === null
-    ? [blocker('SourceUnreachable', 'the source did not list its databases', 'check its health, and try again')]
+    ? [
+        blocker(
+          'SourceUnreachable',
+          'the source did not list its databases',
+          'check its health, and try again',
+        ),
+      ]
     : [];
 }
 
 export function contentFindings(target: Target, survey: SourceSurvey): readonly Finding[] {
   const { databases, sizes, uninspected, collated, collationVersions } = survey;
   const existing = new Set(survey.allDatabases);
-  const unknown = [...(target.includeDatabases ?? []), ...(target.excludeDatabases ?? [])].filter((db) => !existing.has(db));
+  const unknown = [...(target.includeDatabases ?? []), ...(target.excludeDatabases ?? [])].filter(
+    (db) => !existing.has(db),
+  );
   const unsupported = Map.groupBy(survey.unsupported, ({ reason }) => reason);
   const version = versionOf(target, survey);
   return [
     ...(unknown.length > 0
-      ? [blocker('DatabaseNotFound', `the source has no database ${formatList(unknown)}`, 'correct the name, including its letter case, or omit it')]
+      ? [
+          blocker(
+            'DatabaseNotFound',
+            `the source has no database ${formatList(unknown)}`,
+            'correct the name, including its letter case, or omit it',
+          ),
+        ]
       : []),
     ...[...unsupported].map(([reason, [first, ...others]]) =>
       blocker(
@@ -54,7 +83,12 @@ export function contentFindings(target: Target, survey: SourceSurvey): readonly 
       ),
     ),
     ...warnings([
-      [databases.length === 0 && unknown.length === 0, 'NothingToCopy', 'the source has no database to copy', 'check that the connection string names the right deployment'],
+      [
+        databases.length === 0 && unknown.length === 0,
+        'NothingToCopy',
+        'the source has no database to copy',
+        'check that the connection string names the right deployment',
+      ],
       [
         compareSeries(survey.version, version) > 0,
         'SourceNewer',
@@ -92,14 +126,22 @@ export function contentFindings(target: Target, survey: SourceSurvey): readonly 
 export function feedFindings(survey: SourceSurvey, { durationMillis }: Estimate): readonly Finding[] {
   const { feed, oplogWindow } = survey;
   if (feed === null)
-    return [blocker('ChangeFeedUnknown', 'the source refused a change stream on all databases, or did not answer', `check its health; if the user lacks the role, ${grant(survey, [READ_ALL])}`)];
+    return [
+      blocker(
+        'ChangeFeedUnknown',
+        'the source refused a change stream on all databases, or did not answer',
+        `check its health; if the user lacks the role, ${grant(survey, [READ_ALL])}`,
+      ),
+    ];
   if (!hasFeed(survey)) {
     const fix = {
       Standalone: 'for a short downtime, restart it as a replica set with one member, and run rs.initiate()',
-      NoMajorityReads: 'for a short downtime, restart its members with replication.enableMajorityReadConcern: true',
+      NoMajorityReads:
+        'for a short downtime, restart its members with replication.enableMajorityReadConcern: true',
     }[feed.reason as string];
     const roles = survey.topology === 'ReplicaSet' ? [READ_OPLOG] : [READ_ALL];
-    const message = 'Belay can read neither an oplog nor a change stream of the source, so writes must stop for the whole copy';
+    const message =
+      'Belay can read neither an oplog nor a change stream of the source, so writes must stop for the whole copy';
     return [warning('NoChangeFeed', message, fix ?? grant(survey, roles))];
   }
   const recopied = recopiedAtCutover(survey);
@@ -127,11 +169,16 @@ export function feedFindings(survey: SourceSurvey, { durationMillis }: Estimate)
 }
 
 /** `hosts` is null on Kubernetes. */
-export function targetFindings(target: Target, survey: SourceSurvey, hosts: DiscoveryInput['hosts']): readonly Finding[] {
+export function targetFindings(
+  target: Target,
+  survey: SourceSurvey,
+  hosts: DiscoveryInput['hosts'],
+): readonly Finding[] {
   const { disk } = memberShare(target, survey);
   const shards = shardsOf(target, survey);
   const needed = target.members * Math.max(1, shards);
-  const room = hosts?.reduce((count, { freeBytes }) => count + Math.floor(freeBytes / Math.max(1, disk)), 0) ?? needed;
+  const room =
+    hosts?.reduce((count, { freeBytes }) => count + Math.floor(freeBytes / Math.max(1, disk)), 0) ?? needed;
   return warnings([
     [
       room < needed,
@@ -148,7 +195,10 @@ export function targetFindings(target: Target, survey: SourceSurvey, hosts: Disc
   ]);
 }
 
-function usersNotCopied(survey: SourceSurvey, { users, undeclaredUsers, declaresRoles }: Documents): readonly Finding[] {
+function usersNotCopied(
+  survey: SourceSurvey,
+  { users, undeclaredUsers, declaresRoles }: Documents,
+): readonly Finding[] {
   const { accounts, roles } = survey;
   if (accounts === null)
     return [
@@ -160,25 +210,54 @@ function usersNotCopied(survey: SourceSurvey, { users, undeclaredUsers, declares
     ];
   const roleNames = (roles ?? []).map(({ role, db }) => `${role}@${db}`);
   return warnings([
-    [accounts.length === 0, 'Users', 'users, because the source has none; the target requires a login', 'declare a MongoDBUser for each application'],
+    [
+      accounts.length === 0,
+      'Users',
+      'users, because the source has none; the target requires a login',
+      'declare a MongoDBUser for each application',
+    ],
     [
       users.length > 0,
       'Passwords',
       `the passwords of ${formatCount(users.length, 'user')}; the documents declare these users with new ones`,
       'delete the MongoDBUsers that you do not need; to keep a password, set spec.passwordSecretKeyRef',
     ],
-    [undeclaredUsers.length > 0, 'Users', `the users ${formatList(undeclaredUsers)}`, 'declare those that you need as MongoDBUsers'],
-    [accounts.length >= MAX_ACCOUNTS, 'Users', `any users after the first ${MAX_ACCOUNTS}`, 'declare them as MongoDBUsers'],
-    [!declaresRoles && roleNames.length > 0, 'Roles', `the roles ${formatList(roleNames)}`, 'declare them in spec.security.roles'],
+    [
+      undeclaredUsers.length > 0,
+      'Users',
+      `the users ${formatList(undeclaredUsers)}`,
+      'declare those that you need as MongoDBUsers',
+    ],
+    [
+      accounts.length >= MAX_ACCOUNTS,
+      'Users',
+      `any users after the first ${MAX_ACCOUNTS}`,
+      'declare them as MongoDBUsers',
+    ],
+    [
+      !declaresRoles && roleNames.length > 0,
+      'Roles',
+      `the roles ${formatList(roleNames)}`,
+      'declare them in spec.security.roles',
+    ],
   ]);
 }
 
-export function notCopied(target: Target, survey: SourceSurvey, documents: Documents): InspectionReport['notCopied'] {
+export function notCopied(
+  target: Target,
+  survey: SourceSurvey,
+  documents: Documents,
+): InspectionReport['notCopied'] {
   const { searchable, sharding, adminCollections } = survey;
   const copied = new Set(survey.databases);
   const leftOut = (survey.allDatabases ?? []).filter((db) => isApplicationDatabase(db) && !copied.has(db));
   const others = warnings([
-    [leftOut.length > 0, 'Databases', `the databases that you left out: ${formatList(leftOut)}`, 'keep the source for them, or migrate them separately'],
+    [
+      leftOut.length > 0,
+      'Databases',
+      `the databases that you left out: ${formatList(leftOut)}`,
+      'keep the source for them, or migrate them separately',
+    ],
     [
       adminCollections.length > 0,
       'AdminCollections',
@@ -188,7 +267,9 @@ export function notCopied(target: Target, survey: SourceSurvey, documents: Docum
     [
       searchable?.length !== 0,
       'SearchIndexes',
-      searchable === null ? 'any search and vector search indexes' : `the search indexes of ${formatList(searchable)}`,
+      searchable === null
+        ? 'any search and vector search indexes'
+        : `the search indexes of ${formatList(searchable)}`,
       'replace queries with $search or $vectorSearch, because Belay runs no search service',
     ],
     [
@@ -216,5 +297,9 @@ export function notCopied(target: Target, survey: SourceSurvey, documents: Docum
       'let the consumers catch up before the cutover, and start them without a token afterwards',
     ],
   ]);
-  return [...usersNotCopied(survey, documents), ...others].map(({ code, message, fix }) => ({ code, message, fix }));
+  return [...usersNotCopied(survey, documents), ...others].map(({ code, message, fix }) => ({
+    code,
+    message,
+    fix,
+  }));
 }

@@ -18,7 +18,11 @@ import { inspectionReport, isBlocked, refusal } from './report.ts';
 
 const CLIENT_OPTIONS = { serverSelectionTimeoutMS: 10 * SECOND, maxPoolSize: 20 };
 
-export async function inspect(deps: ApiDeps, namespace: string, request: InspectionRequest): Promise<InspectionReport> {
+export async function inspect(
+  deps: ApiDeps,
+  namespace: string,
+  request: InspectionRequest,
+): Promise<InspectionReport> {
   const { name, kubernetes } = request;
   if (request.includeDatabases !== undefined && request.excludeDatabases !== undefined)
     throw invalidField('excludeDatabases', 'cannot be combined with includeDatabases; remove one of them');
@@ -33,7 +37,11 @@ export async function inspect(deps: ApiDeps, namespace: string, request: Inspect
     return refusal([blocker('NameTaken', `the database ${namespace}/${name} already exists`, fix)]);
   }
 
-  const secrets = { uri: new Secret(request.connectionString), caPem: hidden(request.caPem), clientPem: hidden(request.clientPem) };
+  const secrets = {
+    uri: new Secret(request.connectionString),
+    caPem: hidden(request.caPem),
+    clientPem: hidden(request.clientPem),
+  };
   const survey = await surveyWith(secrets, request).catch(asFailure);
   if (survey instanceof BelayError)
     return refusal([blocker(survey.code, survey.message, survey.fix ?? 'correct it, and try again')]);
@@ -52,7 +60,10 @@ export async function inspect(deps: ApiDeps, namespace: string, request: Inspect
 async function surveyWith(secrets: AccessSecrets, request: InspectionRequest): Promise<SourceSurvey> {
   const client = await connectSource(secrets, CLIENT_OPTIONS);
   try {
-    return await surveySource(client, { include: request.includeDatabases, exclude: request.excludeDatabases });
+    return await surveySource(client, {
+      include: request.includeDatabases,
+      exclude: request.excludeDatabases,
+    });
   } finally {
     void client.close().catch(() => undefined);
   }

@@ -21,7 +21,11 @@ export const refusal = (findings: readonly Finding[]): InspectionReport => ({
   secrets: [],
 });
 
-export function inspectionReport(target: Target, survey: SourceSurvey, hosts: DiscoveryInput['hosts']): InspectionReport {
+export function inspectionReport(
+  target: Target,
+  survey: SourceSurvey,
+  hosts: DiscoveryInput['hosts'],
+): InspectionReport {
   const denied = accessBlockers(survey);
   if (denied.length > 0) return refusal(denied);
   const estimate = estimateOf(survey);
