@@ -208,6 +208,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
   ],
   backup: [
     ['rawDocument.ts', 'BSON that is read and edited without conversion'],
+    ['documentSequence.ts', 'sends BSON without conversion'],
     ['redact.ts', 'removes secrets from messages'],
     ['storage/', 'directories, S3 and rclone, listings and compression'],
     ['oplog/', 'reading a saved or live oplog, and what its entries mean'],

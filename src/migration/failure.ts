@@ -9,10 +9,10 @@ import {
 
 type Code = MigrationFailureReport['code'];
 
-const START_AGAIN = 'delete the database, and apply it again';
+const START_AGAIN = 'start the migration again';
 
 const FAILURES: Readonly<Record<Code, { readonly resumable: boolean; readonly fix: string }>> = {
-  SourceHistoryLost: { resumable: false, fix: `enlarge the source's oplog, ${START_AGAIN}` },
+  SourceHistoryLost: { resumable: false, fix: `enlarge the source's oplog, and ${START_AGAIN}` },
   SourceReplaced: { resumable: false, fix: `restore the earlier connection string, or ${START_AGAIN}` },
   SourceRefused: {
     resumable: true,
@@ -22,7 +22,7 @@ const FAILURES: Readonly<Record<Code, { readonly resumable: boolean; readonly fi
   DuplicateId: { resumable: true, fix: 'give one of these documents another _id on the source' },
   TargetNotEmpty: { resumable: true, fix: 'drop it on the target, or exclude its database' },
   TargetRefused: { resumable: true, fix: 'change the collection on the source, or exclude its database' },
-  VerificationFailed: { resumable: false, fix: `find out what wrote to the target, ${START_AGAIN}` },
+  VerificationFailed: { resumable: false, fix: `find out what wrote to the target, and ${START_AGAIN}` },
   MigrationStalled: {
     resumable: true,
     fix: 'check that the source and the target are reachable and healthy',

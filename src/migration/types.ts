@@ -6,7 +6,7 @@ import type { DatabaseSelection } from './catalog/read.ts';
 import type { WriteMark } from './feed/types.ts';
 
 export interface MigrationGoal {
-  /** A return to `follow` cancels a cutover that has not reached the stage `finishing`. */
+  /** A return to `follow` cancels a cutover. From the stage `finishing` on, only the next run notices it. */
   readonly phase: 'follow' | 'cutover';
   /** Limits the reads of the copy and the verification. Following changes is not limited. */
   readonly bytesPerSecond?: Bytes | undefined;

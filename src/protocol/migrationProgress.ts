@@ -28,7 +28,7 @@ export const migrationProgressSchema = object({
     'waitingForQuiet',
     /** The last round and comparison. A write to the source leads back to `waitingForQuiet`. */
     'cuttingOver',
-    /** The target was found equal, and gets its TTLs. The cutover can no longer be cancelled. */
+    /** The target was found equal, and gets its TTLs. */
     'finishing',
     'done',
   ]),

@@ -14,6 +14,8 @@ export interface Definition {
   readonly indexes: ReadonlyMap<string, Fields>;
   /** As `shardCollection` takes it. Only a router reports it. */
   readonly shardKey?: Fields | undefined;
+  /** The names of the indexes that only some shards have. */
+  readonly partialIndexes?: readonly string[];
 }
 
 export const TTL = 'expireAfterSeconds';
@@ -25,7 +27,21 @@ const IGNORED_OPTIONS = [
   'recordIdsReplicated',
   'timeseriesBucketsMayHaveMixedSchemaData',
 ];
-const IGNORED_INDEX_OPTIONS = ['ns', 'background', 'dropDups', 'safe'];
+/** Old servers stored any other field that a driver sent, such as `safe` or `w`, and later ones refuse it. */
+const INDEX_OPTIONS: ReadonlySet<string> = new Set([
+  ...['v', 'key', 'name', 'unique', 'prepareUnique', 'sparse', 'hidden', TTL],
+  ...['partialFilterExpression', 'collation', 'storageEngine', 'wildcardProjection'],
+  ...['weights', 'default_language', 'language_override', 'textIndexVersion'],
+  ...[
+    '2dsphereIndexVersion',
+    'coarsestIndexedLevel',
+    'finestIndexedLevel',
+    'bits',
+    'min',
+    'max',
+    'bucketSize',
+  ],
+]);
 const DEFAULT_OPTIONS: Readonly<Record<string, unknown>> = {
   validationLevel: 'strict',
   validationAction: 'error',
@@ -72,7 +88,7 @@ export const portableOptions = (listed: Fields): Fields =>
   );
 
 export function portableIndex(listed: Fields): Fields {
-  const index = withPortableCollation(without(listed, ...IGNORED_INDEX_OPTIONS));
+  const index = withPortableCollation(new Map([...listed].filter(([name]) => INDEX_OPTIONS.has(name))));
   for (const flag of INDEX_FLAGS) {
     if (Number(index.get(flag) ?? 0) === 0) index.delete(flag);
     else index.set(flag, true);

@@ -12,14 +12,15 @@ import type { Bytes } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { rawDocuments } from '../cursor.ts';
+import { NAMESPACE_NOT_FOUND } from '../errors.ts';
 import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES, COMMAND_TIMEOUT } from '../limits.ts';
 import { type Definition, nestedFields, portableIndex, portableOptions, TTL } from './definition.ts';
 
-const NAMESPACE_NOT_FOUND = 26;
 /** A collection that was replaced by a view since it was listed. */
 const NOT_SUPPORTED_ON_VIEW = 166;
 const LONGEST_TTL = 2 ** 31 - 1;
+const NAMES_PER_FILTER = 100;
 
 export interface DatabaseSelection {
   /** All databases if absent or empty. */
@@ -68,8 +69,13 @@ export async function selectedDatabases(
   client: MongoClient,
   selection: DatabaseSelection,
 ): Promise<string[]> {
-  const { databases } = await command(client.db('admin'), { listDatabases: 1, nameOnly: true });
-  return (databases as Document[]).map(({ name }) => String(name)).filter((db) => isSelected(selection, db));
+  const selected = (names: readonly string[]): string[] =>
+    [...new Set(names)].filter((db) => isSelected(selection, db));
+  if (selection.include?.length) return selected(selection.include);
+  // By default, a user who may not list all databases gets a part of them without an error.
+  const list = { listDatabases: 1, nameOnly: true, authorizedDatabases: false };
+  const { databases } = await command(client.db('admin'), list);
+  return selected((databases as Document[]).map(({ name }) => String(name)));
 }
 
 /** The uncompressed size of the documents; 0 if the collection no longer exists. */
@@ -109,9 +115,13 @@ function obstacleOf(listed: RawDocument, all: ReadonlyMap<string, RawDocument>):
   return options.fields().get('autoIndexId') === false ? 'has no _id index' : null;
 }
 
-function hasInvalidTtl({ indexes }: Definition): boolean {
-  const ttls = [...indexes.values()].map((index) => Number(index.get(TTL) ?? 0));
-  return ttls.some((seconds) => !Number.isInteger(seconds) || seconds < 0 || seconds > LONGEST_TTL);
+/** Old releases accepted TTLs that later ones refuse. */
+function hasInvalidTtl(index: Fields): boolean {
+  if (!index.has(TTL)) return false;
+  const seconds = Number(index.get(TTL));
+  return (
+    !Number.isInteger(seconds) || seconds < 0 || seconds > LONGEST_TTL || nestedFields(index, 'key').size > 1
+  );
 }
 
 /** `config.collections` names a time series collection's key by the fields of its buckets. */
@@ -132,29 +142,51 @@ async function readShardKeys(client: MongoClient, ids: Document): Promise<Readon
   );
 }
 
+interface ListedIndex {
+  readonly spec: RawDocument;
+  readonly isFinished: boolean;
+}
+
+/** Has an entry for each shard. On a router, `listIndexes` would ask only one shard. */
+async function listIndexes(db: Db, name: string, isSharded: boolean): Promise<readonly ListedIndex[]> {
+  const request = isSharded
+    ? { aggregate: name, pipeline: [{ $indexStats: {} }], cursor: {} }
+    : { listIndexes: name, includeBuildUUIDs: true };
+  return (await rawDocuments(db, request).catch(unlessGone)).map((index) => ({
+    spec: index.has('spec') ? index.document('spec') : index,
+    isFinished: !index.has('buildUUID') && !index.has('building'),
+  }));
+}
+
 async function readEntry(db: Db, listed: RawDocument, uuid: string, key?: Fields): Promise<CatalogEntry> {
   const [name, kind] = [listed.text('name'), listed.text('type') as Definition['kind']];
-  const listIndexes = { listIndexes: name, includeBuildUUIDs: true };
-  const all = kind === 'view' ? [] : await rawDocuments(db, listIndexes).catch(unlessGone);
-  const specs = all
-    .filter((index) => !index.has('buildUUID'))
-    .map((index) => (index.has('spec') ? index.document('spec') : index))
-    .filter((spec) => spec.text('name') !== '_id_' && !spec.has('clustered'));
+  const all = kind === 'view' ? [] : await listIndexes(db, name, key !== undefined);
+  const copiesByName = Map.groupBy(all, ({ spec }) => spec.text('name'));
+  const shards = Math.max(0, ...[...copiesByName.values()].map(({ length }) => length));
+  const indexes = new Map<string, Fields>();
+  const [partialIndexes, unfinishedIndexes]: [string[], string[]] = [[], []];
+  for (const [index, copies] of copiesByName) {
+    if (index === '_id_' || copies[0]!.spec.has('clustered')) continue;
+    if (copies.some(({ isFinished }) => !isFinished)) {
+      unfinishedIndexes.push(index);
+      continue;
+    }
+    const specs = copies.map(({ spec }) => portableIndex(spec.fields()));
+    indexes.set(index, specs.find((spec) => !spec.has('unique')) ?? specs[0]!);
+    if (copies.length < shards) partialIndexes.push(index);
+  }
   const options = portableOptions(listed.document('options').fields());
-  const versions = [listed.document('options'), ...specs].map((each) =>
-    each.document('collation').text('version'),
-  );
+  const collated = [listed.document('options'), ...all.map(({ spec }) => spec)];
   return {
     namespace: `${db.databaseName}.${name}`,
     kind,
     options,
-    indexes: new Map(specs.map((spec) => [spec.text('name'), portableIndex(spec.fields())])),
+    indexes,
     shardKey: key && kind === 'timeseries' ? measurementKey(key, nestedFields(options, 'timeseries')) : key,
     uuid,
-    collationVersion: versions.find(Boolean),
-    unfinishedIndexes: all
-      .filter((index) => index.has('buildUUID'))
-      .map((index) => index.document('spec').text('name')),
+    collationVersion: collated.map((each) => each.document('collation').text('version')).find(Boolean),
+    partialIndexes,
+    unfinishedIndexes,
   };
 }
 
@@ -167,13 +199,13 @@ export interface CatalogPart {
 export async function readCatalogParts(
   client: MongoClient,
   parts: readonly CatalogPart[],
-  options: { readonly shardKeys: boolean; readonly advance?: () => void },
+  options: { readonly shardKeys: boolean; readonly signal?: AbortSignal },
 ): Promise<Catalog> {
   const entries = new Map<string, CatalogEntry>();
   const unsupported: UnsupportedCollection[] = [];
   const internal: string[] = [];
   const storedNames = (name: string): string[] => [name, `system.buckets.${name}`];
-  const ids = parts.every(({ names }) => names !== undefined)
+  const ids = parts.every(({ names }) => names !== undefined && names.length <= NAMES_PER_FILTER)
     ? {
         $in: parts.flatMap(({ db, names = [] }) => names.flatMap(storedNames).map((name) => `${db}.${name}`)),
       }
@@ -193,10 +225,10 @@ export async function readCatalogParts(
       if (isBuckets(name)) return;
       const uuid = (all.get(`system.buckets.${name}`) ?? listed).document('info').uuid('uuid');
       const entry = await readEntry(client.db(db), listed, uuid, shardKeys.get(namespace));
-      if (hasInvalidTtl(entry))
-        unsupported.push({ namespace, reason: `has an index whose ${TTL} is not a valid number of seconds` });
+      if ([...entry.indexes.values()].some(hasInvalidTtl))
+        unsupported.push({ namespace, reason: `has an index with an invalid ${TTL}` });
       else entries.set(namespace, entry);
-      options.advance?.();
+      options.signal?.throwIfAborted();
     });
   };
   await inLanes(parts, CATALOG_LANES / 2, readPart);
@@ -206,4 +238,14 @@ export async function readCatalogParts(
 export async function readCatalog(client: MongoClient, selection: DatabaseSelection): Promise<Catalog> {
   const parts = (await selectedDatabases(client, selection)).map((db) => ({ db }));
   return readCatalogParts(client, parts, { shardKeys: await isRouter(client) });
+}
+
+/** The parts that cover these databases and namespaces. */
+export function partsOf(namespaces: Iterable<string>, databases: Iterable<string> = []): CatalogPart[] {
+  const whole = new Set(databases);
+  const names = [...namespaces].map(splitNamespace).filter(([db]) => !whole.has(db));
+  return [
+    ...[...whole].map((db) => ({ db })),
+    ...[...Map.groupBy(names, ([db]) => db)].map(([db, own]) => ({ db, names: own.map(([, name]) => name) })),
+  ];
 }

@@ -1,23 +1,16 @@
 /** Inserts BSON without decoding it, so that every byte is kept and memory is bounded by two batches. */
 import { setImmediate as yieldToSocket } from 'node:timers/promises';
 import { type Db, type Document, MongoServerError } from 'mongodb';
-// @ts-expect-error The driver publishes no types for its internal modules.
-import * as wire from 'mongodb/lib/cmap/commands.js';
+import { documentSequence } from '../../../backup/documentSequence.ts';
 import type { Bytes } from '../../../base/units.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { BATCH_BYTES, BATCH_DOCUMENTS, WRITE_TIMEOUT } from '../../jobs/limits.ts';
-
-/** The driver has no public way to send raw documents. It uses this class for `bulkWrite`. */
-const { DocumentSequence } = wire as {
-  readonly DocumentSequence: new (field: string) => { push(document: null, bytes: Uint8Array): number };
-};
 
 /** A socket takes a batch in pieces, one for each turn of the event loop, and reading from memory gives it no turn. */
 const DOCUMENTS_PER_TURN = 100;
 
 async function send(db: Db, command: Document, batch: Uint8Array): Promise<void> {
-  const documents = new DocumentSequence('documents');
-  documents.push(null, batch);
+  const documents = documentSequence('documents', batch);
   const reply = await bounded(systemClock, db.command({ ...command, documents }), WRITE_TIMEOUT);
   const error = reply['writeErrors']?.[0] ?? reply['writeConcernError'];
   if (error) throw new MongoServerError(error);

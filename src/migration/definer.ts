@@ -1,0 +1,141 @@
+/** Gives the copied collections their options and indexes. It works beside the rounds, because an index build can take hours. */
+import { BSON, type Document, type MongoClient } from 'mongodb';
+import { splitNamespace } from '../backup/oplog/operation.ts';
+import { pause } from '../base/clock.ts';
+import { SECOND } from '../base/units.ts';
+import { systemClock } from '../system/clock.ts';
+import { beforeCutover, changeCommands, cutoverCommands } from './catalog/changes.ts';
+import { definitionDifferences } from './catalog/definition.ts';
+import { type CatalogEntry, partsOf, readCatalogParts } from './catalog/read.ts';
+import type { Collection } from './collection.ts';
+import { type Context, type Deployment, saveState } from './context.ts';
+import { rawDocuments } from './cursor.ts';
+import { DUPLICATE_KEY } from './errors.ts';
+import { differenceFailure } from './failure.ts';
+import { COLLECTION_LANES } from './limits.ts';
+import { refusalCodeOf } from './target/command.ts';
+
+const CANNOT_CONVERT_TO_UNIQUE = 359;
+const UNIQUE_RETRIES = 4;
+
+export async function readEntry(
+  { client, isRouter }: Deployment,
+  namespace: string,
+): Promise<CatalogEntry | undefined> {
+  return (await readCatalogParts(client, partsOf([namespace]), { shardKeys: isRouter })).entries.get(
+    namespace,
+  );
+}
+
+/** A text that changes while the index builds of the target advance. */
+export async function indexBuildProgress(target: MongoClient): Promise<string> {
+  const pipeline = [
+    { $currentOp: { allUsers: true } },
+    { $match: { msg: /^Index Build/ } },
+    { $project: { msg: 1 } },
+  ];
+  const builds = await rawDocuments(target.db('admin'), { aggregate: 1, pipeline, cursor: {} });
+  return builds
+    .map((build) => build.text('msg'))
+    .sort()
+    .join();
+}
+
+export class Definer {
+  readonly #context: Context;
+  readonly #fail: (error: unknown) => void;
+  readonly #waiting = new Set<Collection>();
+  readonly #running = new Map<Collection, Promise<void>>();
+  /** How often in a row a collection's unique index has met duplicate keys. */
+  readonly #conflicts = new WeakMap<Collection, number>();
+
+  constructor(context: Context, fail: (error: unknown) => void) {
+    this.#context = context;
+    this.#fail = fail;
+  }
+
+  /** Does nothing unless the collection is copied, and its definition is outdated. */
+  add(collection: Collection): void {
+    if (!collection.isCopied || collection.isDefined || this.#running.has(collection)) return;
+    this.#waiting.add(collection);
+    this.#startWaiting();
+  }
+
+  isBusyWith(collection: Collection): boolean {
+    return this.#running.has(collection) || this.#waiting.has(collection);
+  }
+
+  /** Waits for the work on one collection. */
+  async finished(collection: Collection): Promise<void> {
+    await this.#running.get(collection);
+  }
+
+  async idle(): Promise<void> {
+    while (this.#running.size > 0) await Promise.all(this.#running.values());
+  }
+
+  #startWaiting(): void {
+    for (const collection of this.#waiting) {
+      if (this.#running.size >= COLLECTION_LANES || this.#context.signal.aborted) return;
+      this.#waiting.delete(collection);
+      if (collection.isObsolete) continue;
+      const work = this.#define(collection)
+        .catch((error: unknown) => (collection.isObsolete ? undefined : this.#fail(error)))
+        .finally(() => {
+          this.#running.delete(collection);
+          this.#startWaiting();
+        });
+      this.#running.set(collection, work);
+    }
+  }
+
+  async #run({ namespace, isObsolete }: Collection, command: Document): Promise<void> {
+    if (isObsolete) throw new Error(`${namespace} was replaced`);
+    await this.#context.writer.define(namespace, command);
+  }
+
+  /** Waits for the index builds of an earlier attempt, and aborts those that are no longer wanted. */
+  async #afterEarlierBuilds(collection: Collection): Promise<CatalogEntry> {
+    const { namespace } = collection;
+    for (;;) {
+      this.#context.signal.throwIfAborted();
+      const found = await readEntry(this.#context.target, namespace);
+      if (found === undefined) throw differenceFailure([{ namespace, kind: 'missing' }]);
+      if (found.unfinishedIndexes.length === 0) return found;
+      const index = found.unfinishedIndexes;
+      if (index.some((name) => collection.described.wanted.indexes.has(name)))
+        await pause(systemClock, SECOND, this.#context.signal);
+      else await this.#run(collection, { dropIndexes: splitNamespace(namespace)[1], index });
+    }
+  }
+
+  async #define(collection: Collection): Promise<void> {
+    const context = this.#context;
+    const { namespace, described } = collection;
+    const wanted = beforeCutover(described.wanted);
+    if (collection.state.definition !== undefined)
+      await saveState(context, collection, { definition: undefined });
+    const before = await this.#afterEarlierBuilds(collection);
+    const commands = changeCommands(before, wanted);
+    try {
+      for (const command of commands) await this.#run(collection, command);
+    } catch (error) {
+      const code = refusalCodeOf(error);
+      const conflicts = (this.#conflicts.get(collection) ?? 0) + 1;
+      const isConflict = code === CANNOT_CONVERT_TO_UNIQUE || code === DUPLICATE_KEY;
+      if (!isConflict || conflicts > UNIQUE_RETRIES) throw error;
+      // The next round removes the duplicates, unless the source has them too. The caller then adds the collection again.
+      this.#conflicts.set(collection, conflicts);
+      return;
+    }
+    this.#conflicts.delete(collection);
+    const after = commands.length === 0 ? before : await readEntry(context.target, namespace);
+    const differences = definitionDifferences(wanted, after);
+    if (differences.length > 0) throw differenceFailure(differences, 'TargetRefused');
+    const remaining = cutoverCommands(described.wanted).map((command) =>
+      Buffer.from(BSON.serialize(command)),
+    );
+    await saveState(context, collection, { definition: described.digest, cutoverCommands: remaining });
+    context.advance();
+  }
+}

@@ -1,0 +1,117 @@
+/** Creates a collection on the target, and copies its documents in slices that each end with a checkpoint. */
+import type { Document } from 'mongodb';
+import type { Millis } from '../../base/units.ts';
+import { beforeCutover, creationCommands, isCapped } from '../catalog/changes.ts';
+import type { Collection } from '../collection.ts';
+import { type Context, find, saveState } from '../context.ts';
+import { sizeOf } from '../cursor.ts';
+import { DUPLICATE_KEY } from '../errors.ts';
+import { MigrationFailure } from '../failure.ts';
+import { BATCH_DOCUMENTS } from '../limits.ts';
+import { TargetRefusal } from '../target/command.ts';
+import { formatId, type Id, idOf, isQueryable, rangeQuery } from './ids.ts';
+
+/** While one insert waits for a majority, the next one runs. */
+const INSERTS_IN_FLIGHT = 2;
+
+export const duplicateId = (namespace: string, id: Id): MigrationFailure =>
+  new MigrationFailure('DuplicateId', `${namespace} has several documents with the _id ${formatId(id)}`);
+
+async function create({ writer }: Context, { namespace, described }: Collection): Promise<void> {
+  await writer.drop(namespace);
+  for (const command of creationCommands(beforeCutover(described.wanted)))
+    await writer.define(namespace, command);
+}
+
+async function insert(
+  { writer }: Context,
+  collection: Collection,
+  documents: readonly Buffer[],
+): Promise<void> {
+  const [refused] = await writer.insert(collection.described.wanted, documents);
+  if (refused === undefined) return;
+  const id = idOf(refused.document);
+  // No other index is unique yet. Two shards of the source can hold the same `_id`.
+  if (refused.error.code === DUPLICATE_KEY) throw duplicateId(collection.namespace, id);
+  throw new TargetRefusal(`the document ${formatId(id)} of ${collection.namespace}`, refused.error);
+}
+
+/** The rounds have not followed the documents after the checkpoint, so those may be outdated. */
+async function removeTail(context: Context, { described, state }: Collection): Promise<void> {
+  const tail = rangeQuery(described.wanted, { from: state.next }, context.target.isRouter);
+  for await (const batch of find(context, 'target', described.wanted, { ...tail, projection: { _id: 1 } }))
+    await context.writer.delete(described.wanted, batch.map(idOf));
+}
+
+/** Each slice opens a new cursor, which sees the changes that the last round left to the copy. */
+async function copyRange(context: Context, collection: Collection, deadline: Millis): Promise<void> {
+  const { throttle, signal } = context;
+  const { source } = collection.described;
+  const query = rangeQuery(source, { from: collection.state.next }, context.source.isRouter);
+  const inserts: Promise<void>[] = [];
+  let copied = 0;
+  let next: Id | undefined;
+  try {
+    for await (const batch of find(context, 'source', source, query, throttle.batchBytes)) {
+      const mayContinue = await throttle.pace(sizeOf(batch), deadline, signal);
+      const canStop = (copied > 0 || batch.length > 1) && isQueryable(idOf(batch.at(-1)!));
+      if (!mayContinue && canStop) next = idOf(batch.pop()!);
+      if (inserts.length === INSERTS_IN_FLIGHT) await inserts.shift();
+      const inserting = insert(context, collection, batch);
+      inserting.catch(() => {});
+      inserts.push(inserting);
+      copied += sizeOf(batch);
+      if (next !== undefined) break;
+    }
+  } finally {
+    await Promise.allSettled(inserts);
+  }
+  await Promise.all(inserts);
+  const bytes = collection.state.bytes + copied;
+  if (next === undefined)
+    await saveState(context, collection, { stage: 'copied', next, size: bytes, bytes: 0 });
+  else await saveState(context, collection, { stage: 'copying', next, bytes });
+}
+
+/**
+ * A capped collection must keep its order, in which a cursor cannot start at a document. So it is copied in one slice, and
+ * an interrupted copy skips the source's documents up to the target's last one.
+ */
+async function copyCapped(context: Context, collection: Collection): Promise<void> {
+  const { source, wanted } = collection.described;
+  const inOrder = (direction: number): Document => ({
+    hint: { $natural: direction },
+    batchSize: BATCH_DOCUMENTS,
+  });
+  let skipThrough: Id | undefined;
+  for await (const [last] of find(context, 'target', wanted, { ...inOrder(-1), limit: 1 }))
+    skipThrough = idOf(last!);
+  await saveState(context, collection, { stage: 'copying', bytes: 0 });
+  for await (const batch of find(context, 'source', source, inOrder(1), context.throttle.batchBytes)) {
+    let first = 0;
+    while (skipThrough !== undefined && first < batch.length)
+      if (idOf(batch[first++]!).equals(skipThrough)) skipThrough = undefined;
+    await insert(context, collection, batch.slice(first));
+    collection.state = { ...collection.state, bytes: collection.state.bytes + sizeOf(batch) };
+    context.advance();
+    await context.throttle.pace(sizeOf(batch), Number.POSITIVE_INFINITY, context.signal);
+  }
+  const wasEvicted = skipThrough !== undefined;
+  await saveState(context, collection, {
+    stage: wasEvicted ? 'new' : 'copied',
+    size: collection.state.bytes,
+    bytes: 0,
+  });
+}
+
+export async function copySlice(context: Context, collection: Collection, deadline: Millis): Promise<void> {
+  const { wanted } = collection.described;
+  if (collection.state.stage === 'new') await create(context, collection);
+  else if (collection.mayHaveTail && !isCapped(wanted)) await removeTail(context, collection);
+  collection.mayHaveTail = true;
+  if (wanted.kind === 'view') await saveState(context, collection, { stage: 'verified' });
+  else if (isCapped(wanted)) await copyCapped(context, collection);
+  else await copyRange(context, collection, deadline);
+  collection.mayHaveTail = false;
+  context.advance();
+}

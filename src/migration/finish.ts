@@ -1,0 +1,80 @@
+/** Gives the target the TTLs and caps that it lacks until the cutover. The checkpoint has them, so no source is needed. */
+import { randomUUID } from 'node:crypto';
+import type { MongoClient } from 'mongodb';
+import { RawDocument } from '../backup/rawDocument.ts';
+import { digestOf } from './catalog/definition.ts';
+import { isRouter } from './catalog/read.ts';
+import type { Deployment } from './context.ts';
+import { readEntry } from './definer.ts';
+import { MigrationFailure } from './failure.ts';
+import { inLanes } from './lanes.ts';
+import { COLLECTION_LANES } from './limits.ts';
+import { Checkpoint, type CollectionState } from './target/checkpoint.ts';
+import { TargetRefusal } from './target/command.ts';
+import { TargetWriter } from './target/writer.ts';
+
+const hasSettings = ({ cutoverCommands = [] }: CollectionState): boolean => cutoverCommands.length > 0;
+
+/** Reads the settings back. It may be repeated. */
+export async function applyCutoverSettings(
+  target: Deployment,
+  writer: TargetWriter,
+  states: readonly CollectionState[],
+): Promise<void> {
+  await inLanes(
+    states.filter(hasSettings),
+    COLLECTION_LANES,
+    async ({ namespace, cutoverCommands = [], definition }) => {
+      // Only a forced cutover meets a definition that was being changed. It may no longer have the index.
+      const unlessChanging = (error: unknown): void => {
+        if (definition !== undefined || !(error instanceof TargetRefusal)) throw error;
+      };
+      for (const bytes of cutoverCommands)
+        await writer
+          .define(namespace, Object.fromEntries(new RawDocument(bytes).fields()))
+          .catch(unlessChanging);
+      const found = await readEntry(target, namespace);
+      if (definition !== undefined && (found === undefined || digestOf(found) !== definition))
+        throw new MigrationFailure(
+          'TargetRefused',
+          `the target has not kept the TTL or the cap of ${namespace}`,
+        );
+    },
+  );
+}
+
+/** After a cutover was given up, has its settings removed, and the collections that they could have changed verified again. */
+export async function undoCutoverSettings(checkpoint: Checkpoint): Promise<void> {
+  await checkpoint.save({ result: undefined });
+  const changed = (await checkpoint.loadCollections()).filter(hasSettings);
+  const again = { definition: undefined, stage: 'copied', next: undefined, bytes: 0 } as const;
+  await Promise.all(
+    changed.map((state) => checkpoint.saveCollection(state.namespace, { ...state, ...again })),
+  );
+  await checkpoint.save({ hasCutoverSettings: false });
+}
+
+/**
+ * Ends a migration whose source is lost, with the changes that the target has. Returns the collections whose copy or whose
+ * indexes were being renewed, and may be incomplete. After an error that is no `MigrationFailure`, it may be called again.
+ */
+export async function finishWithoutSource(
+  client: MongoClient,
+  id: string,
+  signal: AbortSignal = new AbortController().signal,
+): Promise<readonly string[]> {
+  const run = randomUUID();
+  const checkpoint = new Checkpoint(client, { migration: id, runner: run, run, hasClaimed: false }, signal);
+  await checkpoint.claim();
+  try {
+    if (!checkpoint.state.wasVerified)
+      throw new MigrationFailure('VerificationFailed', 'the copy was never complete and verified');
+    await checkpoint.save({ hasCutoverSettings: true });
+    const states = await checkpoint.loadCollections();
+    const target = { client, isRouter: await isRouter(client) };
+    await applyCutoverSettings(target, new TargetWriter(client, checkpoint, signal), states);
+    return states.filter(({ definition }) => definition === undefined).map(({ namespace }) => namespace);
+  } finally {
+    await checkpoint.release();
+  }
+}

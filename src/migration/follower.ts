@@ -1,0 +1,143 @@
+/**
+ * Copies, indexes and verifies the collections in slices, with a round after each. A slice and a round never run at once, so
+ * an older version of a document cannot overwrite a newer one, and the position keeps up during a long copy.
+ */
+import { pause } from '../base/clock.ts';
+import type { Millis } from '../base/units.ts';
+import { systemClock } from '../system/clock.ts';
+import { isCapped } from './catalog/changes.ts';
+import { Catalogs } from './catalogs.ts';
+import type { Collection } from './collection.ts';
+import { type Context, saveState } from './context.ts';
+import { Definer } from './definer.ts';
+import { copySlice } from './documents/copy.ts';
+import { type VerifiedSlice, verifySlice } from './documents/verify.ts';
+import { isCursorLost } from './errors.ts';
+import { inLanes } from './lanes.ts';
+import { CATALOG_INTERVAL, CATALOG_TIME_SHARE, COLLECTION_LANES, ROUND_INTERVAL, SLICE } from './limits.ts';
+import { Rounds } from './rounds.ts';
+import { judge } from './verdict.ts';
+
+export type Work = 'copying' | 'indexing' | 'verifying';
+
+/** An interrupted capped collection comes first, because a round that names it would restart its copy. */
+function copyRank({ state, described }: Collection): number {
+  if (state.stage === 'new') return 2;
+  return isCapped(described.source) ? 0 : 1;
+}
+
+export class Follower {
+  readonly #context: Context;
+  readonly #definer: Definer;
+  readonly #rounds: Rounds;
+  readonly catalogs: Catalogs;
+  /** Undefined until the catalogs were compared with nothing left to do. */
+  #catalogsDueAt: Millis | undefined;
+  /** The collections that the feed omits can only be verified while the source is quiet. */
+  isSourceQuiet = false;
+
+  constructor(context: Context, fail: (error: unknown) => void) {
+    this.#context = context;
+    this.#definer = new Definer(context, fail);
+    this.catalogs = new Catalogs(context, this.#definer);
+    this.#rounds = new Rounds(context, this.catalogs);
+  }
+
+  #needsVerification = ({ state, isFollowed }: Collection): boolean =>
+    state.stage === 'copied' && (isFollowed || this.isSourceQuiet);
+
+  /** The earliest kind of work that a collection still needs; null if there is none. */
+  get remainingWork(): Work | null {
+    const all = [...this.#context.collections.values()];
+    if (all.some(({ isCopied }) => !isCopied)) return 'copying';
+    if (all.some(({ isDefined }) => !isDefined)) return 'indexing';
+    return all.some(this.#needsVerification) ? 'verifying' : null;
+  }
+
+  /** Works on the collections for the time of a slice. */
+  async #slice(
+    collections: readonly Collection[],
+    work: (collection: Collection, deadline: Millis) => Promise<void>,
+  ): Promise<void> {
+    const { throttle, signal, advance } = this.#context;
+    const deadline = performance.now() + SLICE;
+    function* beforeDeadline(): Generator<Collection> {
+      for (const collection of collections) if (performance.now() < deadline) yield collection;
+    }
+    await inLanes(beforeDeadline(), COLLECTION_LANES, async (collection) => {
+      // Waiting for the throttle is not a stall.
+      if (!(await throttle.pace(0, deadline, signal))) return throttle.isAhead ? advance() : undefined;
+      // The next round reports the drop or rename that has ended a cursor. Otherwise the next slice continues.
+      await work(collection, deadline).catch((error: unknown) =>
+        isCursorLost(error) ? undefined : Promise.reject(error),
+      );
+    });
+  }
+
+  async #verifyDoubted(): Promise<void> {
+    const { checkpoint, collections } = this.#context;
+    const { doubted } = checkpoint;
+    if (doubted.length === 0) return;
+    for (const collection of doubted.flatMap((namespace) => collections.get(namespace) ?? []))
+      if (collection.isCopied && collection.described.source.kind !== 'view')
+        await saveState(this.#context, collection, { stage: 'copied', next: undefined, bytes: 0 });
+    await checkpoint.clearDoubts(doubted);
+  }
+
+  async compareCatalogs(): Promise<void> {
+    const startedAt = performance.now();
+    await this.catalogs.compare();
+    const now = performance.now();
+    this.#catalogsDueAt = now + Math.max(CATALOG_INTERVAL, (now - startedAt) / CATALOG_TIME_SHARE);
+  }
+
+  /** Does a slice of each kind of work, and catches up. `begin` is called before each kind. */
+  async step(begin: (work: Work) => void): Promise<void> {
+    const context = this.#context;
+    const all = (): Collection[] => [...context.collections.values()];
+    await this.#verifyDoubted();
+    for (const collection of all()) this.#definer.add(collection);
+
+    const uncopied = all().filter(({ isCopied }) => !isCopied);
+    if (uncopied.length > 0) begin('copying');
+    await this.#slice(
+      uncopied.sort((a, b) => copyRank(a) - copyRank(b)),
+      async (collection, deadline) => {
+        await copySlice(context, collection, deadline);
+        this.#definer.add(collection);
+      },
+    );
+
+    const slices: VerifiedSlice[] = [];
+    if (this.remainingWork === 'indexing') {
+      if (!all().some((collection) => collection.isDefined && this.#needsVerification(collection)))
+        begin('indexing');
+      await Promise.race([this.#definer.idle(), pause(systemClock, ROUND_INTERVAL, context.signal)]);
+    }
+    if (this.remainingWork !== 'copying') {
+      const unverified = all().filter(
+        (collection) => collection.isDefined && this.#needsVerification(collection),
+      );
+      if (unverified.length > 0) begin('verifying');
+      await this.#slice(unverified, async (collection, deadline) => {
+        slices.push(await verifySlice(context, collection, deadline));
+      });
+    }
+    const unfinished = new Set(all().filter((each) => !each.isDefined || this.#needsVerification(each)));
+    for (const { collection, progress } of slices)
+      if (progress.stage === 'verified') unfinished.delete(collection);
+    await judge(context, this.#rounds, slices);
+
+    // The last round may have found new work. Even so, the target had everything that was known before it.
+    const isSettled = unfinished.size === 0 && !all().some(({ isStuck }) => isStuck);
+    const isCompareDue =
+      this.#catalogsDueAt === undefined ? isSettled : performance.now() >= this.#catalogsDueAt;
+    if (isCompareDue && !this.isSourceQuiet) await this.compareCatalogs();
+    if (!isSettled) return;
+    if (!context.checkpoint.state.wasVerified) await context.checkpoint.save({ wasVerified: true });
+    const isFirst = context.tracker.settledAt < 0;
+    context.tracker.settledAt = performance.now();
+    context.advance();
+    if (isFirst) context.tracker.report();
+  }
+}

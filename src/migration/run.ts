@@ -1,0 +1,193 @@
+/** Runs a migration from its checkpoint until the cutover has succeeded. */
+import { randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { backoff } from '../base/backoff.ts';
+import { pause, repeat } from '../base/clock.ts';
+import { MINUTE, type Millis, SECOND } from '../base/units.ts';
+import { abortable, systemClock } from '../system/clock.ts';
+import { NoProgress, type Progress, whileProgressing } from '../system/progress.ts';
+import { isRouter, isSelected } from './catalog/read.ts';
+import type { Context } from './context.ts';
+import { Cutover } from './cutover.ts';
+import { indexBuildProgress } from './definer.ts';
+import { isAccessDenied, messageOf } from './errors.ts';
+import { MigrationFailure } from './failure.ts';
+import { openFeed } from './feed/feed.ts';
+import { applyCutoverSettings, undoCutoverSettings } from './finish.ts';
+import { Follower } from './follower.ts';
+import { ROUND_INTERVAL, STALL_LIMIT } from './limits.ts';
+import { Tracker } from './progress.ts';
+import { Checkpoint, type Claimant } from './target/checkpoint.ts';
+import { TargetWriter } from './target/writer.ts';
+import { Throttle } from './throttle.ts';
+import type { MigrationInput, MigrationResult } from './types.ts';
+
+const FIRST_RETRY: Millis = 250;
+const LONGEST_RETRY: Millis = 5 * SECOND;
+/** These can also result from a change in the middle of a read, so they count only if several attempts end with them. */
+const NEED_CONFIRMATION = ['UnsupportedCollection', 'DuplicateId', 'TargetRefused', 'SourceRefused'];
+const CONFIRMATIONS = 4;
+
+interface Run {
+  readonly input: MigrationInput;
+  readonly claimant: Claimant;
+  readonly tracker: Tracker;
+  readonly throttle: Throttle;
+  readonly advance: () => void;
+}
+
+async function followUntilCutover(
+  { input }: Run,
+  context: Context,
+  follower: Follower,
+): Promise<MigrationResult> {
+  const { tracker, signal } = context;
+  const isCutoverWanted = (): boolean => input.goal().phase === 'cutover';
+  let cutover: Cutover | undefined;
+  for (;;) {
+    const startedAt = performance.now();
+    // While the cutover waits, it is the source's writes that cause new work.
+    await follower.step((work) => tracker.enter(cutover && tracker.sourceWrites ? 'waitingForQuiet' : work));
+    if (!isCutoverWanted()) [cutover, tracker.sourceWrites] = [undefined, undefined];
+    else cutover ??= await Cutover.begin(context, follower, isCutoverWanted);
+    const result = await cutover?.attempt();
+    if (result) return result;
+    if (follower.remainingWork !== null && follower.remainingWork !== 'indexing') continue;
+    if (follower.remainingWork === null) tracker.enter(cutover ? 'waitingForQuiet' : 'following');
+    const idle = ROUND_INTERVAL - (performance.now() - startedAt);
+    await pause(systemClock, Math.min(idle, cutover?.wait ?? idle), signal);
+  }
+}
+
+/** `fail` ends the attempt with the error of its background work. */
+async function attempt(
+  run: Run,
+  signal: AbortSignal,
+  fail: (error: unknown) => void,
+): Promise<MigrationResult> {
+  const { input, tracker, throttle, advance } = run;
+  const checkpoint = new Checkpoint(input.target, run.claimant, signal);
+  const writer = new TargetWriter(input.target, checkpoint, signal);
+  await checkpoint.claim();
+  const target = { client: input.target, isRouter: await isRouter(input.target) };
+
+  const isResultUsable = checkpoint.state.result !== undefined && input.goal().phase === 'cutover';
+  if (checkpoint.state.hasCutoverSettings && !isResultUsable) await undoCutoverSettings(checkpoint);
+  let { result, position } = checkpoint.state;
+  if (result === undefined) {
+    const { databases } = input;
+    const source = { client: input.source, isRouter: await isRouter(input.source) };
+    const includes = (db: string): boolean => isSelected(databases, db);
+    const feed = await openFeed({ client: input.source, includes }, position?.kind);
+    if (position === undefined) {
+      position = await feed.position();
+      await checkpoint.save({ position });
+    } else {
+      // Another source, or one that has lost the position, must be refused before its catalog changes the target.
+      await feed.read(position, 1);
+    }
+    const collections: Context['collections'] = new Map();
+    const context = {
+      source,
+      target,
+      databases,
+      feed,
+      position,
+      writer,
+      checkpoint,
+      collections,
+      throttle,
+      tracker,
+      signal,
+      advance,
+    };
+    const follower = new Follower(context, fail);
+    await follower.catalogs.open();
+    [tracker.feed, tracker.collections] = [feed.kind, collections];
+    result = await followUntilCutover(run, context, follower);
+    await checkpoint.save({ result, hasCutoverSettings: true });
+  }
+
+  const states = await checkpoint.loadCollections();
+  tracker.feed = result.mark.position.kind;
+  tracker.collections = new Map(states.map((state) => [state.namespace, { state, isFollowed: true }]));
+  tracker.enter('finishing');
+  await applyCutoverSettings(target, writer, states);
+  tracker.retrying = undefined;
+  tracker.enter('done');
+  return result;
+}
+
+/** The failure that the error would be if it lasts; null if it is transient. */
+function failureOf(error: unknown): MigrationFailure | null {
+  if (error instanceof MigrationFailure) return error;
+  return isAccessDenied(error)
+    ? new MigrationFailure('SourceRefused', `the source refuses a read: ${messageOf(error)}`)
+    : null;
+}
+
+async function attemptUntilDone(run: Run, { signal }: Progress): Promise<MigrationResult> {
+  let [failures, repeats, lastMessage] = [0, 0, ''];
+  for (;;) {
+    const ended = new AbortController();
+    const attemptSignal = AbortSignal.any([signal, ended.signal]);
+    setMaxListeners(0, attemptSignal);
+    const startedAt = performance.now();
+    try {
+      return await abortable(
+        attempt(run, attemptSignal, (error) => ended.abort(error)),
+        attemptSignal,
+      );
+    } catch (thrown) {
+      signal.throwIfAborted();
+      const error: unknown = ended.signal.aborted ? ended.signal.reason : thrown;
+      const failure = failureOf(error);
+      if (performance.now() - startedAt > MINUTE) failures = 0;
+      failures++;
+      repeats = failure?.message === lastMessage ? repeats + 1 : 1;
+      lastMessage = failure?.message ?? '';
+      if (failure && (!NEED_CONFIRMATION.includes(failure.code) || repeats >= CONFIRMATIONS)) throw failure;
+      run.tracker.retrying = failure?.message ?? messageOf(error);
+      run.tracker.report();
+    } finally {
+      ended.abort(new Error('the attempt has ended'));
+    }
+    await pause(systemClock, backoff(failures, FIRST_RETRY, LONGEST_RETRY), signal);
+  }
+}
+
+/** Rejects with a `MigrationFailure`, or with the reason of the signal. */
+export async function runMigration(input: MigrationInput): Promise<MigrationResult> {
+  const { id, runner, signal, target } = input;
+  const claimant = { migration: id, runner, run: randomUUID(), hasClaimed: false };
+  let isRunning = true;
+  const tracker = new Tracker((progress) => isRunning && input.report(progress));
+  // The cutover is not throttled, because the application is waiting for it.
+  const throttle = new Throttle(systemClock, () =>
+    tracker.stage === 'cuttingOver' ? undefined : input.goal().bytesPerSecond,
+  );
+  const limit = {
+    what: 'the migration',
+    limit: input.stallLimit ?? STALL_LIMIT,
+    measure: () => (tracker.stage === 'indexing' ? indexBuildProgress(target) : Promise.reject()),
+    cause: () => tracker.retrying ?? null,
+    signal,
+  };
+  tracker.report();
+  const stopReporting = repeat(systemClock, SECOND, () => tracker.report());
+  try {
+    return await whileProgressing(limit, (progress) => {
+      const advance = (): void => {
+        progress.advance();
+        tracker.retrying = undefined;
+      };
+      return attemptUntilDone({ input, claimant, tracker, throttle, advance }, progress);
+    });
+  } catch (error) {
+    throw error instanceof NoProgress ? new MigrationFailure('MigrationStalled', error.message) : error;
+  } finally {
+    isRunning = false;
+    stopReporting();
+    await new Checkpoint(target, claimant, signal).release();
+  }
+}

@@ -1,0 +1,46 @@
+/** Sends writes to the target. Each waits for a majority, so that no election can undo it. */
+import { type Db, type Document, MongoServerError } from 'mongodb';
+import { codeOf } from '../../driver/command.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
+import { isTransientCode, messageOf } from '../errors.ts';
+import { MigrationFailure } from '../failure.ts';
+import { COMMAND_TIMEOUT } from '../limits.ts';
+
+/** The target has refused a write for a reason that waiting does not remove. */
+export class TargetRefusal extends MigrationFailure {
+  readonly serverCode: number | null;
+
+  constructor(subject: string, error: unknown) {
+    super('TargetRefused', `the target refuses ${subject}: ${messageOf(error)}`);
+    this.serverCode = codeOf(error);
+  }
+}
+
+export const refusalCodeOf = (error: unknown): number | null =>
+  error instanceof TargetRefusal ? error.serverCode : null;
+
+export interface WriteOptions {
+  /** Completes "the target refuses …". */
+  readonly subject: string;
+  readonly signal?: AbortSignal | undefined;
+  /** The command scans a collection, so it has no time limit. */
+  readonly isLong?: boolean;
+}
+
+/** Returns the reply, whose `writeErrors` are all permanent. */
+export async function majorityWrite(db: Db, command: Document, options: WriteOptions): Promise<Document> {
+  const { subject, signal, isLong } = options;
+  signal?.throwIfAborted();
+  const writeConcern = { w: 'majority', wtimeout: COMMAND_TIMEOUT / 2 };
+  const sent = db.command({ ...command, writeConcern }, signal && { signal });
+  const reply = await (isLong ? sent : bounded(systemClock, sent, COMMAND_TIMEOUT)).catch(
+    (error: unknown) => {
+      const code = codeOf(error);
+      throw code === null || isTransientCode(code) ? error : new TargetRefusal(subject, error);
+    },
+  );
+  const writeErrors: readonly Document[] = reply['writeErrors'] ?? [];
+  const transient = reply['writeConcernError'] ?? writeErrors.find(({ code }) => isTransientCode(code));
+  if (transient) throw new MongoServerError(transient);
+  return reply;
+}

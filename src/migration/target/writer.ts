@@ -1,0 +1,155 @@
+/** Writes documents and definitions to the target, without decoding the documents. */
+import { type Document, type MongoClient, MongoServerError } from 'mongodb';
+import { documentSequence } from '../../backup/documentSequence.ts';
+import { splitNamespace } from '../../backup/oplog/operation.ts';
+import type { Definition } from '../catalog/definition.ts';
+import { storedNamespace } from '../catalog/read.ts';
+import { type Id, idOf } from '../documents/ids.ts';
+import { NAMESPACE_NOT_FOUND } from '../errors.ts';
+import { BATCH_DOCUMENTS } from '../limits.ts';
+import type { Checkpoint } from './checkpoint.ts';
+import { majorityWrite, refusalCodeOf, TargetRefusal } from './command.ts';
+
+const MIXED_SCHEMA_BUCKET = 408;
+
+export interface WriteError {
+  readonly document: Buffer;
+  readonly error: MongoServerError;
+}
+
+/** The type and name of a BSON element, and for some its value. */
+const [QUERY, REPLACEMENT] = [Buffer.from('\x03q\0'), Buffer.from('\x03u\0')];
+const [UPSERT, NO_LIMIT] = [Buffer.from('\x08upsert\0\x01'), Buffer.from('\x10limit\0\0\0\0\0')];
+
+/** Concatenates BSON documents, each of which is given as the pieces of its elements. */
+function statements(all: readonly (readonly Buffer[])[]): Buffer {
+  const sizes = all.map((pieces) => pieces.reduce((sum, piece) => sum + piece.length, 5));
+  const bytes = Buffer.allocUnsafe(sizes.reduce((sum, size) => sum + size, 0));
+  let at = 0;
+  for (const [index, pieces] of all.entries()) {
+    at = bytes.writeInt32LE(sizes[index]!, at);
+    for (const piece of pieces) {
+      bytes.set(piece, at);
+      at += piece.length;
+    }
+    bytes[at++] = 0;
+  }
+  return bytes;
+}
+
+export class TargetWriter {
+  readonly #client: MongoClient;
+  readonly #checkpoint: Checkpoint;
+  readonly #signal: AbortSignal;
+  #keepsEmptyTimestamps: Promise<boolean> | undefined;
+
+  constructor(client: MongoClient, checkpoint: Checkpoint, signal: AbortSignal) {
+    this.#client = client;
+    this.#checkpoint = checkpoint;
+    this.#signal = signal;
+  }
+
+  #send(namespace: string, command: Document): Promise<Document> {
+    const [name = ''] = Object.keys(command);
+    const db = this.#client.db(name === 'shardCollection' ? 'admin' : splitNamespace(namespace)[0]);
+    const subject = `${name} on ${namespace}`;
+    // An index build outlives its run, and the next run continues beside it.
+    const tagged = name === 'createIndexes' ? command : { ...command, comment: this.#checkpoint.comment };
+    const isLong = name === 'createIndexes' || name === 'collMod';
+    return this.#checkpoint.underLease(namespace, () =>
+      majorityWrite(db, tagged, { subject, signal: this.#signal, isLong }),
+    );
+  }
+
+  /** Runs a command that creates or changes the collection. */
+  async define(namespace: string, command: Document): Promise<void> {
+    await this.#send(namespace, command);
+  }
+
+  async drop(namespace: string): Promise<void> {
+    await this.#send(namespace, { drop: splitNamespace(namespace)[1] }).catch((error: unknown) => {
+      if (refusalCodeOf(error) !== NAMESPACE_NOT_FOUND) throw error;
+    });
+  }
+
+  /** The options with which the server stores a document unchanged. */
+  async #exactly({ namespace, kind }: Definition): Promise<Document> {
+    // Older patch releases lack the option, and replace an empty timestamp with the time. The comparisons then find that.
+    const probe = { insert: splitNamespace(namespace)[1], documents: [], bypassEmptyTsReplacement: true };
+    this.#keepsEmptyTimestamps ??= this.#send(namespace, probe).then(
+      () => true,
+      (error: unknown) =>
+        error instanceof TargetRefusal
+          ? !error.message.includes('bypassEmptyTsReplacement')
+          : Promise.reject(error),
+    );
+    return {
+      ...((await this.#keepsEmptyTimestamps) && { bypassEmptyTsReplacement: true }),
+      // The source may have documents that are older than its validator.
+      ...(kind !== 'timeseries' && { bypassDocumentValidation: true }),
+    };
+  }
+
+  /** Returns the documents that were refused. */
+  async #store(
+    definition: Definition,
+    documents: readonly Buffer[],
+    commandFor: (collection: string, documents: readonly Buffer[]) => Document,
+  ): Promise<readonly WriteError[]> {
+    const { namespace } = definition;
+    const send = async (batch: readonly Buffer[]): Promise<WriteError[]> => {
+      if (batch.length === 0) return [];
+      const command = commandFor(splitNamespace(storedNamespace(definition))[1], batch);
+      const reply = await this.#send(namespace, { ...command, ...(await this.#exactly(definition)) });
+      const errors: readonly Document[] = reply['writeErrors'] ?? [];
+      return errors.map((error) => ({
+        document: batch[error['index']]!,
+        error: new MongoServerError(error),
+      }));
+    };
+    const refused = await send(documents);
+    if (!refused.some(({ error }) => error.code === MIXED_SCHEMA_BUCKET)) return refused;
+    // MongoDB 5.0 put values of different types into one bucket. Later releases must be told so.
+    const collMod = splitNamespace(namespace)[1];
+    await this.#send(namespace, { collMod, timeseriesBucketsMayHaveMixedSchemaData: true });
+    return send(refused.map(({ document }) => document));
+  }
+
+  /** In a capped collection, the documents keep their order. */
+  insert(definition: Definition, documents: readonly Buffer[]): Promise<readonly WriteError[]> {
+    return this.#store(definition, documents, (insert, batch) => ({
+      insert,
+      documents: documentSequence('documents', Buffer.concat(batch)),
+      ordered: definition.options.has('capped'),
+    }));
+  }
+
+  upsert(definition: Definition, documents: readonly Buffer[]): Promise<readonly WriteError[]> {
+    const statementOf = (document: Buffer): Buffer[] => [
+      QUERY,
+      idOf(document),
+      REPLACEMENT,
+      document,
+      UPSERT,
+    ];
+    return this.#store(definition, documents, (update, batch) => ({
+      update,
+      updates: documentSequence('updates', statements(batch.map(statementOf))),
+      ordered: false,
+    }));
+  }
+
+  async delete(definition: Definition, ids: readonly Id[]): Promise<void> {
+    const { namespace } = definition;
+    for (let at = 0; at < ids.length; at += BATCH_DOCUMENTS) {
+      const deletes = statements(ids.slice(at, at + BATCH_DOCUMENTS).map((id) => [QUERY, id, NO_LIMIT]));
+      const { writeErrors } = await this.#send(namespace, {
+        delete: splitNamespace(storedNamespace(definition))[1],
+        deletes: documentSequence('deletes', deletes),
+        ordered: false,
+      });
+      if (writeErrors)
+        throw new TargetRefusal(`delete on ${namespace}`, new MongoServerError(writeErrors[0]));
+    }
+  }
+}
