@@ -4,7 +4,7 @@ import type { BackupStatus } from '../src/mongodb/plan/protection/backup/types.t
 import { MajorityWriter } from '../src/selftest/writer.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database, type Fields } from '../test/support/database.ts';
-import { restore } from '../test/support/restores.ts';
+import { restore, untilRestore } from '../test/support/restores.ts';
 import { nextBackup, startWithPassword } from '../test/support/snapshotRestores.ts';
 import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, sleep } from './lib.ts';
@@ -13,11 +13,16 @@ import { DOCUMENTS, MEGABYTES, nextSecond, note, type Order, Orders, withPbm } f
 /** Per replica set. */
 export const MEMBERS: number = Number(process.env['BELAY_BENCH_MEMBERS'] ?? 1);
 
+/** Leaves out every measurement but the restore with indexes. */
+const MAIN_ONLY: boolean = Boolean(process.env['BELAY_BENCH_MAIN_ONLY']);
+
 interface Deployment {
   readonly name: string;
   readonly spec: Fields;
   /** How the oplog is saved. */
   readonly policy: Fields;
+  /** The target for the restore with indexes. */
+  readonly ratioAtMost: number;
   readonly prepare?: (database: Database) => Promise<void>;
   /** The target for the outage against that on a tenth of the data. */
   readonly outageGrowth?: number;
@@ -93,6 +98,8 @@ class Cases {
       const startedAt = Date.now();
       const name = `restore-${++this.#restores}`;
       const millis = await this.#orders.timeRestore(() => restore(database, name, spec), point);
+      const { oplogFile } = await untilRestore(database.stack, name);
+      if (oplogFile?.reason !== undefined) throw new Error(`the oplog's file was read: ${oplogFile.reason}`);
       await writer.proceeds();
       const { longestGapMillis: outage } = await writer.stop();
       const steps = (await database.journal())
@@ -121,19 +128,46 @@ class Cases {
 const addedBy = ({ status }: Pick<Point, 'status'>): number =>
   (status.snapshot?.addedBytes ?? Number.NaN) / MIB;
 
-async function* measure(
-  { name, policy, outageGrowth }: Deployment,
+const AGAINST = 'pbm restore --wait, without oplog';
+
+const detail = (against: string, steps?: string): Fields => ({
+  against,
+  megabytes: MEGABYTES,
+  members: MEMBERS,
+  load: load(),
+  steps,
+});
+
+const mainResult = (
+  { name, ratioAtMost }: Deployment,
+  { millis, steps }: Restored,
+  bare: Millis,
+): BenchResult =>
+  compared(`${name}: point-in-time restore to Ready`, millis, 'ms', bare, {
+    ratioAtMost,
+    detail: detail(AGAINST, steps),
+  });
+
+async function* measureMain(
+  deployment: Deployment,
   database: Database,
   orders: Orders,
 ): AsyncGenerator<BenchResult> {
   const cases = new Cases(database, orders);
-  const detail = (against: string, steps?: string): Fields => ({
-    against,
-    megabytes: MEGABYTES,
-    members: MEMBERS,
-    load: load(),
-    steps,
-  });
+  await orders.fillTo(DOCUMENTS);
+  const point = await cases.firstSnapshot(deployment.policy);
+  await cases.untilSaving(point.backup);
+  const restored = await cases.restore(point);
+  yield mainResult(deployment, restored, await withPbm(database, orders, (timeRestore) => timeRestore()));
+}
+
+async function* measureAll(
+  deployment: Deployment,
+  database: Database,
+  orders: Orders,
+): AsyncGenerator<BenchResult> {
+  const { name, policy, outageGrowth } = deployment;
+  const cases = new Cases(database, orders);
   const smallOutage = outageGrowth && (await cases.outageOnATenth(policy));
   await orders.append(DOCUMENTS - orders.count);
   const plain = await (outageGrowth ? cases.snapshot('plain') : cases.firstSnapshot(policy));
@@ -165,13 +199,9 @@ async function* measure(
     await orders.shrinkTo(plain.count);
     return [millis, await timeRestore()] as const;
   });
-  const against = 'pbm restore --wait, without oplog';
-  yield compared(`${name}: point-in-time restore to Ready`, full.millis, 'ms', bareFull, {
-    ratioAtMost: 0.25,
-    detail: detail(against, full.steps),
-  });
+  yield mainResult(deployment, full, bareFull);
   yield compared(`${name}: the same without secondary indexes`, without.millis, 'ms', bareWithout, {
-    detail: detail(against, without.steps),
+    detail: detail(AGAINST, without.steps),
   });
 }
 
@@ -188,7 +218,7 @@ export async function* restoreTimes(deployment: Deployment): AsyncGenerator<Benc
     const client = await stack.connect('big', 'big-app');
     try {
       const collection = client.db('shop').collection<Order>('orders', { writeConcern: { w: MEMBERS } });
-      yield* measure(deployment, database, new Orders(collection));
+      yield* (MAIN_ONLY ? measureMain : measureAll)(deployment, database, new Orders(collection));
     } finally {
       await client.close();
     }

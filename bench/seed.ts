@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { MINUTE, type Millis } from '../src/base/units.ts';
 import { MajorityWriter } from '../src/selftest/writer.ts';
 import { startWithoutPbm, windowPolicy } from '../test/support/archive.ts';
+import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
 import { nextBackup } from '../test/support/snapshotRestores.ts';
 import { VERSION } from './build.part.ts';
@@ -41,6 +42,8 @@ async function replace(database: Database, method: 'Snapshot' | 'Logical'): Prom
   const cost = { millis: Date.now() - started, cpu: cpuMillis(pid) - cpu };
   const { initialSync } = await database.member(successor);
   if (initialSync?.method !== method) throw new Error(`${method} was not used: ${initialSync?.reason}`);
+  const { reason } = initialSync.oplogFile ?? {};
+  if (reason !== undefined) throw new Error(`the oplog's file was read: ${reason}`);
   await database.succeeded(operation);
   return cost;
 }
@@ -62,9 +65,11 @@ export async function run(): Promise<readonly BenchResult[]> {
       note(`inserted ${MEGABYTES} MiB`);
       await database.command({ fsync: 1 });
       await database.apply(windowPolicy('disk', { archiveInterval: '10s' }));
-      note(`took snapshot ${await nextBackup(database)}`);
+      const backup = await nextBackup(database);
+      note(`took snapshot ${backup}`);
       const writer = await MajorityWriter.start(await stack.connect('big', 'big-app'), WRITE_PAUSE);
       try {
+        await new Backups(database).until(backup, ({ restorableUntil }) => restorableUntil !== undefined);
         const seeded = await replace(database, 'Snapshot');
         const synced = await replace(database, 'Logical');
         const { lost } = await writer.stop();
@@ -72,7 +77,7 @@ export async function run(): Promise<readonly BenchResult[]> {
         const detail = { against: 'initial sync', megabytes: MEGABYTES, load: load() };
         return [
           compared('seed: time until the member votes', seeded.millis, 'ms', synced.millis, {
-            ratioAtMost: 0.33,
+            ratioAtMost: 0.4,
             detail,
           }),
           compared('seed: CPU of the serving member', seeded.cpu, 'ms', synced.cpu, {

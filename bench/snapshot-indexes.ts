@@ -10,5 +10,6 @@ export const run = (): AsyncIterable<BenchResult> =>
   restoreTimes({
     name,
     policy: snapshotPolicy('disk', true),
+    ratioAtMost: 0.17,
     spec: { type: 'ReplicaSet', members: MEMBERS, ...MONGOD },
   });

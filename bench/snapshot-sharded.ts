@@ -31,5 +31,6 @@ export const run = (): AsyncIterable<BenchResult> =>
       configSrv: MONGOD,
     },
     prepare: distribute,
+    ratioAtMost: 0.25,
     outageGrowth: 1.5,
   });

@@ -4,6 +4,7 @@ import { startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
+import { expectSkipped } from '../../support/oplogFile.ts';
 import { insert, ONE_MEMBER, range } from '../../support/restores.ts';
 import { expectEqualMembers, expectMethod, SEEDED } from '../../support/seeding.ts';
 import { spareDirectories } from '../../support/snapshotRestores.ts';
@@ -42,6 +43,7 @@ test.each([
 test('scaling seeds the new members', async () => {
   await db.underWrites(() => db.change({ members: 3 }));
   for (const name of ['shop-1', 'shop-2']) await expectMethod(db, name, 'Snapshot');
+  expectSkipped((await db.member({ name: 'shop-1' })).initialSync?.oplogFile);
   expect((await db.replicaSetConfig()).members).toMatchObject(Array(3).fill({ votes: 1, hidden: false }));
   await expectEqualMembers(db);
 });

@@ -41,17 +41,20 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-test('a drill restores the snapshot and its oplog', async () => {
-  const output = await stack.run(
-    'backup',
-    'drill',
-    'orders',
-    '--collection',
-    'shop.marks',
-    '--min-count',
-    '2',
-  );
-  expect(output).toContain(`Succeeded: restored ${backup}`);
+test("a drill restores the snapshot and its oplog, and the next one skips the oplog's file", async () => {
+  for (const files of ['reading all files', "without the oplog's file"]) {
+    const output = await stack.run(
+      'backup',
+      'drill',
+      'orders',
+      '--collection',
+      'shop.marks',
+      '--min-count',
+      '2',
+    );
+    expect(output).toContain(`Succeeded: restored ${backup}`);
+    expect(output).toContain(files);
+  }
 });
 
 test('after an upgrade and new passwords, it is restored in place with its own FCV', async () => {

@@ -4,6 +4,7 @@ import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
+import { expectSkipped } from '../../support/oplogFile.ts';
 import {
   contents,
   insert,
@@ -60,6 +61,7 @@ test('every member is seeded to a point in time, at which user writes were block
   expect((await untilRestore(stack, 'back')).message?.match(/warning: [^;]*/g)).toEqual([
     'warning: user writes were blocked at that time, and are allowed now',
   ]);
+  expectSkipped((await untilRestore(stack, 'back')).oplogFile);
   await expectServing([1]);
 });
 

@@ -26,6 +26,7 @@ import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { fromBucketAlone, install } from '../../support/installations.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_8_3 } from '../../support/mongodb.ts';
+import { expectSkipped } from '../../support/oplogFile.ts';
 import { clone, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup, snapshotPolicy } from '../../support/snapshotRestores.ts';
@@ -76,6 +77,7 @@ test('the snapshot covers every replica set', async () => {
 test("a restore is exact between two shards' commits, between their index commits and inside a migration", async () => {
   await restore(db, 'divided', { backup, pointInTime: divided });
   expect(await readBooks(db)).toEqual(books.divided);
+  expectSkipped((await untilRestore(stack, 'divided')).oplogFile);
   expect((await untilRestore(stack, 'divided')).message).toMatch(
     /^[^;]*; [^;]*; warning: index tags_1 of bank.indexed was still being built, and is not restored$/,
   );

@@ -22,6 +22,9 @@ import { NeedsMoreFiles } from './snapshotFiles.ts';
 /** The parameters of a mongod into whose oplog entries are inserted. */
 export const LARGE_ENTRIES = { allowDocumentsGreaterThanMaxUserSize: true } as const;
 
+/** The compressions in which damage is noticed, as restic would notice it in the oplog's file. */
+const CHECKSUMMED: readonly string[] = ['.zst', '.s2', '.snappy', '.gz'];
+
 /** The part of a snapshot's oplog that its tables lack. */
 export interface History {
   readonly checkpoint: bigint;
@@ -61,6 +64,8 @@ async function requireSaved(
   const saved = await withStorage(source.storage, context.signal, (files) =>
     savedFiles(files, source, { ts: from - 1n, term: 0n }, timeOf(lastWrite.ts) + SECOND),
   );
+  if (saved.some(({ suffix, start }) => start < lastWrite.ts && !CHECKSUMMED.includes(suffix)))
+    throw new NeedsMoreFiles('the compression of the saved oplog has no checksums', 'oplogFile');
   const covered = saved.reduce(
     (until, { start, end }) => (start <= until && end > until ? end : until),
     from,

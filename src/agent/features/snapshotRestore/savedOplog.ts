@@ -10,7 +10,7 @@ import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { pause } from '../../../base/clock.ts';
 import { formatPoint, type RestorePoint } from '../../../base/oplogPosition.ts';
-import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
 import { oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
@@ -22,7 +22,7 @@ interface Range extends SavedOplog, RestorePoint {
   readonly last: Cursor;
   /** While this is true, the entries after the point are read too, as far as they are saved. */
   readonly needsMore?: () => boolean;
-  /** The entries replace the oplog's file of a snapshot. They begin right after `last`, and a failed read is hardly retried. */
+  /** The entries replace the oplog's file of a snapshot. They begin right after `last`, and errors end the read sooner. */
   readonly isHistory?: boolean;
 }
 
@@ -30,6 +30,9 @@ export const cannotRestore = (point: RestorePoint, reason: string, cause = UNREL
   new RecoveryFailure('source', `cannot restore to ${formatPoint(point)}: ${reason}`, cause);
 
 const OPLOG_MISSING: RestoreCause = { code: 'OplogMissing' };
+
+/** After this time, the oplog's file is the faster way to the same entries. */
+const HISTORY_PATIENCE: Millis = MINUTE;
 
 type Reader = Pick<RecoveryContext, 'signal' | 'progress' | 'retrying'>;
 
@@ -79,7 +82,7 @@ export async function* savedEntries(
   if (last.ts >= limit && !needsMore?.())
     throw cannotRestore(range, `the snapshot has writes until ${formatMoment(timeOf(last.ts))}`);
   const until = needsMore === undefined ? time + SECOND : Number.POSITIVE_INFINITY;
-  const retries = new Retries(reader, isHistory ? READ_RETRY : STALL_LIMIT);
+  const retries = new Retries(reader, isHistory ? HISTORY_PATIENCE : STALL_LIMIT);
   const damaged: SavedFile[] = [];
   /** Throws if the entries after `last` are only in a damaged file. */
   const refuseDamage = (): void => {
@@ -101,6 +104,8 @@ export async function* savedEntries(
   const lowerBound = last.term === 0n && !isHistory ? last.ts | 0xffff_ffffn : last.ts;
   // A chunk of PBM also has the entry at which it starts.
   let covered = isHistory ? lowerBound + 1n : lowerBound;
+  // restic would have verified these entries, and a chunk of PBM may have its only checksum at its end.
+  const readsWholeFiles = isHistory && !oplog.continuous;
   let done = 0;
   for (let chunk = chunks.pop(); chunk !== undefined; chunk = chunks.pop()) {
     if (!isBefore(chunk) && !needsMore?.()) break;
@@ -112,6 +117,7 @@ export async function* savedEntries(
     try {
       for await (const entry of entries(cursor)) {
         retries.succeeded();
+        if (cursor.ts >= limit && readsWholeFiles) continue;
         if (cursor.ts >= limit && !needsMore?.()) return;
         if (cursor.ts <= lowerBound) continue;
         const replaced = last.term !== 0n && isAnotherHistory(last.term, cursor.term);
@@ -128,6 +134,7 @@ export async function* savedEntries(
       }
       if (error instanceof MissingFile) throw after(error.message, OPLOG_MISSING);
       if (error instanceof DamagedFile) {
+        if (readsWholeFiles) throw error;
         damaged.push(chunk);
         if (last.ts > covered) covered = last.ts;
         if (!oplog.continuous) break;
