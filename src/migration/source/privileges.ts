@@ -20,7 +20,7 @@ interface Privilege {
 }
 
 const READ_ACTIONS = ['find', 'listCollections', 'listIndexes', 'collStats'];
-const MONITOR_ACTIONS = ['inprog', 'serverStatus'];
+const MONITOR_ACTIONS = ['inprog', 'serverStatus', 'top'];
 
 /**
  * `status` is the reply of `connectionStatus` with `showPrivileges`. `databases` is undefined if all are copied. Returns null

@@ -81,7 +81,7 @@ export function Migrate(): ReactNode {
           <NameInputs value={input} onChange={set} />
           <PasswordInput
             label="Connection string"
-            description="With a user that has the roles readAnyDatabase and clusterMonitor, and read on local"
+            description="With a user that has the roles readAnyDatabase and clusterMonitor"
             required
             autoComplete="off"
             value={input.connectionString}

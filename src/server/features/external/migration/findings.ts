@@ -35,16 +35,19 @@ export function accessBlockers(survey: SourceSurvey): readonly Finding[] {
           ),
         ]
       : [];
-  const missing = [...user.missingReadRoles, ...(user.canMonitor ? [] : [CLUSTER_MONITOR])];
+  // The write counters of a standalone server and the shard keys of a cluster need this role.
+  const needsMonitor =
+    !user.canMonitor && (survey.topology !== 'ReplicaSet' || user.missingReadRoles.length > 0);
+  const missing = [...user.missingReadRoles, ...(needsMonitor ? [CLUSTER_MONITOR] : [])];
   if (missing.length > 0) {
     const roles = formatList(missing.map(({ role, db }) => `${role} on ${db}`));
-    const useful =
-      survey.feed?.reason === 'OplogNotReadable' || survey.feed?.reason === 'ChangeStreamRefused';
-    const fix = grant(
-      survey,
-      useful && survey.topology === 'ReplicaSet' ? [...missing, READ_OPLOG] : missing,
-    );
-    return [blocker('PrivilegeMissing', `the user ${user.user} lacks the privileges of ${roles}`, fix)];
+    return [
+      blocker(
+        'PrivilegeMissing',
+        `the user ${user.user} lacks the privileges of ${roles}`,
+        grant(survey, missing),
+      ),
+    ];
   }
   return allDatabases === null
     ? [
@@ -147,6 +150,12 @@ export function feedFindings(survey: SourceSurvey, { durationMillis }: Estimate)
   const recopied = recopiedAtCutover(survey);
   const duration = formatDuration(durationMillis);
   return warnings([
+    [
+      survey.user?.canMonitor === false,
+      'ClientsNotVisible',
+      'the user lacks the role clusterMonitor, so the cutover cannot see open transactions or name the clients that still write',
+      grant(survey, [CLUSTER_MONITOR]),
+    ],
     [
       feed.reason === 'OplogNotReadable',
       'OplogNotReadable',
