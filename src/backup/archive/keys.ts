@@ -3,35 +3,26 @@
  * writers, so the public half of the key is never stored.
  */
 import { randomBytes } from 'node:crypto';
-import { setImmediate as yieldToOthers } from 'node:timers/promises';
+import { text } from 'node:stream/consumers';
 import { Secret } from '../../base/secret.ts';
 import { type Bytes, MINUTE } from '../../base/units.ts';
 import { LINE_BREAK_HINT } from '../../model/kinds/storagePassword.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
+import {
+  ageLibrary,
+  type Data,
+  decrypt,
+  type Encrypted,
+  encrypt,
+  NotAuthentic,
+  passwordIdentity,
+} from './age.ts';
 import { keyFileOf } from './layout.ts';
 
 /** As in restic, whose keys the same password protects. It takes 32 MiB, and age's default would not fit a small pod. */
 const SCRYPT_WORK_FACTOR = 15;
-/** The cipher runs on the main thread, so other work gets a turn after each piece. */
-const PIECE: Bytes = 256 * 1024;
-
-/** age's chunk. With larger pieces, an error would also discard intact chunks, and hide where the damage begins. */
-const DECRYPTED_PIECE: Bytes = 64 * 1024;
-
-const library = (): Promise<typeof import('age-encryption')> => import('age-encryption');
-
-export type Data = AsyncIterable<Buffer> | Iterable<Buffer>;
-
-async function* piecesOf(data: Data, size = PIECE): AsyncGenerator<Buffer> {
-  for await (const chunk of data)
-    for (let at = 0; at < chunk.length; at += size) yield await yieldToOthers(chunk.subarray(at, at + size));
-}
-
-async function* buffersOf(stream: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
-  for await (const { buffer, byteOffset, length } of stream) yield Buffer.from(buffer, byteOffset, length);
-}
 
 /** Another attempt needs another password. */
 export class WrongKey extends Error {
@@ -57,7 +48,7 @@ export class ArchiveKeys {
 
   /** Returns the id of a new key. */
   async create(files: StorageFiles): Promise<string> {
-    const { Encrypter, generateX25519Identity } = await library();
+    const { Encrypter, generateX25519Identity } = await ageLibrary();
     const encrypter = new Encrypter();
     encrypter.setPassphrase(this.#password.reveal());
     encrypter.setScryptWorkFactor(SCRYPT_WORK_FACTOR);
@@ -100,10 +91,12 @@ export class ArchiveKeys {
 
   /** Null if the password does not open the file. */
   async #unwrap(file: Buffer): Promise<Secret<string> | null> {
-    const decrypter = new (await library()).Decrypter();
-    decrypter.addPassphrase(this.#password.reveal());
-    const text = await decrypter.decrypt(file, 'text').catch(() => null);
-    return text === null ? null : new Secret(text.trim());
+    try {
+      return new Secret((await text(decrypt(passwordIdentity(this.#password.reveal()), [file]))).trim());
+    } catch (error) {
+      if (error instanceof NotAuthentic) return null;
+      throw error;
+    }
   }
 
   #remember(id: string, identity: Secret<string>, file: Buffer): Secret<string> {
@@ -116,38 +109,19 @@ export class ArchiveKeys {
     return (this.#identities.get(id) ?? (await this.open(files, id))).reveal();
   }
 
-  async encrypt(
-    files: StorageFiles,
-    id: string,
-    plain: Data,
-    plainBytes: Bytes,
-  ): Promise<{ readonly data: AsyncIterable<Buffer>; readonly size: Bytes }> {
-    const { Encrypter, identityToRecipient } = await library();
-    const encrypter = new Encrypter();
-    encrypter.addRecipient(await identityToRecipient(await this.#identity(files, id)));
-    const stream = await encrypter.encrypt(ReadableStream.from(piecesOf(plain)));
-    return { data: buffersOf(stream), size: stream.size(plainBytes) };
+  async encrypt(files: StorageFiles, id: string, plain: Data, plainBytes: Bytes): Promise<Encrypted> {
+    return encrypt(await this.#identity(files, id), plain, plainBytes);
   }
 
   /** Yields only authenticated data. Throws `DamagedFile`, or the error of the storage. */
   async *decrypt(files: StorageFiles, id: string, key: string): AsyncGenerator<Buffer> {
-    const decrypter = new (await library()).Decrypter();
-    decrypter.addIdentity(await this.#identity(files, id));
+    const identity = await this.#identity(files, id);
     const stream = await files.stream(key);
     if (stream === null) throw new MissingFile(key);
-    let failure: unknown;
-    async function* stored(data: Data): AsyncGenerator<Buffer> {
-      try {
-        yield* piecesOf(data, DECRYPTED_PIECE);
-      } catch (error) {
-        failure = error;
-        throw error;
-      }
-    }
     try {
-      yield* buffersOf(await decrypter.decrypt(ReadableStream.from(stored(stream))));
+      yield* decrypt(identity, stream);
     } catch (error) {
-      throw failure ?? (/allocat/i.test(String(error)) ? error : new DamagedFile(key));
+      throw error instanceof NotAuthentic ? new DamagedFile(key) : error;
     } finally {
       stream.destroy();
     }

@@ -7,10 +7,11 @@ import { crc32 } from 'node:zlib';
 import { type Bytes, DAY, MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import { inBatches, listFiles, type StorageFiles, type StoredFile } from '../storage/files.ts';
+import type { Data } from './age.ts';
 import { type Chain, chainsOf, contains } from './chains.ts';
 import { joinRuleOf, mergedMark, mergeTimeOf } from './clockSkew.ts';
 import { framesOf } from './frames.ts';
-import type { ArchiveKeys, Data } from './keys.ts';
+import type { ArchiveKeys } from './keys.ts';
 import { directoryOf, type Segment, segmentKey, segmentsAmong } from './layout.ts';
 
 export const MERGE_PERIOD: Millis = 15 * MINUTE;
