@@ -141,7 +141,7 @@ export async function* run(): AsyncGenerator<BenchResult> {
     const window = { backup: { storage: 'disk', recoveryWindow: '14d' } };
     const own = await measure(stack, 'own', window, 'oplog', () => stack.agents.get('local')!.pid!);
     const detail = { oplogMegabytes: own.megabytes, lagMillis: own.lagMillis, load: load() };
-    yield compared('archive: CPU per MiB of oplog', own.cpu, 'ms', pbm.cpu, { ratioAtMost: 2.5, detail });
+    yield compared('archive: CPU per MiB of oplog', own.cpu, 'ms', pbm.cpu, { ratioAtMost: 2.2, detail });
     yield compared('archive: stored', own.stored, 'MiB', pbm.stored, { ratioAtMost: 0.9 });
     const [small, large] = [await backlog(own.db, MEGABYTES / 5), await backlog(own.db, 2 * MEGABYTES)];
     yield compared(
@@ -149,7 +149,7 @@ export async function* run(): AsyncGenerator<BenchResult> {
       large.uploadMillis,
       'ms',
       large.writeMillis,
-      { ratioAtMost: 1 },
+      { ratioAtMost: 0.6 },
     );
     yield compared('archive: peak memory at ten times the backlog', large.peak, 'MiB', small.peak, {
       ratioAtMost: 1.2,
@@ -157,7 +157,7 @@ export async function* run(): AsyncGenerator<BenchResult> {
     await killChild(stack.agents.get('local'));
     const merging = ((await mergeCost(own.path, 'own')) * own.stored) / own.megabytes;
     yield compared('archive: CPU per MiB with the later merge', own.cpu + merging, 'ms', pbm.cpu, {
-      ratioAtMost: 2.5,
+      ratioAtMost: 2.2,
     });
   } finally {
     await stack.stop();

@@ -8,7 +8,7 @@ const report = named('DestructiveWrites', {
   since: timestamp,
   until: timestamp,
   done: flag.describe(
-    'If false, repeat the request with this since and until. The search pauses without requests.',
+    'If false, repeat the request with this since and until. The search pauses without requests. It begins with the newest oplog, and its items can change until it is done.',
   ),
   percent: integer.describe('How much of the period has been read.'),
   items: list(

@@ -31,7 +31,7 @@ export type SearchQuery = ObjectOf<typeof SEARCH_FIELDS>;
 export const searchResult = object({
   /** Otherwise, the search continues while the command is repeated. */
   done: flag,
-  /** The time that it has read up to. */
+  /** `since` plus the length of what it has read, which need not be the oldest part. */
   reached: number,
   /** `writtenAt` is the reading of the primary's clock, if the timestamp was ahead of it. */
   writes: list(object({ ...WRITE_FIELDS, writtenAt: number.exactOptional() })),

@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -53,6 +54,11 @@ export async function installRelease(release: Release): Promise<string> {
     await rm(cwd, { recursive: true, force: true });
   }
   return executable;
+}
+
+/** Loads a source file of a release, with that release's dependencies. The caller states its exports. */
+export async function releasedModule<T>(release: Release, file: string): Promise<T> {
+  return createRequire(await installRelease(release))(`../${file}`);
 }
 
 /** The only change to a release: the catalog of 0.1.0 lists no MongoDB Community version. */

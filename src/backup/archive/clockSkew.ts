@@ -4,8 +4,8 @@
  */
 import { CLOCK_TOLERANCE, joinPeriods, type Period } from '../../base/uncertainTimes.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { Outline } from '../oplog/outline.ts';
 import { timeOf } from '../oplog/space.ts';
-import type { RawDocument } from '../rawDocument.ts';
 import type { Segment, SegmentBreak, SegmentContents } from './layout.ts';
 
 /**
@@ -21,11 +21,11 @@ export const clockMarkOf = (segment: Pick<SegmentContents, 'break'>): SegmentBre
   segment.break?.kind === CLOCK_MARK ? segment.break : undefined;
 
 /** The second of the entry's `wall`, if its timestamp is ahead of that. */
-export function skewedWallOf(entry: RawDocument): Millis | undefined {
-  const wall = Number(entry.uint64('wall'));
-  if (wall === 0 || timeOf(entry.uint64('ts')) - wall <= CLOCK_TOLERANCE) return undefined;
+export function skewedWallOf(entry: Outline): Millis | undefined {
+  const { wall, second, op } = entry;
+  if (wall === 0 || second * SECOND - wall <= CLOCK_TOLERANCE) return undefined;
   // A chunk migration copies the history of sessions with its original times.
-  return entry.text('op') === 'n' && entry.has('lsid') ? undefined : wall - (wall % SECOND);
+  return op === 'n' && entry.document.has('lsid') ? undefined : wall - (wall % SECOND);
 }
 
 export const withWall = (mark: Period | undefined, wall: Millis): SegmentBreak => ({

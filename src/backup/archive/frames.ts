@@ -2,10 +2,9 @@
  * The contents of a segment: Zstandard frames of oplog entries. A skippable frame before each has its positions and its
  * length. So `zstd -d` returns the plain oplog, and segments are merged by joining their contents.
  */
-import { promisify } from 'node:util';
-import { constants, zstdCompress, zstdDecompress } from 'node:zlib';
 import { CLOCK_TOLERANCE } from '../../base/uncertainTimes.ts';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
+import { discardedBuffers } from '../../system/garbage.ts';
 import { type Cursor, Discontinuity } from '../oplog/cursor.ts';
 import {
   BREAK_HINTS,
@@ -14,7 +13,9 @@ import {
   reopensData,
   startsRestore,
 } from '../oplog/operation.ts';
-import { TRANSACTION_HINTS, trackPrepared } from '../oplog/prepared.ts';
+import { Outline } from '../oplog/outline.ts';
+import { trackPrepared } from '../oplog/prepared.ts';
+import { readingAhead } from '../oplog/readingAhead.ts';
 import { timeOf } from '../oplog/space.ts';
 import { RawDocument } from '../rawDocument.ts';
 import { DamagedFile, Reader, showsDamage } from '../storage/documents.ts';
@@ -28,11 +29,10 @@ import {
   type SegmentContents,
   samePosition,
 } from './layout.ts';
+import { compress, decompress } from './zstd.ts';
 
 const SKIPPABLE = 0x184d2a50;
 const [START, END, LENGTH, HEADER] = [8, 24, 40, 44];
-const OUTPUT = { chunkSize: 256 * 1024 };
-const COMPRESSION = { ...OUTPUT, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 /** Consecutive oplog entries. */
 export interface Batch {
@@ -57,7 +57,7 @@ export function* entriesOf(entries: Buffer): Generator<RawDocument> {
 }
 
 export async function frameOf({ start, end, entries }: Batch): Promise<Buffer> {
-  const data = await promisify(zstdCompress)(entries, COMPRESSION);
+  const data = await compress(entries);
   const header = Buffer.alloc(HEADER);
   header.writeUInt32LE(SKIPPABLE);
   header.writeUInt32LE(HEADER - START, 4);
@@ -100,6 +100,23 @@ export async function* framesOf(
   if (size !== segment.plainBytes || !samePosition(end, segment.end)) throw new DamagedFile(segment.key);
 }
 
+/** Yields the frames that end after a timestamp. Each is decompressed while the caller works on the one before it. */
+export async function* segmentBatches(
+  files: StorageFiles,
+  keys: ArchiveKeys,
+  segment: Segment,
+  after: bigint,
+): AsyncGenerator<Batch> {
+  async function* batches(): AsyncGenerator<Batch> {
+    for await (const { start, end, bytes } of framesOf(files, keys, segment))
+      if (end.ts > after) yield { start, end, entries: await decompress(bytes.subarray(HEADER)) };
+  }
+  for await (const batch of readingAhead(batches())) {
+    yield batch;
+    discardedBuffers(batch.entries.length);
+  }
+}
+
 /** Yields the entries after the cursor, and advances it. A cursor without a term is only a lower bound. */
 export async function* segmentEntries(
   files: StorageFiles,
@@ -107,10 +124,10 @@ export async function* segmentEntries(
   segment: Segment,
   cursor: Cursor,
 ): AsyncGenerator<RawDocument> {
-  for await (const { start, end, bytes } of framesOf(files, keys, segment)) {
+  for await (const { start, end, entries } of segmentBatches(files, keys, segment, cursor.ts)) {
     if (end.ts <= cursor.ts) continue;
     let previous = start;
-    for (const entry of entriesOf(await promisify(zstdDecompress)(bytes.subarray(HEADER), OUTPUT))) {
+    for (const entry of entriesOf(entries)) {
       const connected = cursor.term === 0n || samePosition(previous, cursor);
       previous = positionOf(entry);
       if (previous.ts <= cursor.ts) continue;
@@ -122,17 +139,18 @@ export async function* segmentEntries(
   }
 }
 
-/** Only the members of a sharded cluster prepare transactions. */
-const SHARDED_HINTS = [...BREAK_HINTS.anywhere, ...BREAK_HINTS.sharded, ...TRANSACTION_HINTS];
+const mayBreakReplicaSet = ({ namespace }: Outline): boolean => BREAK_HINTS.replicaSet.test(namespace);
+const mayBreakCluster = ({ op, namespace }: Outline): boolean =>
+  op === 'c' || BREAK_HINTS.sharded.test(namespace);
+
+/** Whether an entry may be a break, or may prepare or end a transaction. Only the members of a sharded cluster prepare any. */
+function isNotable(entry: Outline, sharded: boolean): boolean {
+  if (!sharded) return entry.someOperation(mayBreakReplicaSet);
+  return entry.hasOptions || entry.someOperation(mayBreakCluster);
+}
 
 const oldestOf = ([oldest]: ReadonlySet<bigint>): Millis | undefined =>
   oldest === undefined ? undefined : timeOf(oldest);
-
-function lastEntryOf(entries: Buffer): Buffer {
-  let last = 0;
-  for (let at = 0; at < entries.length; at += entries.readInt32LE(at)) last = at;
-  return entries.subarray(last);
-}
 
 /** Collects oplog batches for one segment, and finds the entries that its name must mention. */
 export class SegmentDraft implements SegmentContents {
@@ -160,39 +178,45 @@ export class SegmentDraft implements SegmentContents {
   }
 
   async add(batch: Batch, sharded = true): Promise<void> {
-    const { start, end, entries } = batch;
     const compressing = frameOf(batch);
-    const hints = sharded ? SHARDED_HINTS : BREAK_HINTS.anywhere;
-    // Parsing every entry would cost more than compressing it.
-    if (start.term !== end.term || hints.some((hint) => entries.includes(hint))) this.#inspect(batch);
-    this.#checkClock(batch);
+    this.#inspect(batch, sharded);
     const frame = await compressing;
     this.openSince = oldestOf(this.#open);
     this.frames.push(frame);
     this.plainBytes += frame.length;
-    this.end = end;
+    this.end = batch.end;
   }
 
-  /** A busy replica set fills a batch within seconds, and then its last entry stands for all. */
-  #checkClock({ start, end, entries }: Batch): void {
+  /** Parses only the few entries that can matter. Parsing all would cost more than compressing them. */
+  #inspect({ start, end, entries }: Batch, sharded: boolean): void {
+    const changesTerm = start.term !== end.term;
+    // A busy replica set fills a batch within seconds, and then the clock of its last entry stands for all.
     const isShort = timeOf(end.ts) - timeOf(start.ts) <= CLOCK_TOLERANCE;
-    for (const entry of entriesOf(isShort ? lastEntryOf(entries) : entries)) {
-      const wall = skewedWallOf(entry);
-      if (wall !== undefined) this.#clockMark = withWall(this.#clockMark, wall);
+    const entry = new Outline();
+    let [previousTime, previousTerm] = [timeOf(start.ts), start.term];
+    while (entry.end < entries.length) {
+      entry.read(entries, entry.end);
+      if (changesTerm || isNotable(entry, sharded)) {
+        const { document } = entry;
+        this.#noteEntry(document, previousTime, previousTerm);
+        previousTerm = document.uint64('t');
+      }
+      if (!isShort || entry.end === entries.length) this.#noteClock(entry);
+      previousTime = entry.second * SECOND;
     }
   }
 
-  #inspect({ start, entries }: Batch): void {
-    let previous = start;
-    for (const entry of entriesOf(entries)) {
-      const position = positionOf(entry);
-      trackPrepared(this.#open, entry);
-      const restored =
-        isAnotherHistory(previous.term, position.term) || startsRestore(entry) || reopensData(entry);
-      const kind = restored ? 'restore' : clusterChangeOf(entry)?.kind;
-      const from = restored ? (oldestOf(this.#open) ?? timeOf(previous.ts)) : timeOf(position.ts);
-      if (kind !== undefined) this.#break = { kind, from, ...this.#break, to: timeOf(position.ts) + SECOND };
-      previous = position;
-    }
+  #noteClock(entry: Outline): void {
+    const wall = skewedWallOf(entry);
+    if (wall !== undefined) this.#clockMark = withWall(this.#clockMark, wall);
+  }
+
+  #noteEntry(entry: RawDocument, previousTime: Millis, previousTerm: bigint): void {
+    const { ts, term } = positionOf(entry);
+    trackPrepared(this.#open, entry);
+    const restored = isAnotherHistory(previousTerm, term) || startsRestore(entry) || reopensData(entry);
+    const kind = restored ? 'restore' : clusterChangeOf(entry)?.kind;
+    const from = restored ? (oldestOf(this.#open) ?? previousTime) : timeOf(ts);
+    if (kind !== undefined) this.#break = { kind, from, ...this.#break, to: timeOf(ts) + SECOND };
   }
 }

@@ -4,7 +4,7 @@ import type { OplogMethod } from '../method.ts';
 import { sampleArchived } from '../storage/coldStorage.ts';
 import { listFiles, type StorageFiles, type StoredFile } from '../storage/files.ts';
 import { archiveRanges, segmentsAfter } from './chains.ts';
-import { segmentEntries } from './frames.ts';
+import { segmentBatches, segmentEntries } from './frames.ts';
 import { ArchiveKeys } from './keys.ts';
 import { ARCHIVE, ARCHIVE_FILE, directoryOf, endOf, segmentsAmong } from './layout.ts';
 
@@ -38,6 +38,10 @@ export const storedArchive: OplogMethod = {
 
   async filesAfter(files, { replicaSet, password, damaged = [] }, from) {
     const keys = password && new ArchiveKeys(replicaSet, password);
+    const requireKeys = (): ArchiveKeys => {
+      if (keys === undefined) throw new Error('the oplog archive cannot be read without the password');
+      return keys;
+    };
     const segments = segmentsAmong(await listFiles(files, directoryOf(replicaSet)));
     const intact = segments.filter(({ key }) => !damaged.includes(key));
     return segmentsAfter(intact, from).map((segment) => ({
@@ -45,10 +49,8 @@ export const storedArchive: OplogMethod = {
       start: segment.start.ts,
       end: segment.end.ts,
       suffix: '.zst',
-      entries(cursor) {
-        if (keys === undefined) throw new Error('the oplog archive cannot be read without the password');
-        return segmentEntries(files, keys, segment, cursor);
-      },
+      entries: (cursor) => segmentEntries(files, requireKeys(), segment, cursor),
+      batches: (after) => segmentBatches(files, requireKeys(), segment, after),
     }));
   },
 

@@ -55,6 +55,12 @@ export interface SavedOplog {
   readonly damaged?: readonly string[];
 }
 
+/** Consecutive entries in one buffer. */
+export interface SavedBatch {
+  readonly end: Readonly<Cursor>;
+  readonly entries: Buffer;
+}
+
 export interface SavedFile {
   readonly key: string;
   /** It has all entries after this timestamp, up to `end`. */
@@ -65,4 +71,6 @@ export interface SavedFile {
   readonly suffix: string;
   /** Yields the entries after the cursor, and advances it. */
   readonly entries: (cursor: Cursor) => AsyncIterable<RawDocument>;
+  /** The same entries without parsing them, from the batch that has the first one after a timestamp. Only the archive has batches. */
+  readonly batches?: (after: bigint) => AsyncIterable<SavedBatch>;
 }

@@ -78,10 +78,10 @@ interface ClusterChange extends EndCause {
   readonly kind: 'shards' | 'resharding' | 'fcv';
 }
 
-/** Every entry that `clusterChangeOf`, `startsRestore` or `reopensData` finds contains one of these texts. */
+/** `clusterChangeOf`, `startsRestore` and `reopensData` find only commands, and writes with one of these in their namespace. */
 export const BREAK_HINTS = {
-  anywhere: ['admin.system.version', 'admin.pbm'],
-  sharded: ['resharding', 'config.s'],
+  replicaSet: /^admin\.(system\.version|pbm)/,
+  sharded: /^admin\.(system\.version|pbm)|^config\.s|resharding/,
 } as const;
 
 export function ownClusterBreak({ entry, op, db, collection }: Operation): ClusterChange | null {

@@ -18,9 +18,6 @@ export function outcomeOf(entry: RawDocument): Outcome | null {
   return { prepared: entry.document('prevOpTime').uint64('ts'), committed };
 }
 
-/** Every entry that `trackPrepared` acts on contains one of these texts. */
-export const TRANSACTION_HINTS: readonly string[] = ['prepare\0', 'Transaction\0'];
-
 /** `open` has the timestamps at which the transactions without an outcome were prepared, oldest first. */
 export function trackPrepared(open: Set<bigint>, entry: RawDocument): void {
   if (entry.text('op') !== 'c') return;

@@ -1,31 +1,23 @@
-/** Finds the destructive writes among the oplog entries of all replica sets of a database. */
-import {
-  DDL_COORDINATORS,
-  isApplicationDatabase,
-  isBuckets,
-  type Operation,
-  operationOf,
-  operationsOf,
-  publicNamespace,
-  splitNamespace,
-} from '../oplog/operation.ts';
-import { RawDocument } from '../rawDocument.ts';
-import { secondOf, WriteRate } from './bursts.ts';
-import { Drops, renameKind } from './drops.ts';
-import { type Finding, type Findings, finding } from './findings.ts';
+/** Finds the destructive writes among the events of all replica sets of a database. */
+import type { Millis } from '../../base/units.ts';
+import { timeOf } from '../oplog/space.ts';
+import { WriteRate } from './bursts.ts';
+import type { OplogEvent } from './digest.ts';
+import { Drops } from './drops.ts';
+import type { Finding, Findings } from './findings.ts';
 
 export class Detector {
   readonly #findings: Findings;
-  readonly #sharded: boolean;
   readonly #drops: Drops;
   readonly #rates = new Map<string, WriteRate>();
   /** The writes of the current second, with the keys of `#rates`. */
   readonly #writes = new Map<string, Finding>();
+  /** While the timestamps stood still: the first entry of each second of the primary's clock. */
+  readonly #walls: { readonly ts: bigint; readonly wall: Millis }[] = [];
   #second = 0;
 
-  constructor(findings: Findings, sharded: boolean) {
+  constructor(findings: Findings) {
     this.#findings = findings;
-    this.#sharded = sharded;
     this.#drops = new Drops(findings);
   }
 
@@ -41,52 +33,48 @@ export class Detector {
     ];
   }
 
-  /** Takes the entries in the order of their timestamps. */
-  add(entry: RawDocument, ts: bigint): void {
-    if (secondOf(ts) > this.#second) this.#beginSecond(secondOf(ts));
-    for (const inner of operationsOf(entry)) {
-      const operation = operationOf(inner);
-      const { op, db, collection } = operation;
-      if (db === 'config' && collection === DDL_COORDINATORS) this.#drops.coordinate(inner, ts);
-      if (op === 'n' || !isApplicationDatabase(db)) continue;
-      const fromMigrate = entry.has('fromMigrate') || inner.has('fromMigrate');
-      const drop = this.#dropOf(operation, ts);
-      if (drop !== null) this.#drops.add(db, drop, fromMigrate);
-      else if (!fromMigrate) this.#addWrite(operation, entry, ts);
+  get hasOverflowed(): boolean {
+    return this.#findings.overflowed;
+  }
+
+  /** The last second in which the timestamps stood still; 0 without one. */
+  get lastStandstill(): Millis {
+    return timeOf(this.#walls.at(-1)?.ts ?? 0n);
+  }
+
+  /** The reading of the primary's clock, if the timestamp was ahead of it. */
+  writtenAt(ts: bigint): Millis | undefined {
+    const reading = this.#walls.findLast((each) => each.ts <= ts);
+    return reading && timeOf(reading.ts) === timeOf(ts) ? reading.wall : undefined;
+  }
+
+  /** Takes the events in their order. It copies their findings, because other detectors may get the same events. */
+  add(event: OplogEvent): void {
+    switch (event.kind) {
+      case 'second':
+        if (event.second > this.#second) this.#beginSecond(event.second);
+        break;
+      case 'wall':
+        if (event.wall !== this.#walls.at(-1)?.wall) this.#walls.push(event);
+        break;
+      case 'coordinator':
+        this.#drops.coordinate(event.write, event.ts);
+        break;
+      case 'drop':
+        this.#drops.add(event.db, { ...event.found }, event.fromMigrate);
+        break;
+      case 'inUse':
+        this.#drops.endRun(event.db);
+        break;
+      case 'writes':
+        this.#addWrites(event.key, event.found);
     }
   }
 
-  #finding(kind: Finding['kind'], namespace: string, ts: bigint): Finding {
-    const copyable = !(this.#sharded && isBuckets(splitNamespace(namespace)[1]));
-    return { ...finding(kind, publicNamespace(namespace), ts), copyable };
-  }
-
-  #dropOf({ entry, op, command, db, collection }: Operation, ts: bigint): Finding | null {
-    if (op === 'd' && collection === 'system.views')
-      return finding('drop', entry.document('o').text('_id'), ts);
-    if (command === 'dropDatabase') return finding(command, db, ts);
-    if (command !== 'drop' && command !== 'renameCollection') return null;
-    const [body, records] = [entry.document('o'), entry.document('o2').rawField('numRecords')];
-    const count = records === undefined ? 0 : Number(RawDocument.decode(records));
-    if (command === 'drop') return { ...this.#finding(command, `${db}.${collection}`, ts), count };
-    return body.uuid('dropTarget') === ''
-      ? null
-      : { ...this.#finding(renameKind(body.text(command)), body.text('to'), ts), count };
-  }
-
-  #addWrite({ op, db, collection }: Operation, outer: RawDocument, ts: bigint): void {
-    this.#drops.endRun(db);
-    // An insert into a time series collection updates a bucket.
-    const counts = collection.startsWith('system.')
-      ? op === 'd' && isBuckets(collection)
-      : op === 'd' || op === 'u';
-    if (!counts) return;
-    // deleteMany and updateMany are not retryable, which separates them from an application's single writes and transactions.
-    const origin = outer.has('txnNumber') ? outer.text('op') : '';
-    const key = `${op}${origin} ${db}.${collection}`;
-    const writes =
-      this.#writes.get(key) ?? this.#finding(op === 'd' ? 'delete' : 'update', `${db}.${collection}`, ts);
-    if (writes.count++ === 0) this.#writes.set(key, writes);
+  #addWrites(key: string, writes: Finding): void {
+    const earlier = this.#writes.get(key);
+    if (earlier === undefined) this.#writes.set(key, { ...writes });
+    else earlier.count += writes.count;
   }
 
   #beginSecond(second: number): void {

@@ -14,6 +14,16 @@ export const renameKind = (from: string): Finding['kind'] =>
   from.includes('.tmp.agg_out.') ? '$out' : 'rename';
 const isVisible = ({ namespace }: Finding): boolean => !INTERNAL.test(namespace);
 
+/** A write to the collection of DDL coordinators. `to` is the new name in a rename. */
+export type CoordinatorWrite = Readonly<Record<'op' | 'type' | 'namespace' | 'to', string>>;
+
+export function coordinatorWriteOf(entry: RawDocument): CoordinatorWrite {
+  const [op, body] = [entry.text('op'), entry.document('o')];
+  const id = (op === 'u' ? entry.document('o2') : body).document('_id');
+  const type = id.text('operationType').replace(/_V\d+$/, '');
+  return { op, type, namespace: id.text('namespace'), to: body.text('to') };
+}
+
 /** A DDL command of a sharded cluster. Restored data that has its document would finish the command. */
 interface Coordinator {
   readonly found: Finding;
@@ -46,11 +56,7 @@ export class Drops {
     return [...this.#runs.values(), ...coordinated].flat().filter(isVisible);
   }
 
-  /** Takes a write to the collection of DDL coordinators. */
-  coordinate(entry: RawDocument, ts: bigint): void {
-    const [op, body] = [entry.text('op'), entry.document('o')];
-    const id = (op === 'u' ? entry.document('o2') : body).document('_id');
-    const [type, namespace] = [id.text('operationType').replace(/_V\d+$/, ''), id.text('namespace')];
+  coordinate({ op, type, namespace, to }: CoordinatorWrite, ts: bigint): void {
     const key = `${type} ${namespace}`;
     const known = this.#coordinators.get(key);
     if (op === 'd') {
@@ -68,7 +74,7 @@ export class Drops {
     // Without its insert, the command began before the searched period.
     const found = finding(
       kinds[type as keyof typeof kinds],
-      publicNamespace(body.text('to') || namespace),
+      publicNamespace(to || namespace),
       op === 'i' ? ts : 0n,
     );
     this.#coordinators.set(key, { found, moves: type === 'movePrimary' });

@@ -1,63 +1,90 @@
-/** One pass over a database's saved oplog. It can stop anywhere, and continue later. */
+/**
+ * One pass over a database's saved oplog. It can stop anywhere, and continue later.
+ *
+ * A mistake is usually recent, but the detector needs the entries in their order. So the scan first digests the newest
+ * oplog, one window after the other and backward, and shows what these windows contain. Then it reads the rest forward, and
+ * appends the digests. Each entry is read once, and the final result is that of a single forward pass.
+ */
 
 import { setImmediate as yieldToOthers } from 'node:timers/promises';
 import { formatPosition } from '../../base/oplogPosition.ts';
 import type { Secret } from '../../base/secret.ts';
-import { formatMoment, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { formatMoment, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { mostNotable, type SearchQuery, type SearchResult } from '../../protocol/oplogSearch.ts';
 import type { Progress } from '../../system/progress.ts';
-import { skewedWallOf } from '../archive/clockSkew.ts';
-import { savedFiles } from '../methods.ts';
-import type { SavedFile } from '../oplog/cursor.ts';
 import { timeOf, timestampAt } from '../oplog/space.ts';
-import type { RawDocument } from '../rawDocument.ts';
-import { DamagedFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { Detector } from './detector.ts';
+import type { OplogEvent } from './digest.ts';
 import { type Finding, Findings, overlaps } from './findings.ts';
+import { type Gap, ListedOplog, type Part, readParts } from './reader.ts';
 
 /** The oplog before the period shows what is usual, including several passes of the TTL monitor. */
 const WARM_UP: Millis = 5 * MINUTE;
-const BYTES_PER_TURN = 128 * 1024;
+const [SHORTEST_WINDOW, LONGEST_WINDOW] = [2 * WARM_UP, HOUR];
+/** They take about 20 MiB. The oplog before them is read forward. */
+const MAX_KEPT_EVENTS = 100_000;
+const EVENTS_PER_TURN = 1_000;
 
-interface Entry {
-  readonly entry: RawDocument;
-  readonly ts: bigint;
+/** The newest part of the period, which has been read before the rest. */
+interface Newest extends Part {
+  /** It has the entries after this timestamp, up to the second `until`. */
+  readonly start: bigint;
+  readonly until: Millis;
+  /** Has seen only these events, so its findings count once it has warmed up. */
+  readonly preview: Detector;
 }
 
 const matches = ({ since, collection }: SearchQuery, { ts, namespace }: Finding): boolean =>
   timeOf(ts) >= since && overlaps(namespace, collection);
 
+async function replay(events: readonly OplogEvent[], detector: Detector): Promise<void> {
+  for (const [index, event] of events.entries()) {
+    detector.add(event);
+    if ((index + 1) % EVENTS_PER_TURN === 0) await yieldToOthers();
+  }
+}
+
+const describeGap = ({ replicaSet, from, to }: Gap): string =>
+  `the saved oplog of ${replicaSet} is missing or damaged from ${formatMoment(from)} to ${formatMoment(to)}; later positions need a later snapshot`;
+
 export class Scan {
   readonly #query: SearchQuery;
   readonly #password: Secret<string> | undefined;
-  readonly #findings: Findings;
+  readonly #maxKeptEvents: number;
   readonly #detector: Detector;
   /** The last entry of each replica set that the detector has seen. */
-  readonly #cursors: readonly { readonly replicaSet: string; ts: bigint }[];
+  #cursors: readonly bigint[];
   /** By replica set, the first part that could not be read. */
-  readonly #gaps = new Map<string, string>();
-  /** While the timestamps stood still: the first entry of each second of the primary's clock. */
-  readonly #walls: { readonly ts: bigint; readonly wall: Millis }[] = [];
+  readonly #gaps = new Map<string, Gap>();
+  #newest: Newest | undefined;
+  #readsBackward = true;
+  /** How much of the next window has been read. */
+  #windowProgress: Millis = 0;
   #finished: Millis = 0;
 
-  constructor(query: SearchQuery, password: Secret<string> | undefined) {
+  constructor(query: SearchQuery, password: Secret<string> | undefined, maxKeptEvents = MAX_KEPT_EVENTS) {
     const { replicaSets, rangeStart, since } = query;
-    const ts = timestampAt(Math.max(rangeStart, since - WARM_UP));
     this.#query = query;
     this.#password = password;
-    this.#findings = new Findings((found) => matches(query, found));
-    this.#detector = new Detector(this.#findings, replicaSets.length > 1);
-    this.#cursors = replicaSets.map((replicaSet) => ({ replicaSet, ts }));
+    this.#maxKeptEvents = maxKeptEvents;
+    this.#detector = this.#newDetector();
+    this.#cursors = replicaSets.map(() => timestampAt(Math.max(rangeStart, since - WARM_UP)));
+  }
+
+  #newDetector(): Detector {
+    return new Detector(new Findings((found) => matches(this.#query, found)));
   }
 
   get #reached(): Millis {
-    return Math.max(this.#query.since, ...this.#cursors.map(({ ts }) => timeOf(ts)));
+    return Math.max(this.#query.since, ...this.#cursors.map(timeOf));
   }
 
   /** Whether this scan has the answer, or gets it by reading on. */
-  serves({ since, collection }: SearchQuery): boolean {
-    return this.#findings.overflowed || this.#gaps.size > 0
+  serves({ since, until, collection }: SearchQuery): boolean {
+    // An earlier period would have to wait for the newest oplog.
+    if ((this.#readsBackward || this.#newest) && until < this.#query.until) return false;
+    return this.#detector.hasOverflowed || this.#gaps.size > 0
       ? since === this.#query.since && collection === this.#query.collection
       : since >= this.#query.since && since <= Math.max(this.#reached, this.#finished);
   }
@@ -67,107 +94,121 @@ export class Scan {
   }
 
   result(query: SearchQuery): SearchResult {
-    const found = this.#detector.found.filter(
-      (each) => matches(query, each) && timeOf(each.ts) <= query.until,
-    );
+    const newest = this.#newest;
+    const previewSince = newest ? timeOf(newest.start) + SECOND + WARM_UP : Number.POSITIVE_INFINITY;
+    const isPreviewed = ({ ts }: Finding): boolean => timeOf(ts) >= previewSince;
+    const found = [
+      ...this.#detector.found.filter((each) => !isPreviewed(each)),
+      ...(newest?.preview.found.filter(isPreviewed) ?? []),
+    ].filter((each) => matches(query, each) && timeOf(each.ts) <= query.until);
     const shown = mostNotable(
       found.filter(({ recurring }) => query.all || !recurring),
       query.limit,
     );
+    const readAhead = this.#windowProgress + (newest ? newest.until - timeOf(newest.start) : 0);
     return {
       done: this.hasRead(query.until),
-      reached: this.#reached,
-      writes: shown.map(({ ts, ...write }) => ({
-        ...write,
-        position: formatPosition(ts),
-        ...this.#writtenAt(ts),
-      })),
+      reached: this.#reached + readAhead,
+      writes: shown.map(({ ts, ...write }) => {
+        const writtenAt = this.#detector.writtenAt(ts) ?? newest?.preview.writtenAt(ts);
+        return { ...write, position: formatPosition(ts), ...(writtenAt !== undefined && { writtenAt }) };
+      }),
       omitted: found.length - shown.length,
-      warnings: [...this.#gaps.values()],
+      warnings: [...this.#gaps.values()].sort((a, b) => a.from - b.from).map(describeGap),
     };
   }
 
   /** Makes the next search read on in the last second, if the timestamps stand still in it. */
   reopen(): void {
-    if (timeOf(this.#walls.at(-1)?.ts ?? 0n) === this.#finished) this.#finished -= SECOND;
+    if (this.#detector.lastStandstill === this.#finished) this.#finished -= SECOND;
   }
 
-  #writtenAt(ts: bigint): { readonly writtenAt?: Millis } {
-    const reading = this.#walls.findLast((each) => each.ts <= ts);
-    return reading && timeOf(reading.ts) === timeOf(ts) ? { writtenAt: reading.wall } : {};
+  async read(files: StorageFiles, until: Millis, progress: Progress): Promise<void> {
+    const oplogs = await this.#list(files, until);
+    while (this.#readsBackward) this.#readsBackward = await this.#readWindow(oplogs, until, progress);
+    const newest = this.#newest;
+    if (newest !== undefined) {
+      await this.#readForward(oplogs, newest.start + 1n, progress);
+      await replay(newest.events, this.#detector);
+      this.#moveCursors(newest);
+      this.#newest = undefined;
+    }
+    if (newest === undefined || newest.until < until)
+      await this.#readForward(oplogs, timestampAt(until + SECOND), progress);
+    this.#finished = until;
   }
 
-  #noteWall({ entry, ts }: Entry): void {
-    const wall = skewedWallOf(entry);
-    if (wall !== undefined && wall !== this.#walls.at(-1)?.wall) this.#walls.push({ ts, wall });
+  async #list(files: StorageFiles, until: Millis): Promise<readonly ListedOplog[]> {
+    const { continuous, replicaSets } = this.#query;
+    const noteGap = (gap: Gap): void => {
+      const known = this.#gaps.get(gap.replicaSet);
+      if (known === undefined || gap.from < known.from) this.#gaps.set(gap.replicaSet, gap);
+    };
+    const oplogs: ListedOplog[] = [];
+    for (const [index, replicaSet] of replicaSets.entries()) {
+      const oplog = { replicaSet, continuous, ...(this.#password && { password: this.#password }) };
+      oplogs.push(await new ListedOplog(files, oplog, until, noteGap).list(this.#cursors[index]!));
+    }
+    return oplogs;
   }
 
-  /** Merges the replica sets by cluster time, so that a command that reaches several shards is found once, at its start. */
-  async read(files: StorageFiles, until: Millis, { signal, advance }: Progress): Promise<void> {
-    const limit = timestampAt(until + SECOND);
-    const readers = this.#cursors.map((cursor) => this.#entries(files, cursor, until));
-    const heads: (Entry | undefined)[] = [];
-    try {
-      for (const reader of readers) heads.push((await reader.next()).value);
-      // Once one oplog ends, the start of a later command may be missing.
-      for (let bytes = 0; !heads.includes(undefined); ) {
-        const first = heads.reduce((a, b) => (b!.ts < a!.ts ? b : a))!;
-        if (first.ts >= limit) break;
-        signal.throwIfAborted();
-        const index = heads.indexOf(first);
-        this.#detector.add(first.entry, first.ts);
-        this.#noteWall(first);
-        this.#cursors[index]!.ts = first.ts;
-        heads[index] = (await readers[index]!.next()).value;
-        bytes += first.entry.bytes.length;
-        if (bytes < BYTES_PER_TURN) continue;
-        advance();
-        bytes = await yieldToOthers(0);
-      }
-      this.#finished = until;
-    } finally {
-      await Promise.all(readers.map((reader) => reader.return(undefined)));
+  async #readForward(oplogs: readonly ListedOplog[], limit: bigint, progress: Progress): Promise<void> {
+    for await (const part of readParts(oplogs, this.#cursors, limit, progress)) {
+      for (const event of part.events) this.#detector.add(event);
+      this.#moveCursors(part);
     }
   }
 
-  async *#entries(
-    files: StorageFiles,
-    { replicaSet, ts }: { readonly replicaSet: string; readonly ts: bigint },
-    until: Millis,
-  ): AsyncGenerator<Entry, undefined> {
-    const { continuous } = this.#query;
-    const oplog = { replicaSet, continuous, ...(this.#password && { password: this.#password }) };
-    let last = ts;
-    let failed = '';
-    const list = async (): Promise<SavedFile[]> =>
-      (await savedFiles(files, oplog, { ts: last, term: 0n }, until + SECOND)).toReversed();
-    let rest = await list();
-    for (let file = rest.pop(); file !== undefined && timeOf(file.start) <= until; file = rest.pop()) {
-      this.#noteGap(replicaSet, last, timeOf(file.start));
-      // Unlike the archive's segments, chunks can be entered only at an entry with its term.
-      const cursor = { ts: continuous ? last : 0n, term: 0n };
-      try {
-        for await (const entry of file.entries(cursor))
-          if (cursor.ts > last) {
-            last = cursor.ts;
-            yield { entry, ts: last };
-          }
-      } catch (error) {
-        // The file may have been merged since it was listed, or its connection closed while other shards were read.
-        const place = `${file.key} ${last}`;
-        if (place !== failed) rest = (await list()).filter(({ end }) => end >= file!.end);
-        else if (!(error instanceof DamagedFile)) throw error;
-        failed = place;
-      }
-    }
-    this.#noteGap(replicaSet, last, until);
+  #moveCursors({ lastEntries }: Part): void {
+    this.#cursors = this.#cursors.map((cursor, index) => lastEntries[index] ?? cursor);
   }
 
-  #noteGap(replicaSet: string, last: bigint, next: Millis): void {
-    if (timeOf(last) >= next || this.#gaps.has(replicaSet)) return;
-    this.#gaps.set(
-      replicaSet,
-      `the saved oplog of ${replicaSet} is missing or damaged from ${formatMoment(timeOf(last))} to ${formatMoment(next)}; later positions need a later snapshot`,
-    );
+  /** Extends the newest part backward. Returns false if the rest is short, or if its events would not fit. */
+  async #readWindow(oplogs: readonly ListedOplog[], wanted: Millis, progress: Progress): Promise<boolean> {
+    const later = this.#newest;
+    const until = later?.until ?? wanted;
+    const limit = later ? later.start + 1n : timestampAt(until + SECOND);
+    const length = Math.min(Math.max((until - timeOf(limit)) / 2, SHORTEST_WINDOW), LONGEST_WINDOW);
+    const latestStart = timestampAt(Math.max(0, timeOf(limit) - length));
+    // A file can be read only from its start, so a window begins with one.
+    const start =
+      oplogs.map((oplog) => oplog.fileStartAt(latestStart)).sort((a, b) => Number(b - a))[0] ?? 0n;
+    if (timeOf(start) <= this.#query.since) return false;
+    const window = await this.#digest(oplogs, start, limit, progress);
+    if (window === null) return false;
+    const events = window.events.concat(later?.events ?? []);
+    const lastEntries = window.lastEntries.map((last, index) => later?.lastEntries[index] ?? last);
+    const preview = this.#newDetector();
+    await replay(events, preview);
+    this.#newest = { start, until, events, lastEntries, preview };
+    this.#windowProgress = 0;
+    return true;
+  }
+
+  /** Null if the window has too many events. */
+  async #digest(
+    oplogs: readonly ListedOplog[],
+    start: bigint,
+    limit: bigint,
+    progress: Progress,
+  ): Promise<Part | null> {
+    const room = this.#maxKeptEvents - (this.#newest?.events.length ?? 0);
+    const events: OplogEvent[] = [];
+    let lastEntries: Part['lastEntries'] = [];
+    for await (const part of readParts(
+      oplogs,
+      oplogs.map(() => start),
+      limit,
+      progress,
+    )) {
+      if (events.length + part.events.length > room) {
+        this.#windowProgress = 0;
+        return null;
+      }
+      for (const event of part.events) events.push(event);
+      lastEntries = part.lastEntries;
+      this.#windowProgress = Math.max(...lastEntries.map((last) => timeOf(last ?? start))) - timeOf(start);
+    }
+    return { events, lastEntries };
   }
 }

@@ -1,29 +1,31 @@
-import { Long, Timestamp } from 'mongodb';
+import { type Document, Long, Timestamp } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
 import { secret } from '../../base/secret.ts';
 import { SECOND } from '../../base/units.ts';
 import { mostNotable, type SearchResult } from '../../protocol/oplogSearch.ts';
-import { timestampAt } from '../oplog/space.ts';
+import { Outline } from '../oplog/outline.ts';
 import { RawDocument } from '../rawDocument.ts';
 import { directoryFiles, type StorageFiles } from '../storage/files.ts';
 import { secondOf } from './bursts.ts';
 import { Detector } from './detector.ts';
+import { Digest } from './digest.ts';
 import { Findings, finding } from './findings.ts';
 import { searchOplog } from './searches.ts';
 
-const DELETE = { op: 'd', ns: 'shop.orders', o: { _id: 1 } };
-const plain = RawDocument.from(DELETE);
-const retryable = RawDocument.from({ ...DELETE, txnNumber: 1 });
-const times = (count: number, entry = plain): RawDocument[] => Array(count).fill(entry);
+const plain: Document = { op: 'd', ns: 'shop.orders', o: { _id: 1 } };
+const retryable = { ...plain, txnNumber: 1 };
+const times = (count: number, entry = plain): Document[] => Array(count).fill(entry);
 
 /** The second, increment and count of what is found after the first seconds. */
-function bursts(seconds: number, entriesAt: (second: number) => readonly RawDocument[]): readonly unknown[] {
-  const detector = new Detector(new Findings(() => true), false);
+function bursts(seconds: number, entriesAt: (second: number) => readonly Document[]): readonly unknown[] {
+  const [digest, detector] = [new Digest(false), new Detector(new Findings(() => true))];
+  const add = (entry: Document, t: number, i: number): void =>
+    digest.add(new Outline().read(RawDocument.from({ ...entry, ts: new Timestamp({ t, i }) }).bytes, 0));
   for (let second = 1; second <= seconds; second++)
-    for (const [i, entry] of entriesAt(second).entries())
-      detector.add(entry, timestampAt(second * SECOND, i + 1));
-  detector.add(RawDocument.from({ op: 'n' }), timestampAt(seconds * SECOND, 9999));
+    for (const [i, entry] of entriesAt(second).entries()) add(entry, second, i + 1);
+  add({ op: 'n' }, seconds, 9999);
+  for (const event of digest.take()) detector.add(event);
   return detector.found
     .filter(({ ts, recurring }) => secondOf(ts) > 1 && !recurring)
     .map(({ ts, count }) => [secondOf(ts), Number(ts & 0xffffn), count]);

@@ -76,7 +76,8 @@ export function WriteSearch({
           Find drops and bursts
         </Button>
         <span className="muted small" aria-live="polite">
-          {running && `Reading the oplog: ${report?.percent ?? 0}%`}
+          {running &&
+            `Reading the oplog: ${report?.percent ?? 0}%, ${report?.items.length ?? 0} found so far`}
           {report?.done &&
             `Found ${report.items.length} from ${utc(report.since)} to ${utc(report.until)} UTC${report.omitted > 0 ? `, and ${report.omitted} recurring or smaller` : ''}.`}
         </span>
@@ -88,7 +89,7 @@ export function WriteSearch({
         </div>
       ))}
       <Table
-        rows={report?.items ?? []}
+        rows={report?.items.toReversed() ?? []}
         rowKey={describeWrite}
         empty={null}
         columns={{

@@ -309,6 +309,36 @@ test('a document without encryption at rest is refused by clone, and by apply if
   expect(await run('apply -f -', { stdin })).toMatchObject(refusal);
 });
 
+test('restore find shows each result once while it reads, and lists the newest first except in JSON', async () => {
+  const [since, until] = ['2026-11-29T09:00:00Z', '2026-11-29T10:00:00Z'];
+  const [older, newer] = [since, until].map((time, index) => ({
+    kind: 'drop',
+    namespace: `shop.c${index}`,
+    count: 1,
+    position: `${Date.parse(time) / 1000}:1`,
+    recurring: false,
+    copyable: true,
+    time,
+  }));
+  const find = (words: string, ...answers: readonly (readonly unknown[])[]) => {
+    const rest = [...answers];
+    const report = () => ({ since, until, items: rest.shift(), done: rest.length === 0, percent: 50 });
+    return run(`restore find orders${words}`, {
+      fetch: async (url, init) =>
+        String(url).includes('destructive-writes')
+          ? Response.json({ ...report(), omitted: 0, warnings: [] })
+          : fetch(url, init),
+    });
+  };
+  const { out, err } = await find('', [newer], [older, newer], [older, newer]);
+  expect(err.match(/found so far: drop of \S+/g)).toEqual([
+    'found so far: drop of shop.c1',
+    'found so far: drop of shop.c0',
+  ]);
+  expect(out.match(/shop\.c\d/g)).toEqual(['shop.c1', 'shop.c0', 'shop.c1', 'shop.c0']);
+  expect(JSON.parse((await find(' -o json', [older, newer])).out).items).toMatchObject([older, newer]);
+});
+
 test.each([
   ['orders', true],
   ['orders --until 1h', false],

@@ -22,6 +22,7 @@ async function search(context: Context, name: string, options: Options): Promise
     limit: options['limit'] as number | undefined,
   };
   let period = { since: given('since'), until: given('until') };
+  const announced = new Set<string>();
   for (let shown = -1; ; await sleep(SECOND)) {
     const report = await context.client.call('GET namespaces/{ns}/mongodb/{name}/destructive-writes', {
       params: { ns: context.namespace, name },
@@ -29,6 +30,11 @@ async function search(context: Context, name: string, options: Options): Promise
     });
     if (report.done) return report;
     period = { since: Date.parse(report.since), until: Date.parse(report.until) };
+    for (const { kind, namespace, time, position } of report.items.toReversed()) {
+      const line = `found so far: ${kind} of ${inLine(namespace)} at ${time}, position ${position}`;
+      if (!announced.has(line)) inform(context, line);
+      announced.add(line);
+    }
     if (report.percent !== shown)
       inform(context, `reading the oplog: ${report.percent}%, ${report.items.length} found`);
     shown = report.percent;
@@ -81,7 +87,14 @@ export async function find(context: Context, options: Options, name: string): Pr
   terminal.out(
     `Searched ${report.since} to ${report.until}${scope}; --since and --until select another period.`,
   );
-  const rows = items.map((each) => [each.time, each.kind, each.namespace, String(each.count), each.position]);
+  const newestFirst = items.toReversed();
+  const rows = newestFirst.map((each) => [
+    each.time,
+    each.kind,
+    each.namespace,
+    String(each.count),
+    each.position,
+  ]);
   terminal.out(
     rows.length === 0
       ? 'No drops or unusual bursts were found.'
@@ -91,7 +104,7 @@ export async function find(context: Context, options: Options, name: string): Pr
     terminal.out(`Writes after ${report.until} are not saved yet; if the mistake is newer, search again.`);
   if (report.omitted > 0)
     terminal.out(`Not shown: ${report.omitted} recurring or smaller; see --all, --limit and --collection.`);
-  for (const { kind, namespace: target, time, commands } of items) {
+  for (const { kind, namespace: target, time, commands } of newestFirst) {
     terminal.out(`\nBefore the ${kind} of ${inLine(target)} at ${time}:`);
     for (const line of commands.length > 0 ? commands : ['no usable snapshot precedes it'])
       terminal.out(`  ${inLine(line)}`);

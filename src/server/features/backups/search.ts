@@ -67,6 +67,30 @@ async function searchRange(
   return succeeded(await storages.run(command, able.length > 0 ? able : preferred)).search!;
 }
 
+/** Stops at the first range that is not finished. The results are oldest first, and `unread` is the length of the rest. */
+async function searchNewestFirst(
+  deps: ApiDeps,
+  database: StoredObject<'MongoDB'> | null,
+  ranges: readonly Range[],
+  query: Filter & Period,
+  deadline: Millis,
+): Promise<{ readonly results: readonly { range: Range; result: SearchResult }[]; readonly unread: Millis }> {
+  const results: { range: Range; result: SearchResult }[] = [];
+  let unread = 0;
+  for (const range of ranges.toReversed()) {
+    const [since, until] = [Math.max(query.since, range.from), Math.min(query.until, range.to)];
+    if (since > until) continue;
+    if (unread > 0 || deps.clock.now() > deadline) {
+      unread += until + SECOND - since;
+      continue;
+    }
+    const result = await searchRange(deps, database, range, { ...query, since, until });
+    results.unshift({ range, result });
+    if (!result.done) unread += Math.max(SECOND, until + SECOND - result.reached);
+  }
+  return { results, unread };
+}
+
 function periodIn(ranges: readonly Range[], wanted: Wanted): Period {
   if ((wanted.until ?? Number.POSITIVE_INFINITY) < (wanted.since ?? 0))
     throw malformed('until must not be before since');
@@ -109,15 +133,17 @@ export async function findDestructiveWrites(
   const since = Math.min(period.since, uncertain[0]?.from ?? period.since);
   const until = Math.max(period.until, (uncertain.at(-1)?.to ?? 0) - SECOND);
   const warnings = [...gapWarnings(ranges, since, until), ...uncertain.map(uncertainPeriodWarning)];
+  const { results, unread } = await searchNewestFirst(
+    deps,
+    database,
+    ranges,
+    { ...filter, since, until },
+    deadline,
+  );
   // Ranges overlap while a database changes from oplog chunks to the archive.
   const found = new Map<string, DestructiveWrites['items'][number]>();
   let omitted = 0;
-  let stoppedAt: Millis | undefined;
-  for (const range of ranges.filter(({ from, to }) => from <= until && to >= since)) {
-    const part = { since: Math.max(since, range.from), until: Math.min(until, range.to) };
-    if (deps.clock.now() > deadline) stoppedAt ??= part.since;
-    if (stoppedAt !== undefined) break;
-    const result = await searchRange(deps, database, range, { ...filter, ...part });
+  for (const { range, result } of results) {
     for (const { writtenAt, ...write } of result.writes) {
       const { time = 0, increment } = parsePosition(write.position) ?? {};
       const base = selectBackup(range.snapshots, { database: name, time, increment });
@@ -131,17 +157,13 @@ export async function findDestructiveWrites(
     }
     omitted += result.omitted;
     warnings.push(...result.warnings);
-    if (!result.done) stoppedAt = result.reached;
   }
   const items = mostNotable([...found.values()], filter.limit);
   return {
     since: formatMoment(period.since),
     until: formatMoment(period.until),
-    done: stoppedAt === undefined,
-    percent:
-      stoppedAt === undefined
-        ? 100
-        : Math.floor((100 * Math.max(0, stoppedAt - since)) / (until + SECOND - since)),
+    done: unread === 0,
+    percent: Math.max(0, Math.floor(100 - (100 * unread) / (until + SECOND - since))),
     items: items.sort((a, b) => a.position.localeCompare(b.position, 'en', { numeric: true })),
     omitted: omitted + found.size - items.length,
     warnings,

@@ -4,10 +4,12 @@ import { type Batch, positionOf } from '../../../../backup/archive/frames.ts';
 import type { Position, Segment } from '../../../../backup/archive/layout.ts';
 import { readEntries } from '../../../../backup/oplog/live.ts';
 import { trackPrepared } from '../../../../backup/oplog/prepared.ts';
+import { readingAhead } from '../../../../backup/oplog/readingAhead.ts';
 import { timestampAt } from '../../../../backup/oplog/space.ts';
 import { RawDocument } from '../../../../backup/rawDocument.ts';
 import { type Bytes, MIB, MINUTE } from '../../../../base/units.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../../../driver/oplog.ts';
+import { discardedBuffers } from '../../../../system/garbage.ts';
 
 const BOUNDED = { timeoutMS: MINUTE, readPreference: 'primaryPreferred' } as const;
 export const LOCAL = { ...BOUNDED, readConcern: { level: 'local' } } as const;
@@ -77,8 +79,8 @@ function joinEntries(array: Buffer): { entries: Buffer; lastAt: number; count: n
   return { entries: array.subarray(0, filled), lastAt, count };
 }
 
-/** The entries after `from`, up to `until`. The driver's cursor would need several times the memory and CPU. */
-export async function* batchesOf(
+/** The driver's cursor would need several times the memory and CPU. */
+async function* findBatches(
   client: MongoClient,
   from: Position,
   until: Position,
@@ -91,11 +93,25 @@ export async function* batchesOf(
     const reply = new RawDocument(Buffer.from(cursor.buffer, cursor.byteOffset, cursor.length));
     const { entries, lastAt, count } = joinEntries(reply.rawField('firstBatch')!.value);
     if (count === 0) return;
-    // mongod does not report that the beginning of a range is gone.
-    if (!(await hasEntry(client, start))) throw new Error('the oplog was overwritten before it was archived');
     const end = positionOf(new RawDocument(entries.subarray(lastAt)));
     yield { start, end, entries };
     [start, batchSize] = [end, Math.min(8 * batchSize, Math.ceil((count * BATCH_BYTES) / entries.length))];
+  }
+}
+
+/** The entries after `from`, up to `until`. The server reads the next batch while one is checked and used. */
+export async function* batchesOf(
+  client: MongoClient,
+  from: Position,
+  until: Position,
+  level: 'majority' | 'local',
+): AsyncGenerator<Batch> {
+  for await (const batch of readingAhead(findBatches(client, from, until, level))) {
+    // mongod does not report that the beginning of a range is gone.
+    if (!(await hasEntry(client, batch.start)))
+      throw new Error('the oplog was overwritten before it was archived');
+    yield batch;
+    discardedBuffers(batch.entries.length);
   }
 }
 

@@ -1,0 +1,155 @@
+/** Reduces oplog entries to the few events that the detector needs. A digest is small, and does not depend on earlier entries. */
+import type { Millis } from '../../base/units.ts';
+import { skewedWallOf } from '../archive/clockSkew.ts';
+import {
+  DDL_COORDINATORS,
+  isApplicationDatabase,
+  isBuckets,
+  type Operation,
+  operationOf,
+  publicNamespace,
+  splitNamespace,
+} from '../oplog/operation.ts';
+import type { Outline } from '../oplog/outline.ts';
+import { RawDocument } from '../rawDocument.ts';
+import { type CoordinatorWrite, coordinatorWriteOf, renameKind } from './drops.ts';
+import { type Finding, finding } from './findings.ts';
+
+/** The deletes or updates of one collection in one second. Writes with the same `key` have one usual rate. */
+interface Writes {
+  readonly kind: 'writes';
+  readonly key: string;
+  readonly found: Finding;
+}
+
+export type OplogEvent =
+  | { readonly kind: 'second'; readonly second: number }
+  /** The timestamps stood still, and the primary's clock read `wall`. */
+  | { readonly kind: 'wall'; readonly ts: bigint; readonly wall: Millis }
+  | { readonly kind: 'coordinator'; readonly ts: bigint; readonly write: CoordinatorWrite }
+  | { readonly kind: 'drop'; readonly db: string; readonly found: Finding; readonly fromMigrate: boolean }
+  /** The database's first write other than a drop, and the first after each drop. */
+  | { readonly kind: 'inUse'; readonly db: string }
+  | Writes;
+
+/** A namespace that the current second has written to. */
+interface Target {
+  readonly db: string;
+  readonly collection: string;
+  readonly isApplication: boolean;
+  readonly isSystem: boolean;
+  /** By the operation and its origin. */
+  readonly writes: Map<string, Finding>;
+}
+
+export class Digest {
+  readonly #sharded: boolean;
+  readonly #targets = new Map<string, Target>();
+  readonly #databasesInUse = new Set<string>();
+  #events: OplogEvent[] = [];
+  #second = 0;
+  #wall: Millis | undefined;
+  #entry!: Outline;
+
+  constructor(sharded: boolean) {
+    this.#sharded = sharded;
+  }
+
+  /** Takes the entries in the order of their timestamps. */
+  add(entry: Outline): void {
+    if (entry.second > this.#second) {
+      this.#second = entry.second;
+      this.#targets.clear();
+      this.#events.push({ kind: 'second', second: entry.second });
+    }
+    this.#entry = entry;
+    entry.someOperation(this.#visit);
+    const wall = skewedWallOf(entry);
+    if (wall === undefined || wall === this.#wall) return;
+    this.#wall = wall;
+    this.#events.push({ kind: 'wall', ts: entry.ts, wall });
+  }
+
+  /** Returns the events since the last call. */
+  take(): readonly OplogEvent[] {
+    const events = this.#events;
+    this.#events = [];
+    this.#targets.clear();
+    return events;
+  }
+
+  readonly #visit = (operation: Outline): false => {
+    this.#addOperation(operation, this.#entry);
+    return false;
+  };
+
+  #addOperation(operation: Outline, entry: Outline): void {
+    const { op } = operation;
+    if (op === 'n') return;
+    const target = this.#targetOf(operation.namespace);
+    const { db, collection } = target;
+    if (!target.isApplication) {
+      if (db === 'config' && collection === DDL_COORDINATORS)
+        this.#events.push({
+          kind: 'coordinator',
+          ts: entry.ts,
+          write: coordinatorWriteOf(operation.document),
+        });
+      return;
+    }
+    const fromMigrate = entry.fromMigrate || operation.fromMigrate;
+    const mayDrop = op === 'c' || (op === 'd' && collection === 'system.views');
+    const found = mayDrop ? this.#dropOf(operationOf(operation.document), entry.ts) : null;
+    if (found !== null) {
+      this.#databasesInUse.delete(db);
+      this.#events.push({ kind: 'drop', db, found, fromMigrate });
+    } else if (!fromMigrate) this.#addWrite(op, target, entry);
+  }
+
+  #targetOf(namespace: string): Target {
+    let target = this.#targets.get(namespace);
+    if (target === undefined) {
+      const [db, collection] = splitNamespace(namespace);
+      const [isApplication, isSystem] = [isApplicationDatabase(db), collection.startsWith('system.')];
+      target = { db, collection, isApplication, isSystem, writes: new Map() };
+      this.#targets.set(namespace, target);
+    }
+    return target;
+  }
+
+  #finding(kind: Finding['kind'], namespace: string, ts: bigint): Finding {
+    const copyable = !(this.#sharded && isBuckets(splitNamespace(namespace)[1]));
+    return { ...finding(kind, publicNamespace(namespace), ts), copyable };
+  }
+
+  #dropOf({ entry, op, command, db, collection }: Operation, ts: bigint): Finding | null {
+    if (op === 'd') return finding('drop', entry.document('o').text('_id'), ts);
+    if (command === 'dropDatabase') return finding(command, db, ts);
+    if (command !== 'drop' && command !== 'renameCollection') return null;
+    const [body, records] = [entry.document('o'), entry.document('o2').rawField('numRecords')];
+    const count = records === undefined ? 0 : Number(RawDocument.decode(records));
+    if (command === 'drop') return { ...this.#finding(command, `${db}.${collection}`, ts), count };
+    return body.uuid('dropTarget') === ''
+      ? null
+      : { ...this.#finding(renameKind(body.text(command)), body.text('to'), ts), count };
+  }
+
+  #addWrite(op: string, { db, collection, isSystem, writes }: Target, entry: Outline): void {
+    if (!this.#databasesInUse.has(db)) {
+      this.#databasesInUse.add(db);
+      this.#events.push({ kind: 'inUse', db });
+    }
+    // An insert into a time series collection updates a bucket.
+    const counts = isSystem ? op === 'd' && isBuckets(collection) : op === 'd' || op === 'u';
+    if (!counts) return;
+    // deleteMany and updateMany are not retryable, which separates them from an application's single writes and transactions.
+    const source = entry.hasTxnNumber ? op + entry.op : op;
+    let found = writes.get(source);
+    if (found === undefined) {
+      found = this.#finding(op === 'd' ? 'delete' : 'update', `${db}.${collection}`, entry.ts);
+      writes.set(source, found);
+      this.#events.push({ kind: 'writes', key: `${source} ${db}.${collection}`, found });
+    }
+    found.count++;
+  }
+}
