@@ -10,6 +10,7 @@ import { dataFacts } from './dataDirectory.ts';
 import { expiryFacts } from './expiry.ts';
 import { exposureFacts, type Horizons } from './exposure.ts';
 import { damagedFile, MAX_DAMAGED_FILES, MAX_PRESERVED, preservedFiles } from './integrity.ts';
+import { migrationReport } from './migration.ts';
 import { recoveryReport } from './recovery.ts';
 import {
   flag,
@@ -346,6 +347,8 @@ export const memberFacts = object({
   /** Of the data directory in use. Absent if there are none, and for older agents. */
   damagedFiles: list(damagedFile, MAX_DAMAGED_FILES).exactOptional(),
   expiry: expiryFacts.exactOptional(),
+  /** Present while the agent has the job of a migration. */
+  migration: migrationReport.exactOptional(),
   exposure: exposureFacts.exactOptional(),
   /** Absent if there is none, and for older agents. */
   stuckWork: stuckWorkFacts.exactOptional(),

@@ -80,6 +80,8 @@ export const FEATURES = [
   'previousArchive',
   /** Restores to the position that follows the last archived entry. */
   'lastPosition',
+  /** Runs the job of a migration. */
+  'migration',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

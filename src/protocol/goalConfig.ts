@@ -13,6 +13,7 @@ import { dataDirectoryCommands, dataGoal } from './dataDirectory.ts';
 import { expiryCommands, expiryGoal } from './expiry.ts';
 import { type ConfigMember, ownerMarker, type ReplSetConfig } from './facts.ts';
 import { type Login, login } from './login.ts';
+import { migrationCommands } from './migration.ts';
 import { recoveryCommands } from './recovery.ts';
 import {
   flag,
@@ -228,6 +229,7 @@ export const memberCommand = union('kind', {
   startMove: shardRemovalCommands.startMove,
   ...dataDirectoryCommands,
   ...recoveryCommands,
+  ...migrationCommands,
 });
 export type MemberCommand = z.output<typeof memberCommand>;
 export type CommandOf<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;

@@ -1,4 +1,5 @@
 /** Passes each command for a member to the part that runs it. */
+
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import { isBackupCommand } from '../../protocol/backups.ts';
@@ -11,6 +12,7 @@ import type {
   MemberGoalConfig,
   RepairCommand,
 } from '../../protocol/goalConfig.ts';
+import { isMigrationCommand } from '../../protocol/migration.ts';
 import { isRecoveryCommand } from '../../protocol/recovery.ts';
 import { done } from '../core/database/commandContext.ts';
 import type { ClientPool } from '../core/database/mongo.ts';
@@ -18,6 +20,7 @@ import type { Observer } from '../core/database/observer.ts';
 import { signal } from '../core/process/launch.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
 import { isRepairCommand, runRepair } from '../features/commands/repair.ts';
+import type { MemberMigration } from '../features/migration/memberMigration.ts';
 import type { MemberExpiry } from '../features/settings/memberExpiry.ts';
 import type { MemberSettings } from '../features/settings/memberSettings.ts';
 import type { ShardDrain } from '../features/shardRemoval/drain.ts';
@@ -34,6 +37,7 @@ interface Parts {
   readonly observer: Observer;
   readonly backups: MemberBackups;
   readonly recoveries: Recoveries;
+  readonly migration: MemberMigration;
   readonly data: MemberData;
   readonly settings: MemberSettings;
   readonly expiry: MemberExpiry;
@@ -66,6 +70,7 @@ export class MemberCommands {
     const { backups, recoveries, data, settings, observer, config, changed } = this.#parts;
     if (isBackupCommand(command)) return Promise.resolve(backups.run(command));
     if (isRecoveryCommand(command)) return recoveries.run(command);
+    if (isMigrationCommand(command)) return Promise.resolve(this.#parts.migration.run(command));
     if (isRepairCommand(command)) return this.#repair(command, options);
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);
     if (command.kind === 'setExpiry') return this.#setExpiry(command);

@@ -34,6 +34,7 @@ import type { BackupMember } from '../features/backup/method.ts';
 import { BACKUP_DIRECTORY } from '../features/backup/methods.ts';
 import { refuseIfPrimary } from '../features/commands/localRefusals.ts';
 import { IntegrityWatch } from '../features/integrity/integrityWatch.ts';
+import { MemberMigration } from '../features/migration/memberMigration.ts';
 import { measureDatabases } from '../features/monitor/databaseSizes.ts';
 import { Diagnostics } from '../features/monitor/diagnostics.ts';
 import { Sampler } from '../features/monitor/sampler.ts';
@@ -90,6 +91,7 @@ export class Member {
   readonly #settings: MemberSettings;
   readonly #expiry: MemberExpiry;
   readonly #recoveries: Recoveries;
+  readonly #migration: MemberMigration;
   readonly #certificate: MemberCertificate;
   readonly #volume: MemberVolume;
   readonly #identity: DataIdentity;
@@ -222,6 +224,7 @@ export class Member {
         this.#report();
       },
     });
+    this.#migration = new MemberMigration({ config: () => this.#config, changed: () => this.#report(), log });
     this.sampler = new Sampler({
       serviceId,
       clock,
@@ -284,6 +287,7 @@ export class Member {
       observer: this.#observer,
       backups: this.#backups,
       recoveries: this.#recoveries,
+      migration: this.#migration,
       data: this.#data,
       settings: this.#settings,
       expiry: this.#expiry,
@@ -337,6 +341,7 @@ export class Member {
       ...this.#assigned,
       ...this.#backups.facts,
       ...this.#expiry.facts,
+      ...this.#migration.facts,
       ...this.#stuckWork.facts,
       ...this.#integrity.facts,
       ...this.#supervisor.killed,
@@ -611,6 +616,7 @@ export class Member {
     this.diagnostics.close();
     const unlocked = this.#backups.close();
     void this.#recoveries.close();
+    this.#migration.stop();
     this.#supervisor.close();
     this.#work.close();
     this.#limits.close();

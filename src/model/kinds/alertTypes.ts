@@ -39,6 +39,8 @@ const ALERTS = {
   DataMissing: ['critical', 'DataMissing', 0, 'data missing', 'the earlier data was restored, or its loss was accepted'],
   Rollback: ['warning', 'Rollback', 0, 'writes rolled back', 'the rollback was reported for an hour, or its files were removed'],
   OplogWindowShort: ['warning', 'OplogWindowShort', 0, 'oplog window short', 'no oplog window is below the threshold'],
+  MigrationAtRisk: ['warning', 'Migration', 0, 'migration at risk', 'the migration is no longer at risk'],
+  LateWrites: ['critical', 'Migration', 1, 'writes go to the old database', 'spec.migration was removed'],
   Test: ['warning', 'Test', 0, '', ''],
 } as const satisfies Readonly<Record<string, Row>>;
 

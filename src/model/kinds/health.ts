@@ -91,7 +91,7 @@ export const healthSchema = z.strictObject({
   state: z
     .enum(HEALTH_STATES)
     .describe(
-      'Down: writes fail or stall. Interrupted: the same, as planned. Unknown: too few members report. Degraded: writes work despite a fault. Inactive: not created yet, suspended or being deleted.',
+      'Down: writes fail or stall. Interrupted: the same, as planned. Unknown: too few members report. Degraded: writes work despite a fault. Inactive: not created or cut over yet, suspended or being deleted.',
     ),
   ...service,
   replicaSets: z

@@ -126,6 +126,10 @@ export const migrationStatusSchema = z.strictObject({
 });
 export type MigrationStatus = DeepReadonly<z.output<typeof migrationStatusSchema>>;
 
+export const isBeforeCutover = (
+  status: { readonly migration?: MigrationStatus | undefined } | null | undefined,
+): boolean => status?.migration !== undefined && status.migration.stage !== 'Finished';
+
 export function migrationSpecProblems(spec: Loose): readonly Problem[] {
   const { migration } = spec;
   if (!isMap(migration)) return [];

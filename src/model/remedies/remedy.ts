@@ -47,6 +47,8 @@ type Action =
   | { readonly action: 'FinishAdoption' }
   | { readonly action: 'AbortAdoption' }
   | { readonly action: 'ResumeAdoption' }
+  | { readonly action: 'RestartMigration' }
+  | { readonly action: 'ForceCutover' }
   | { readonly action: 'DeleteDatabase'; readonly keepBackups?: boolean };
 
 /** The description is an imperative clause that starts with its condition, if any, and contains no command. */
@@ -90,6 +92,8 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   FinishAdoption: 0,
   AbortAdoption: 0,
   ResumeAdoption: 0,
+  RestartMigration: 0,
+  ForceCutover: 3,
   DeleteDatabase: 4,
 };
 
@@ -218,6 +222,10 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
       return belay(namespace, 'adopt', 'abort', name);
     case 'ResumeAdoption':
       return belay(namespace, 'adopt', 'resume', name);
+    case 'RestartMigration':
+      return belay(namespace, 'restart-migration', name);
+    case 'ForceCutover':
+      return belay(namespace, 'cutover', name, '--force');
     case 'DeleteDatabase':
       return belay(namespace, 'delete', 'mongodb', name, ...(remedy.keepBackups ? ['--keep-backups'] : []));
   }
@@ -246,10 +254,13 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'FinishAdoption':
     case 'AbortAdoption':
     case 'ResumeAdoption':
+    case 'RestartMigration':
     case 'ResumeExpiry':
     case 'StartBalancer':
     case 'AcceptDataLoss':
       return operation(remedy.action);
+    case 'ForceCutover':
+      return operation('Cutover', { force: true });
     case 'OverrideWindows':
       return operation('OverrideWindows', { reason: OVERRIDE_REASON });
     case 'EditSpec':

@@ -16,6 +16,7 @@ import type { Effect } from './core/effect.ts';
 import { EFFECT_LIMIT, within } from './core/within.ts';
 import type { EffectDeps, EffectTable, StepEffect, Work } from './core/work.ts';
 import { ADOPTION_EFFECTS } from './external/adoption/steps.ts';
+import { MIGRATION_EFFECTS } from './external/migration/steps.ts';
 import { REMOVAL_EFFECTS } from './lifecycle/removal/steps.ts';
 import { LIFECYCLE_EFFECTS } from './lifecycle/steps.ts';
 import type { Observation } from './observe.ts';
@@ -29,6 +30,7 @@ import { SEEDING_EFFECTS } from './seeding/steps.ts';
 const EFFECTS: EffectTable<Step> = {
   ...LIFECYCLE_EFFECTS,
   ...ADOPTION_EFFECTS,
+  ...MIGRATION_EFFECTS,
   ...BACKUP_EFFECTS,
   ...ROLLOUT_EFFECTS,
   ...USER_EFFECTS,

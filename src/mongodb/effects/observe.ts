@@ -41,6 +41,7 @@ import { needsServices, observePlatform, type PlatformDeps } from './core/observ
 import { hasEnded, type OperationIndex, requestOf } from './core/operationObjects.ts';
 import type { ReconnectGrace } from './core/reconnectGrace.ts';
 import { externalLocks, observeAdoption } from './external/adoption/observe.ts';
+import { observeMigration } from './external/migration/steps.ts';
 import { type BackupDeps, observeBackups, usesBackups } from './protection/backup/observe.ts';
 import { observeRehearsals, openRehearsals } from './protection/rehearsal/objects.ts';
 import { observeRestores } from './protection/restore/objects.ts';
@@ -104,6 +105,7 @@ export async function observe(
     ...(await observeCollations(deps, cluster, viewOf, candidates, adoption ? adoption.adoption : undefined)),
     ...(usesBackups(deps, cluster) ? await observeBackups(deps, cluster) : {}),
     ...(await deps.certificates.observe(cluster, everywhere)),
+    ...(await observeMigration(deps.userSecrets, cluster.desired)),
     members: reports(),
     ...platform,
     ...observePreserved(deps.agents, state, platform.capabilities),
@@ -141,6 +143,7 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
   const { object, state } = cluster;
   if (state.pending.length > 0 || needsServices(cluster) || usesBackups(deps, cluster)) return null;
   if (preflightsNeeded(state, cluster.desired).length > 0 || isAdopting(state)) return null;
+  if (cluster.desired.migration !== undefined) return null;
   if (state.rehearsal !== undefined || openRehearsals(deps.backupIndex, object).length > 0) return null;
   const certificates = deps.certificates.cached(cluster);
   const authority = deps.credentials.cachedAuthority(state.uid);

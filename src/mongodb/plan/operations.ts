@@ -22,6 +22,7 @@ import type { OperationRequest, RunningOperation } from './core/operations/types
 import { type PlannerInput, withViews } from './core/planner.ts';
 import type { Desired, Observed, State } from './core/types.ts';
 import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
+import { CUTOVER, RESTART_MIGRATION } from './external/migration/operations.ts';
 import { FORCE_RECONFIG } from './lifecycle/membership/quorum.ts';
 import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
 import { ACCEPT_DATA_LOSS } from './protection/backup/catalog/missingData.ts';
@@ -49,6 +50,8 @@ const BY_TYPE: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   FinishAdoption: FINISH_ADOPTION,
   AbortAdoption: ABORT_ADOPTION,
   ResumeAdoption: RESUME_ADOPTION,
+  Cutover: CUTOVER,
+  RestartMigration: RESTART_MIGRATION,
   ResumeExpiry: RESUME_EXPIRY,
   AcceptDataLoss: ACCEPT_DATA_LOSS,
   StartBalancer: START_BALANCER,

@@ -21,6 +21,8 @@ import { asMaintenance } from './core/maintenanceLocks.ts';
 import { blocked, type Planner, type PlannerInput } from './core/planner.ts';
 import type { Desired, Observed, State } from './core/types.ts';
 import { planAdoptionChecks, planTakeover } from './external/adoption/planner.ts';
+import { planMigration } from './external/migration/status.ts';
+import { planMigrationJob } from './external/migration/steps.ts';
 import {
   planChangedBeforeBootstrap,
   planFirstUser,
@@ -169,6 +171,7 @@ const REPORTS: readonly Planner[] = [
   planDamagedFiles,
   planExposureObstacles,
   planClusterAuth,
+  planMigration,
 ];
 
 /** The first action wins. Waits and blocks accumulate until a planner returns a barrier. */
@@ -189,6 +192,7 @@ const CONCURRENT: readonly ((input: PlannerInput, others: Plan) => Plan)[] = [
   planExpiry,
   planCollectionRestores,
   planRehearsals,
+  planMigrationJob,
 ];
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */

@@ -14,6 +14,7 @@ import { isInfrastructure, pendingOf, withFailure, withoutPending, withoutRetry 
 import type { DefinitionOf, Disruption, StepDefinition, StepTable } from './core/stepDefinition.ts';
 import type { Desired, Observed, State } from './core/types.ts';
 import { ADOPTION_STEPS } from './external/adoption/steps.ts';
+import { MIGRATION_STEPS } from './external/migration/steps.ts';
 import { BOOTSTRAP_STEPS } from './lifecycle/bootstrap/steps.ts';
 import { MEMBERSHIP_STEPS } from './lifecycle/membership/steps.ts';
 import { PROVISIONING_STEPS } from './lifecycle/provisioning/steps.ts';
@@ -30,6 +31,7 @@ export const STEPS: StepTable<Step> = {
   ...PROVISIONING_STEPS,
   ...BOOTSTRAP_STEPS,
   ...ADOPTION_STEPS,
+  ...MIGRATION_STEPS,
   ...BACKUP_STEPS,
   ...MEMBERSHIP_STEPS,
   ...ROLLOUT_STEPS,

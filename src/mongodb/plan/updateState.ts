@@ -20,6 +20,7 @@ import { trackResume } from './core/resume.ts';
 import { withFailure, withoutPending, withoutRetry } from './core/state.ts';
 import type { Desired, Observed, PendingOperation, State } from './core/types.ts';
 import { updateAdoption } from './external/adoption/update.ts';
+import { updateMigration } from './external/migration/update.ts';
 import { updateReplicaSets } from './lifecycle/bootstrap/bootstrap.ts';
 import { updateReplacements } from './lifecycle/membership/replacements.ts';
 import { pruneRemoved, updateScale } from './lifecycle/membership/scale.ts';
@@ -83,6 +84,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = trackClusterTime(next, observed);
   next = trackTerms(next, desired, observed, now);
   next = trackCollectionRestores(input());
+  next = updateMigration(input());
   next = updateOperations(next, desired, observed, now);
   next = updateExposure(next, desired, observed, now);
   next = pruneSettingsRetries(next);

@@ -40,6 +40,7 @@ import { connect, reconnect } from './connect.ts';
 import { resolveDataSource } from './dataSource.ts';
 import { copyDiagnosis } from './diagnosis.ts';
 import { provideScratch } from './drills.ts';
+import { readMigrationSource } from './migration.ts';
 import { decodeSecret, type Reader } from './reader.ts';
 import { deleteRecord, readWithRecord } from './recoveryRecord.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
@@ -101,6 +102,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   }
   const certificates = await readCertificates(scope, database);
   const keyFile = await prepareAdoption(scope, project, database, stored.config, certificates);
+  const migrationSource = await readMigrationSource(scope, database, stored.config);
   const roles = readRoles(scope, database);
   const backup = await resolveBackup(scope, project, database, stored.config);
   const sourced = await resolveDataSource(scope, project, database, stored.config);
@@ -140,7 +142,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   const { database: published, exactVersion } = withPublishedVersion(sourced, build, templates, observed);
   const config = nextConfig(
     published,
-    { exactVersion, isBelay, certificates, roles, backup, keyFile, generated },
+    { exactVersion, isBelay, certificates, roles, backup, keyFile, migrationSource, generated },
     observed,
   );
   if (config !== undefined) {

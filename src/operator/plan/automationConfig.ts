@@ -103,6 +103,8 @@ export interface ConfigInputs {
   readonly backup: unknown;
   /** The key of the replica set that `spec.adoption` takes over. */
   readonly keyFile?: string | undefined;
+  /** The content of the Secret that `spec.migration` names. */
+  readonly migrationSource?: Loose | undefined;
   /** The control plane must not substitute another build for the version. */
   readonly exactVersion?: boolean;
   /** Random values for the agent password and keyfile of an Ops Manager project that has none. */
@@ -159,6 +161,7 @@ export function automationConfigOf(
       ? {
           spec: belay,
           keyFile: inputs.keyFile,
+          migrationSource: inputs.migrationSource,
           ...(inputs.exactVersion && { exactVersion: true }),
           ...(spec.replicaSetName !== undefined && { name: database.name }),
         }

@@ -7,6 +7,7 @@ import type { ResourceStatus } from './shapes.ts';
 /** Loose, because a newer control plane may add fields and values. */
 export const reportedHealthSchema = z.looseObject({
   state: z.string(),
+  writes: z.string().optional(),
   message: z.string().optional(),
   problems: z.array(z.looseObject({ cause: z.string(), message: z.string() })),
 });
@@ -49,12 +50,14 @@ interface Reported {
 /** Whether the database accepts writes. */
 export function availability({
   state,
+  writes,
   problems,
   message,
 }: ReportedHealth): Reported & { readonly status: string } {
   const [problem] = state === 'Healthy' ? [] : problems;
   return {
-    status: AVAILABLE[state] ?? 'Unknown',
+    // Before the cutover of a migration, a Degraded database refuses writes too.
+    status: state === 'Degraded' && writes === 'Unavailable' ? 'False' : (AVAILABLE[state] ?? 'Unknown'),
     reason: problem?.cause ?? state,
     message: message ?? problem?.message ?? '',
   };

@@ -94,5 +94,12 @@ export type AutomationConfig = Loose &
       deploymentAuthMechanisms: string[];
     };
     roles: Texts<'role' | 'db'>[];
-    belay: { name: string; keyFile: string; restored: boolean; exactVersion: boolean; spec: MongodbComSpec };
+    belay: {
+      name: string;
+      keyFile: string;
+      migrationSource: StringMap;
+      restored: boolean;
+      exactVersion: boolean;
+      spec: MongodbComSpec;
+    };
   }>;

@@ -1,4 +1,5 @@
 /** Refuses at admission what the server would refuse for the database that exists. */
+
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import {
@@ -11,6 +12,7 @@ import {
 } from '../../model/index.ts';
 import { adoptionChangeProblems } from '../../model/kinds/adoption.ts';
 import { allowsShardRemoval, REMOVAL_NOT_ALLOWED } from '../../model/kinds/shards.ts';
+import { mapAt } from '../../model/schema/paths.ts';
 import { type Database, describeDatabase, hostnameOf } from './database.ts';
 import { type KubeObject, range } from './objects.ts';
 import type { Resource } from './shapes.ts';
@@ -167,6 +169,7 @@ function sharedProblems(before: Database, after: Database): readonly Problem[] {
     spec: model,
   });
   if (before.model.type !== after.model.type) return [];
-  const status = { phase: 'Ready', members, adoption: before.resource.status?.['adoption'] };
+  const { adoption, migration } = mapAt(before.resource.status);
+  const status = { phase: 'Ready', members, adoption, migration };
   return validateChange({ ...document(spec), status }, document(after.model)).problems;
 }

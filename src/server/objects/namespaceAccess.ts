@@ -46,8 +46,26 @@ export function authorizeDocument(
     if (field === 'spec.kubernetes.project' && !unchanged(path))
       requireRole(by, role, null, `${field} can name the pods of another namespace`);
   }
+  if (changesMigrationSource(document, current))
+    requireRole(by, role, null, 'spec.migration makes Belay read other servers');
   if (textAt(document, 'kind') === 'BackupStorage') authorizeStorage(by, role, document);
 }
+
+/** A team may limit the rate of a migration that an admin has started for it, and remove it. */
+function changesMigrationSource(document: unknown, current: StoredObject | null): boolean {
+  const sourceOf = (object: unknown): unknown => {
+    const { maxBytesPerSecond: _, ...source } = mapAt(object, 'spec', 'migration');
+    return source;
+  };
+  const isSet = valueAt(document, ['spec', 'migration']) != null;
+  return isSet && !isDeepStrictEqual(sourceOf(document), sourceOf(current));
+}
+
+/** The texts in fields that may name a Secret, unless the stored object has them too. */
+export const newSecretReferences = (document: unknown, current: StoredObject | null): readonly string[] =>
+  [...textFields(mapAt(document, 'spec'), ['spec'])]
+    .filter(([path, value]) => /secret/i.test(path.join()) && value !== valueAt(current, path))
+    .map(([, value]) => value);
 
 /** Every server option of a spec, as its field, its dotted key and its value. */
 function* serverOptions(value: unknown, field: string): Generator<readonly [string, string, unknown]> {

@@ -19,6 +19,7 @@ import { capacityWarnings } from './hostCapacity.ts';
 import { heldNodeProblems, lostHostProblems, refuseInUse } from './inUse.ts';
 import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
 import { checkManagedDeletion, checkManager, platformProblems } from './managed.ts';
+import { authorizeMigrationSecrets, migrationSecretProblems } from './migrationSecrets.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
@@ -187,6 +188,9 @@ async function applyOver(
   if (unusable.length > 0) throw invalid(document, unusable);
   if (admitted.kind === 'nothing')
     return { outcome: 'unchanged', object: null, name: null, warnings: admitted.warnings };
+  await authorizeMigrationSecrets(deps, conditions, admitted, current);
+  const unsafe = await migrationSecretProblems(deps, admitted, current);
+  if (unsafe.length > 0) throw invalid(document, unsafe);
   if (admitted.kind === 'secret') {
     const { namespace, name } = admitted.secret;
     authorizeDocument(conditions, { metadata: { namespace } }, null);

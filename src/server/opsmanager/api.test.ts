@@ -597,3 +597,20 @@ test('an adoption uses only the key in its config, and a limited key makes the c
     { level: 'warning', code: 'NotDiscovered' },
   ]);
 });
+
+test('a migration uses only the connection string in its config, which must be safe', async () => {
+  const spec = { migration: { secretRef: { name: 'of-another-project' } } };
+  const configWith = (connectionString: string) => ({
+    ...replicaSetConfig('orders', endpoints(3)),
+    belay: { migrationSource: { connectionString }, spec },
+  });
+  const { id } = await project('migrating/orders', configWith('mongodb://localhost:1/'));
+  const name = `migration-source-${id}`;
+  expect(await specOf('migrating')).toMatchObject({ migration: { secretRef: { name } } });
+  expect((await rest('GET', `/namespaces/migrating/secrets/${name}`)).spec).toEqual({
+    keys: ['connectionString'],
+  });
+  await expect(project('unsafe/orders', configWith('mongodb://localhost:1/?tlsCAFile=a'))).rejects.toThrow(
+    'tlsCAFile',
+  );
+});

@@ -28,6 +28,9 @@ export const metadataFor = ({ id, namespace }: Owner, name: string): Loose => ({
 /** The Secret with the key of the replica set that the project's database adopts. */
 export const adoptedKeySecret = ({ id }: Owner): string => `adopted-keyfile-${id}`;
 
+/** The Secret with the connection string of the source that the project's database is migrated from. */
+export const migrationSourceSecret = ({ id }: Owner): string => `migration-source-${id}`;
+
 export async function ownObject<Kind extends string>(
   store: Pick<Store, 'get'>,
   owner: Owner,

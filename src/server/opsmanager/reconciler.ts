@@ -27,7 +27,14 @@ import { pruneConfigs, readPublished } from '../features/projects/published.ts';
 import { applyDocument, deleteObject } from '../objects/objects.ts';
 import { admitOperation, completed } from '../objects/operationDocuments.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
-import { adoptedKeySecret, databaseOf, managerFor, ownObject, ownObjects } from './objects.ts';
+import {
+  adoptedKeySecret,
+  databaseOf,
+  managerFor,
+  migrationSourceSecret,
+  ownObject,
+  ownObjects,
+} from './objects.ts';
 import { runRequests } from './processOperations.ts';
 import { automationStatus, observeProject, RAISE_FCV } from './status.ts';
 import { type Translation, translate } from './translate.ts';
@@ -120,7 +127,7 @@ async function applyConfig(work: Work): Promise<Partial<ProjectStatus>> {
   const { config } = await readPublished(deps, project);
   await pruneConfigs(deps, project);
   const translation = translate(config, project);
-  await storeAdoptedKey(work, translation);
+  await storeSecrets(work, translation);
   if (translation !== null) return applyDeployment(work, translation);
   const database = await databaseOf(deps.store, project);
   work.checkLease();
@@ -133,16 +140,19 @@ async function applyConfig(work: Work): Promise<Partial<ProjectStatus>> {
   return { appliedVersion: project.goal.version, users: [] };
 }
 
-async function storeAdoptedKey(
+async function storeSecrets(
   { deps, project, checkLease }: Work,
   translation: Translation | null,
 ): Promise<void> {
-  const [{ namespace }, name] = [project, adoptedKeySecret(project)];
-  const keyfile = translation?.keyFile;
-  const prefix = namedSecretPrefix(namespace, name);
-  checkLease();
-  if (keyfile) await applySecret(deps, { namespace, name, values: { keyfile } }, { dryRun: false, by: null });
-  else if ((await deps.secrets.list(prefix)).length > 0) await deps.secrets.delete(prefix);
+  const { namespace } = project;
+  for (const name of [adoptedKeySecret(project), migrationSourceSecret(project)]) {
+    const values = translation?.secrets[name] ?? {};
+    const prefix = namedSecretPrefix(namespace, name);
+    checkLease();
+    if (Object.keys(values).length > 0)
+      await applySecret(deps, { namespace, name, values }, { dryRun: false, by: null });
+    else if ((await deps.secrets.list(prefix)).length > 0) await deps.secrets.delete(prefix);
+  }
 }
 
 async function applyDeployment(

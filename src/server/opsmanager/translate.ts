@@ -3,6 +3,7 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { type Secret, secret } from '../../base/secret.ts';
+import { checkSourceString } from '../../migration/source/connectionString.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { memberX509Obstacle } from '../../model/kinds/security.ts';
 import { allowsShardRemoval, REMOVAL_NOT_ALLOWED } from '../../model/kinds/shards.ts';
@@ -17,7 +18,7 @@ import {
   type ProcessGroup,
   readDeployment,
 } from './deployment.ts';
-import { adoptedKeySecret, metadataFor, type Owner } from './objects.ts';
+import { adoptedKeySecret, metadataFor, migrationSourceSecret, type Owner } from './objects.ts';
 import { ignoredSettings, refusedSettings } from './unsupported.ts';
 import { type TranslatedUser, translateUsers } from './users.ts';
 
@@ -31,8 +32,8 @@ export interface Translation {
   readonly deployment: string;
   readonly document: Loose;
   readonly exactVersion: boolean;
-  /** For the Secret that `spec.adoption.keyFileSecretRef` names. */
-  readonly keyFile: Secret<string> | null;
+  /** The content of the Secrets that `spec.adoption` and `spec.migration` name, by the Secret's name. */
+  readonly secrets: Readonly<Record<string, Readonly<Record<string, Secret<string>>>>>;
   readonly origins: Origins;
   readonly users: readonly TranslatedUser[];
   readonly processes: readonly ProcessAddress[];
@@ -61,7 +62,11 @@ export function translate(input: Loose, owner: Owner): Translation | null {
   const origins = { ...ORIGINS, 'metadata.name': namePath };
   const context: Context = { config, problems, origins, warnings: ignoredSettings(input) };
   const processes = groups.flatMap((group) => group.processes);
-  const spec = { ...specOf(context, deployment, owner), adoption: adoptionOf(config, owner) };
+  const spec = {
+    ...specOf(context, deployment, owner),
+    adoption: adoptionOf(config, owner),
+    migration: migrationOf(context, owner),
+  };
   const users = translateUsers(config.auth.usersWanted, owner, name, problems);
   const withFcv = processes.filter((p) => p.featureCompatibilityVersion !== undefined);
   const fcv = common(context, withFcv, 'featureCompatibilityVersion', (p) => p.featureCompatibilityVersion);
@@ -76,7 +81,10 @@ export function translate(input: Loose, owner: Owner): Translation | null {
       spec: plain(spec),
     },
     exactVersion: config.belay.exactVersion === true,
-    keyFile: config.belay.keyFile === undefined ? null : secret(config.belay.keyFile),
+    secrets: {
+      [adoptedKeySecret(owner)]: secretValues({ keyfile: config.belay.keyFile }),
+      [migrationSourceSecret(owner)]: secretValues(config.belay.migrationSource),
+    },
     origins,
     users,
     processes: processes.map((p) => ({ name: p.name, hostname: p.hostname, port: p.port })),
@@ -91,6 +99,21 @@ function adoptionOf({ belay: { spec } }: Config, owner: Owner): Loose | undefine
     ? spec.adoption
     : { ...spec.adoption, keyFileSecretRef: { name: adoptedKeySecret(owner) } };
 }
+
+/** The same holds for the source of a migration. */
+function migrationOf({ config: { belay }, problems }: Context, owner: Owner): Loose | undefined {
+  if (belay.spec.migration === undefined) return undefined;
+  const uri = belay.migrationSource?.connectionString;
+  const checked = uri === undefined ? undefined : checkSourceString(secret(uri));
+  const message = checked?.ok === false ? checked.error : 'is required with belay.spec.migration';
+  if (!checked?.ok) problems.push({ path: 'belay.migrationSource.connectionString', message });
+  return { ...belay.spec.migration, secretRef: { name: migrationSourceSecret(owner) } };
+}
+
+const secretValues = (
+  texts: Readonly<Record<string, string | undefined>> = {},
+): Translation['secrets'][string] =>
+  Object.fromEntries(Object.entries(texts).flatMap(([key, text]) => (text ? [[key, secret(text)]] : [])));
 
 /** Removes undefined fields. */
 const plain = (value: Loose): Loose => JSON.parse(JSON.stringify(value));

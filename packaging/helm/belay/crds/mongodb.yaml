@@ -450,7 +450,7 @@ spec:
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
                   properties:
-                    state: {description: "Down: writes fail or stall. Interrupted: the same, as planned. Unknown: too few members report. Degraded: writes work despite a fault. Inactive: not created yet, suspended or being deleted.", type: string}
+                    state: {description: "Down: writes fail or stall. Interrupted: the same, as planned. Unknown: too few members report. Degraded: writes work despite a fault. Inactive: not created or cut over yet, suspended or being deleted.", type: string}
                     summary: {description: "DataMissing, DataAtRisk or Deleting, if one of them applies although the state is Healthy.", type: string}
                 problemSummary: {description: "The codes of the most urgent problems, for the column PROBLEMS.", type: string}
                 problems:

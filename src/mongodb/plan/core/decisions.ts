@@ -10,6 +10,7 @@ import type { ShardRemovalStep } from '../changes/shardRemoval/types.ts';
 import type { TlsStep } from '../changes/tls/types.ts';
 import type { UserStep } from '../changes/users/types.ts';
 import type { AdoptionStep } from '../external/adoption/types.ts';
+import type { MigrationStep } from '../external/migration/types.ts';
 import type { BootstrapStep } from '../lifecycle/bootstrap/types.ts';
 import type { MembershipStep } from '../lifecycle/membership/types.ts';
 import type { ProvisioningStep } from '../lifecycle/provisioning/types.ts';
@@ -29,6 +30,7 @@ export type Step =
   | ProvisioningStep
   | BootstrapStep
   | AdoptionStep
+  | MigrationStep
   | BackupStep
   | MembershipStep
   | RolloutStep
@@ -53,6 +55,7 @@ export type Reason =
   | 'Adopting'
   | 'TakingOver'
   | 'AbortingAdoption'
+  | 'Migrating'
   | 'Backup'
   | 'Rehearsing'
   | 'Bootstrapping'
@@ -132,6 +135,8 @@ export type WaitReason =
   | 'MaintenanceWindow'
   /** The new members of an adoption collect oplog. */
   | 'OplogWindow'
+  /** A migration has not been cut over. */
+  | 'Migrating'
   /** The member is unreachable during host maintenance. */
   | 'InMaintenance'
   /** A maintenance lock has not been granted. */
@@ -248,7 +253,7 @@ export interface StepResult {
 
 /** The part of a plan that concerns only backups. It does not affect the database's phase. */
 export interface BackupPlan {
-  readonly steps: readonly (BackupStep | DataStep | CollectionRestoreStep | RehearsalStep)[];
+  readonly steps: readonly (BackupStep | DataStep | CollectionRestoreStep | RehearsalStep | MigrationStep)[];
   /** The other work that queued backups wait for. */
   readonly busy: string | null;
 }

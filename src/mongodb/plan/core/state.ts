@@ -8,6 +8,7 @@ import { check } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
 import { NEW_ADOPTION } from './activity/adoption.ts';
+import { MIGRATION_EXPIRY } from './activity/migration.ts';
 import { ADOPTION_KEYFILE } from './keyIds.ts';
 import { RETRY_CAP } from './limits.ts';
 import type { ReplicaSetState } from './replicaSetState.ts';
@@ -47,6 +48,7 @@ export function initialState(desired: Desired): State {
     ...(desired.kubernetes && !desired.adoption && { earlierData: {} }),
     ...(desired.adoption && { adoption: NEW_ADOPTION }),
     ...(desired.adoption?.keyFileSecretRef && { keyfile: ADOPTION_KEYFILE }),
+    ...(desired.migration && { migration: {}, restore: { expiry: MIGRATION_EXPIRY } }),
   };
 }
 

@@ -21,6 +21,7 @@ import type { KillHalt, ParallelRollout } from '../changes/rollout/types.ts';
 import type { ObservedDrain } from '../changes/shardRemoval/types.ts';
 import type { AppliedUser, DesiredUser } from '../changes/users/types.ts';
 import type { AdoptionState, ObservedAdoption } from '../external/adoption/types.ts';
+import type { MigrationState } from '../external/migration/types.ts';
 import type { Placement, PlacementError } from '../lifecycle/provisioning/types.ts';
 import type { BackupState, DesiredBackup, EarlierData, ObservedBackups } from '../protection/backup/types.ts';
 import type { CollectionRequest, CollectionRestoreState } from '../protection/collectionRestore/types.ts';
@@ -413,6 +414,7 @@ export interface State extends ExposureState {
   readonly rehearsal?: RehearsalState;
   /** Present if the replica set existed before the database. */
   readonly adoption?: AdoptionState;
+  readonly migration?: MigrationState;
   /** Unknown keys are preserved on every save. */
   readonly [foreign: string]: unknown;
 }
@@ -495,6 +497,8 @@ export interface Observed {
   readonly certificates?: ObservedCertificates;
   /** Present until an adoption has ended. */
   readonly adoption?: ObservedAdoption;
+  /** A fingerprint of the Secret that `spec.migration` names. */
+  readonly migrationSecret?: string;
   /** Present while shards are being removed. */
   readonly drain?: ObservedDrain;
   readonly capabilities: Capabilities;

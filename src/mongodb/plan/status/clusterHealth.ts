@@ -1,9 +1,11 @@
 /** The input of the health assessment for a managed database: which members serve, and which faults are planned. */
+
 import { splitHostPort } from '../../../base/address.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isWritable, type MemberCause } from '../../../model/kinds/health.ts';
 import { isAdoptionAt } from '../core/activity/adoption.ts';
 import { snapshotMembers } from '../core/activity/backup.ts';
+import { awaitsCutover } from '../core/activity/migration.ts';
 import { awaitsClone, inPhysicalRestore } from '../core/activity/restore.ts';
 import type { Cluster } from '../core/cluster.ts';
 import { hasDamagedFiles, lacksVolume } from '../core/damage.ts';
@@ -64,7 +66,22 @@ export function clusterHealth(input: Input): Assessment {
     restoreFailure === undefined &&
     !isWritable(assessment.health) &&
     !all.some((view) => failsPersistently(state, view));
-  return resuming ? INACTIVE : assessment;
+  if (resuming) return INACTIVE;
+  return awaitsCutover(state) ? beforeCutover(assessment) : assessment;
+}
+
+/** The members' faults count during a migration, but applications cannot write even without one. */
+function beforeCutover({ health, summary }: Assessment): Assessment {
+  const faults = health.problems.map(({ message }) => message).join('; ');
+  return {
+    health: {
+      ...health,
+      state: health.state === 'Healthy' ? 'Inactive' : health.state,
+      writes: 'Unavailable',
+    },
+    summary:
+      summary !== null && isWritable(health) ? `writes are refused until the cutover: ${faults}` : summary,
+  };
 }
 
 /** A restore that keeps applications out and has not failed. */

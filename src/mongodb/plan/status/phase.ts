@@ -1,6 +1,8 @@
 /** The phase, the Ready condition and the message: health first, then progress. */
+
 import type { Health } from '../../../model/kinds/health.ts';
 import type { Phase } from '../../../model/schema/meta.ts';
+import { awaitsCutover } from '../core/activity/migration.ts';
 import { brief } from '../core/brief.ts';
 import type { Cluster } from '../core/cluster.ts';
 import type { Plan } from '../core/decisions.ts';
@@ -28,7 +30,9 @@ export function readinessOf(input: Input, assessment: Assessment, all: readonly 
     const message = `${all.length} of ${wantedMembers(input.desired)} members healthy`;
     return { phase, reason: 'AllMembersHealthy', message };
   }
-  const reason = holdOf(input)?.reason ?? reasonOf(phase, assessment.health, all);
+  const isMigrating = phase === 'Reconciling' && awaitsCutover(input.state);
+  const reason =
+    holdOf(input)?.reason ?? (isMigrating ? 'Migrating' : reasonOf(phase, assessment.health, all));
   return { phase, reason, message: messageOf(input, phase, assessment) };
 }
 

@@ -165,6 +165,7 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   ClientsLookAgain: 'scheduled',
   MaintenanceWindow: 'scheduled',
   OplogWindow: 'scheduled',
+  Migrating: 'retried',
   InMaintenance: 'scheduled',
   MaintenanceGrant: 'scheduled',
 };
@@ -232,7 +233,8 @@ const awaitsWork = ({ all }: StallInput, { member }: Wait, { indirect }: Bound):
 function isExplained({ plan, observed }: StallInput, wait: Wait): boolean {
   const causes = plan.waits.filter(({ on }) => {
     const policy = POLICIES[on];
-    return !DRAIN_WAITS.includes(on) && (typeof policy === 'string' || !policy.indirect);
+    const lastsForDays = DRAIN_WAITS.includes(on) || on === 'Migrating';
+    return !lastsForDays && (typeof policy === 'string' || !policy.indirect);
   });
   // A closed maintenance window, for example, does not explain an unhealthy member.
   if (wait.on === 'WaitingForMembers' && wait.member !== undefined)

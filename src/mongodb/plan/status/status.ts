@@ -8,6 +8,7 @@ import { parallelRolloutStatus } from '../changes/rollout/parallel.ts';
 import { shardRemovalStatus } from '../changes/shardRemoval/status.ts';
 import { certificateReports } from '../changes/tls/certificateStatus.ts';
 import { dataAccessStatus } from '../changes/users/dataAccess.ts';
+import { awaitsCutover } from '../core/activity/migration.ts';
 import { awaitsClone } from '../core/activity/restore.ts';
 import { brief } from '../core/brief.ts';
 import type { Plan } from '../core/decisions.ts';
@@ -27,6 +28,7 @@ import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers 
 import type { Desired, Observed, State } from '../core/types.ts';
 import { activeOverride } from '../core/windows.ts';
 import { adoptionStatus } from '../external/adoption/status.ts';
+import { migrationReports, migrationStatus } from '../external/migration/status.ts';
 import { workingRouter } from '../lifecycle/sharding/routers.ts';
 import { backupReports } from '../protection/backup/problems.ts';
 import { backupSummary } from '../protection/backup/status.ts';
@@ -99,7 +101,7 @@ export function status(input: StatusInput): MongoDBStatus {
     health,
     conditions: firstOfEachType(conditions).map((first) => withTransitionTime(input, first)),
     ...problemStatus(problems, { scope: scopeOf(desired), before: input.before, now: input.now }),
-    ...(state.restore?.expiry?.paused && { expiryPaused: true }),
+    ...(state.restore?.expiry?.paused && !awaitsCutover(state) && { expiryPaused: true }),
     ...(nowDoing === null ? {} : { now: nowDoing }),
     ...(version ? { version } : {}),
     ...newerVersionStatus(input),
@@ -124,6 +126,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...blocksStatus(problems),
     ...dataAccessStatus(input),
     ...adoptionStatus(input),
+    ...migrationStatus(plannerInput),
     ...shardRemovalStatus(plannerInput),
     ...backupSummary(plannerInput, plan),
   };
@@ -158,12 +161,15 @@ const featureReports = (input: StatusInput & PlannerInput): readonly Report[] =>
   diskSpaceReport(input),
   ...backupReports(input),
   ...exposureReports(input),
+  ...migrationReports(input),
   ...statusWarnings(input),
 ];
 
-/** DataMissing exists only while it is True. */
+/** DataMissing exists only while it is True, and CaughtUp only with a migration. */
 const firstOfEachType = (conditions: readonly ConditionState[]): readonly ConditionState[] =>
-  [...CONDITION_TYPES, 'DataMissing'].flatMap((type) => conditions.find((each) => each.type === type) ?? []);
+  [...CONDITION_TYPES, 'DataMissing', 'CaughtUp'].flatMap(
+    (type) => conditions.find((each) => each.type === type) ?? [],
+  );
 
 function withTransitionTime(
   input: StatusInput,

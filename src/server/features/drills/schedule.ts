@@ -5,6 +5,7 @@ import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { isChangeOf, keyOf, needsReconcile } from '../../../engine/informer.ts';
 import { eventOn, type StoredObject } from '../../../engine/store.ts';
 import type { RestoreDrill } from '../../../model/kinds/drill.ts';
+import { isBeforeCutover } from '../../../model/kinds/migration.ts';
 import { DRILL_FINALIZER } from '../../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../../mongodb/plan/protection/drill/plan.ts';
 import { advanceSchedule } from '../../../mongodb/plan/protection/drill/summary.ts';
@@ -58,7 +59,7 @@ async function reconcile(deps: DrillDeps, uid: string): Promise<Millis | null> {
   const { engine, store, clock } = deps;
   const database = engine.informer.byUid(uid, 'MongoDB');
   if (database === null) return null;
-  const schedule = scheduledDrill(database);
+  const schedule = isBeforeCutover(database.status) ? null : scheduledDrill(database);
   const { summary, due } = advanceSchedule(summaryOf(database), schedule?.cron, clock.now());
   if (schedule !== null && due !== undefined) await start(deps, database, schedule.spec, due);
   const saved = await saveSummary(store, database, summary).then(() => true, ignoring('Conflict'));

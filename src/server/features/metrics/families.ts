@@ -3,6 +3,7 @@
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { HostReport } from '../../../channel/agents.ts';
 import { isWritable } from '../../../model/kinds/health.ts';
+import { isBeforeCutover } from '../../../model/kinds/migration.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';
@@ -53,9 +54,10 @@ const isPrimary = ({ status, facts, direct }: MemberRow): boolean =>
   status.state === 'PRIMARY' &&
   (facts?.database?.kind === 'reachable' ? facts.database : direct)?.writablePrimary === true;
 
-/** Undefined before the first bootstrap and while the database is meant to be down. The stored status may be stale. */
-function acceptsWrites({ status: { health }, members }: DatabaseRow): boolean | undefined {
-  if (health === undefined || health.state === 'Inactive') return undefined;
+/** Undefined before the first bootstrap or cutover, and while the database is meant to be down. The stored status may be stale. */
+function acceptsWrites({ status, members }: DatabaseRow): boolean | undefined {
+  const { health } = status;
+  if (health === undefined || health.state === 'Inactive' || isBeforeCutover(status)) return undefined;
   return (
     isWritable(health) && members.every((member) => member.status.state !== 'PRIMARY' || isPrimary(member))
   );

@@ -4,7 +4,8 @@ import { HOUR, type Millis } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { urgentRemedies } from '../../../model/display/summary.ts';
 import { ALERT_TYPES, type AlertType } from '../../../model/kinds/alertTypes.ts';
-import { isWritable } from '../../../model/kinds/health.ts';
+import { isOutage, isWritable } from '../../../model/kinds/health.ts';
+import { isBeforeCutover } from '../../../model/kinds/migration.ts';
 import { PROBLEMS, type ProblemCode, problemInfo } from '../../../model/kinds/problemTable.ts';
 import { selftestOf } from '../../../model/kinds/selftest.ts';
 import { messagesOf, problemsIn, reasonOf, type StatusProblem } from '../../../model/kinds/statusProblem.ts';
@@ -190,7 +191,8 @@ function kindsOf(problem: StatusProblem): readonly string[] {
 /** Each faulty member is a cause. The alert lasts until every member is healthy. */
 const degraded: Rule = (database, type, problems) => {
   const { health, members } = database.status;
-  if (health === undefined || health.state === 'Inactive') return [type];
+  if (health === undefined || (health.state === 'Inactive' && !isBeforeCutover(database.status)))
+    return [type];
   if (health.problems.length === 0 && members.every((member) => member.health === 'healthy')) return [];
   const found = problems
     .filter(({ details }) => !details?.expected)
@@ -210,6 +212,7 @@ const notWritable: Rule = (database, type, problems) => {
   if (health === undefined) return [type];
   const restoring = isRestoring(database);
   if (isWritable(health) && !restoring) return [];
+  if (isBeforeCutover(database.status) && !health.problems.some(isOutage)) return [];
   const starved = health.problems.flatMap(({ cause, members }) => (cause === 'AgentStarved' ? members : []));
   const found = problems.flatMap((problem) => {
     const { replicaSet: cause = 'routers', expected, lock, members = [] } = problem.details ?? {};

@@ -5,6 +5,7 @@ import { remembered } from '../../../base/memo.ts';
 import { DAY, formatLimit, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { AlertType } from '../../../model/kinds/alertTypes.ts';
 import { isMemberProblem } from '../../../model/kinds/health.ts';
+import { isBeforeCutover } from '../../../model/kinds/migration.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { parseDuration } from '../../../model/schema/quantity.ts';
@@ -149,7 +150,9 @@ const backupOverdue: Check = (database) => {
   const { backup } = desiredBackup(spec, object.metadata.name);
   const last = status.backup?.lastSuccessful?.restoreTo;
   const from = last ?? conditionOf(database, 'BackupReady')?.lastTransitionTime;
-  if (backup === undefined || from === undefined) return [];
+  if (backup === undefined || from === undefined || isBeforeCutover(status)) return [];
+  // The runs that a migration has held back are due at its cutover.
+  const earliest = Date.parse(status.migration?.cutoverAt ?? '') || 0;
   const [first] = backup.schedules
     .map(({ name, cron }) => {
       const own = status.backup?.schedules?.find((schedule) => schedule.name === name);
@@ -158,7 +161,11 @@ const backupOverdue: Check = (database) => {
         runAfter(cron, from),
         Math.max(runAfter(cron, since), runAfter(cron, lastSuccessful)),
       );
-      return { name, due, good: own?.since === undefined ? last : own.lastSuccessful };
+      return {
+        name,
+        due: Math.max(due, earliest),
+        good: own?.since === undefined ? last : own.lastSuccessful,
+      };
     })
     .sort((a, b) => a.due - b.due);
   if (first === undefined || now < first.due + database.limits.backupOverdue) return [];

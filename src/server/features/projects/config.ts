@@ -1,7 +1,9 @@
 /** The fields of an automation config that Belay reads, and the defaults of the stored document. */
+
 import { z } from 'zod';
 import { fieldNames, recordFrom } from '../../../base/records.ts';
 import { FORWARDED_FIELDS } from '../../../model/convert/belayFields.ts';
+import { WATCH_KEYS } from '../../../model/kinds/watch.ts';
 import { scramSchema } from '../../../model/mongodb/scram.ts';
 import { someText, wholeNumber } from '../../../model/schema/fields.ts';
 import { isMap, type Loose, listAt, mapAt } from '../../../model/schema/paths.ts';
@@ -80,12 +82,21 @@ const extensionSchema = z.strictObject({
   name: someText().optional(),
   /** The key of the replica set that `spec.adoption` takes over. */
   keyFile: someText().optional(),
+  /** The content of the Secret that `spec.migration` names. */
+  migrationSource: z
+    .strictObject({
+      [WATCH_KEYS.uri]: someText(),
+      [WATCH_KEYS.caPem]: someText().optional(),
+      [WATCH_KEYS.clientPem]: someText().optional(),
+    })
+    .optional(),
   spec: z
     .strictObject({
       ...recordFrom(fieldNames(FORWARDED_FIELDS), () => value),
       maintenance: map.optional(),
       dataAccess: map.optional(),
       adoption: map.optional(),
+      migration: map.optional(),
       persistent: value,
       backup: value,
       // Only other clients send the remaining fields. The operator applies them to its pods.

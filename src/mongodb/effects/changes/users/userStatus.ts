@@ -6,6 +6,7 @@ import type { Loose } from '../../../../model/schema/paths.ts';
 import { unprovenOf } from '../../../plan/changes/users/steps.ts';
 import type { AppliedUser } from '../../../plan/changes/users/types.ts';
 import { enablesMechanism, userHash } from '../../../plan/changes/users/users.ts';
+import { migrationWithholds } from '../../../plan/core/activity/migration.ts';
 import type { Configured } from '../../../plan/core/cluster.ts';
 import type { Plan } from '../../../plan/core/decisions.ts';
 import { UNCONFIRMED } from '../../../plan/core/limits.ts';
@@ -64,6 +65,12 @@ function userPhase(
     return { phase: 'Deleting', reason: 'Deleting', message: 'dropping the user from the database' };
   if (applied?.hash === userHash(desired, cluster)) {
     return { phase: 'Ready', reason: 'Applied', message: 'the user is up to date' };
+  }
+  if (migrationWithholds(cluster, desired)) {
+    const message = state.migration?.blocked
+      ? 'waiting for the cutover, because its roles could write during the migration'
+      : 'waiting until the migration has blocked writes';
+    return { phase: 'Pending', reason: 'Migrating', message };
   }
   const ready = state.replicaSets.every((set) => set.stage === 'ready');
   if (ready && plan.act?.because === 'UserChanged') {

@@ -1,6 +1,7 @@
 import { formatCount } from '../../../../base/units.ts';
 import { enforcedMechanisms } from '../../../../model/mongodb/mechanisms.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
+import { migrationWithholds } from '../../core/activity/migration.ts';
 import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
 import { withholdsUsers } from '../../core/activity/restore.ts';
 import { stable } from '../../core/configInputs.ts';
@@ -182,7 +183,7 @@ const noEndpoint = (input: PlannerInput): Decision =>
     : wait('WaitingForRouter', soon(input), 'users will be updated when a router reaches the config servers');
 
 function needsApply(input: PlannerInput, user: DesiredUser): boolean {
-  if (user.deleting || user.skipped === true) return false;
+  if (user.deleting || user.skipped === true || migrationWithholds(input, user)) return false;
   if (user.passwordFingerprint === null && user.db !== '$external') return false;
   // A failed attempt may have changed the user, even if the document has been reverted since.
   if (retryOf(input.state, 'applyUser', user.uid) !== null) return true;

@@ -2,6 +2,7 @@
 
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { MemberState, State } from '../types.ts';
+import { awaitsCutover } from './migration.ts';
 
 type RestoreState = NonNullable<State['restore']>;
 type RestoreStage = NonNullable<RestoreState['active']>['stage'];
@@ -39,12 +40,12 @@ export const isSwitchingData = ({ restore }: State): boolean =>
   restore?.reopening !== undefined ||
   (restore?.active?.exclusive === true && restore.active.switches === true);
 
-/** No backups are taken or pruned while the data is incomplete: they would displace the good ones. */
+/** No backups are taken or pruned while the data is incomplete, as during a migration: they would displace the good ones. */
 export function restoreStopsBackups(state: State): boolean {
   const { active, reopening } = state.restore ?? {};
   return (
     !awaitsSafetyBackup(state) &&
-    ((active ?? reopening ?? damageOf(state)) !== undefined || awaitsClone(state))
+    ((active ?? reopening ?? damageOf(state)) !== undefined || awaitsClone(state) || awaitsCutover(state))
   );
 }
 

@@ -21,6 +21,8 @@ const HOLDS_MEMBERSHIP: Readonly<Record<OperationWork['kind'], boolean>> = {
   ResumeExpiry: false,
   AcceptDataLoss: false,
   Adoption: false,
+  Cutover: false,
+  RestartMigration: false,
 };
 
 /**

@@ -24,6 +24,8 @@ export type OperationWork =
   | { readonly kind: 'AcceptDataLoss' }
   /** The progress is in `State.adoption`. */
   | { readonly kind: 'Adoption' }
+  | { readonly kind: 'Cutover'; readonly timeoutMillis: Millis; readonly force: boolean }
+  | { readonly kind: 'RestartMigration' }
   /** `sentAt`: when the last attempt began. */
   | { readonly kind: 'Switchover'; readonly sentAt: Millis | null; readonly attempts: number }
   | { readonly kind: 'RotateKeyfile' }

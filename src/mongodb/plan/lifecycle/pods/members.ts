@@ -61,10 +61,17 @@ export function updatePods(state: State, desired: Desired, observed: Observed, n
   if (desired.kubernetes === undefined) return state;
   const next = releaseAbsentPods(trackRetention(state, desired, observed), desired, observed);
   if (!startsEmpty(next, desired, observed)) return next;
-  const fresh = withClientsOf(initialState(desired), asPredecessor(next), now);
+  const fresh = withClientsOf(emptyState(next, desired), asPredecessor(next), now);
   // The new oplog must not continue the backups of the old data.
   const backupPrefix = nextDirectory(next.backupPrefix, now);
   return { ...fresh, backupPrefix, configVersion: next.configVersion + 1, ended: next.ended };
+}
+
+/** A resource that was applied again is a new database. One that only lost its data has served, and is not migrated again. */
+function emptyState({ migration, retained }: State, desired: Desired): State {
+  if (retained || migration?.cutover === undefined) return initialState(desired);
+  const { migration: _, ...withoutMigration } = desired;
+  return { ...initialState(withoutMigration), migration: { cutover: migration.cutover } };
 }
 
 function trackRetention(state: State, desired: Desired, observed: Observed): State {

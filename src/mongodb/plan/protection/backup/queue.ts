@@ -5,6 +5,7 @@
 
 import { HOUR, type Millis } from '../../../../base/units.ts';
 import { isPersistent, moveText, retryDelay } from '../../changes/shardRemoval/moves.ts';
+import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import { awaitsSafetyBackup, restoreStopsBackups } from '../../core/activity/restore.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { hasEnded } from '../../core/interpret.ts';
@@ -103,6 +104,7 @@ export function databaseObstacle(
   if (desired.deleting !== null) return { code: 'BackupsEnded', message: 'the database is being deleted' };
   if (desired.paused) return { code: 'BackupsPaused', message: 'the database is paused' };
   if (desired.suspend) return { code: 'BackupsSuspended', message: 'the database is suspended' };
+  if (awaitsCutover(state)) return { code: 'BackupsAwaitCutover', message: BEFORE_CUTOVER };
   if (restoreStopsBackups(state)) return { code: 'BackupsAwaitRestore', message: 'a restore is in progress' };
   return method.agentObstacle(input, (view) => hasAcknowledged(input, view));
 }

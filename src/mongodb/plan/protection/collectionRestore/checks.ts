@@ -3,6 +3,7 @@
 import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
 import { supports } from '../../../../protocol/features.ts';
 import { JOB_MEMORY, type RecoveryReport } from '../../../../protocol/recovery.ts';
+import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { recoveryOf } from '../../core/agentJob.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
@@ -101,6 +102,7 @@ export function databaseObstacle(input: PlannerInput): string | null {
   if (desired.paused) return 'the database is paused';
   if (desired.suspend) return 'the database is suspended';
   if (full !== undefined) return `restore ${full.name} is running`;
+  if (awaitsCutover(state)) return BEFORE_CUTOVER;
   if (awaitsClone(state)) return 'the database is being cloned';
   if (desired.sharded !== null && workingRouter(input.all) === null) return 'no router is available';
   return hasPrimaries(input) ? null : NO_PRIMARY;

@@ -2,6 +2,7 @@
 
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { adoptionObstacle } from '../../core/activity/adoption.ts';
+import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { storageOf } from '../backup/catalog/backups.ts';
 import { agentProblems, collationProblems, restoreProblems } from './checks.ts';
@@ -15,6 +16,7 @@ export function acceptRestore(
   input: PlannerInput,
   request: RestoreRequest,
 ): Result<AcceptedRestore, readonly RestoreProblem[]> {
+  if (awaitsCutover(input.state)) return err([{ field: 'backup', message: BEFORE_CUTOVER }]);
   const adopting = adoptionObstacle(input.state, input.desired) ?? methodRestoreObstacle(input);
   if (adopting !== null) return err([{ field: 'backup', message: adopting }]);
   const cannotPause = expiryProblem(input, request);

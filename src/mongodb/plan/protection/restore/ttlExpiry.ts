@@ -1,9 +1,11 @@
-/** Keeps the TTL monitor off from a restore with `pauseExpiry` until a ResumeExpiry operation. */
+/** Keeps the TTL monitor off from a restore with `pauseExpiry` until a ResumeExpiry operation, and during a migration. */
 
 import { lacks, supports } from '../../../../protocol/features.ts';
+import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import { expiryGoal } from '../../core/activity/restore.ts';
 import { type MemberView, stateOf } from '../../core/interpret.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import { runningWork } from '../../core/operations/running.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
 import type { State } from '../../core/types.ts';
@@ -58,8 +60,9 @@ export const planTtlExpiry: Planner = (input) => {
   });
   const { active, expiry } = state.restore ?? {};
   const detail = `${expiry?.paused ? 'pause' : 'resume'} the expiry of documents`;
+  const because = runningWork(state, 'Cutover') === undefined ? 'Restoring' : 'Migrating';
   return verdict(
-    [steps.length === 0 ? null : act('Restoring', steps, detail), ...waits],
+    [steps.length === 0 ? null : act(because, steps, detail), ...waits],
     active?.pauseExpiry === true && behind.some((view) => stateOf(view) === 'PRIMARY'),
   );
 };
@@ -73,8 +76,11 @@ const unconfirmed = ({ state, all }: Input): readonly MemberView[] =>
     );
   });
 
+export const isExpiryConfirmed = (input: Input): boolean =>
+  !unconfirmed(input).some(({ facts }) => supports(facts, 'pauseExpiry'));
+
 export function expiryWarnings(input: Input): readonly ProblemDraft[] {
-  if (!input.state.restore?.expiry?.paused) return [];
+  if (!input.state.restore?.expiry?.paused || awaitsCutover(input.state)) return [];
   const others = unconfirmed(input).map(({ member, facts }) =>
     lacks(facts, 'pauseExpiry') ? `${member.name} (its agent needs an upgrade)` : member.name,
   );
@@ -88,8 +94,10 @@ export function expiryWarnings(input: Input): readonly ProblemDraft[] {
 }
 
 export const RESUME_EXPIRY: OperationRule = {
-  refuse: ({ state, desired }) =>
-    state.restore?.expiry?.paused ? null : `expiry is not paused on ${desired.name}`,
+  refuse: ({ state, desired }) => {
+    if (awaitsCutover(state)) return BEFORE_CUTOVER;
+    return state.restore?.expiry?.paused ? null : `expiry is not paused on ${desired.name}`;
+  },
   waitFor: () => null,
   begin: ({ state, now }) => ({
     begun: { members: [], work: { kind: 'ResumeExpiry' } },
@@ -98,7 +106,7 @@ export const RESUME_EXPIRY: OperationRule = {
   progress: (input) => {
     if (input.state.restore?.expiry?.paused)
       return { completed: [], ended: { state: 'Cancelled', message: 'a restore has paused expiry again' } };
-    const pending = unconfirmed(input).some(({ facts }) => supports(facts, 'pauseExpiry'));
+    const pending = !isExpiryConfirmed(input);
     return { completed: [], ended: pending ? null : { state: 'Succeeded', message: 'expiry is resumed' } };
   },
 };

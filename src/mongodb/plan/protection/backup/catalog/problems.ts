@@ -5,6 +5,7 @@ import { codeFor } from '../../../../../model/kinds/problemTable.ts';
 import { notEncryptedText } from '../../../../../model/kinds/snapshotRules.ts';
 import type { Remedy } from '../../../../../model/remedies/remedy.ts';
 import { isTakingSnapshot } from '../../../core/activity/backup.ts';
+import { awaitsCutover } from '../../../core/activity/migration.ts';
 import { awaitsClone } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type PlainCode, type ProblemDraft, problem, problemsOf } from '../../../core/problems.ts';
@@ -66,7 +67,7 @@ function noBackup(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state } = input;
   if (desired.deleting !== null || goodBackups(input).length > 0) return [];
   // The advice to take a backup would come before the restore of the data.
-  if (state.earlierData?.missing !== undefined || awaitsClone(state)) return [];
+  if (state.earlierData?.missing !== undefined || awaitsClone(state) || awaitsCutover(state)) return [];
   const isScheduled = desired.backup?.pitr || desired.backup?.schedules.length;
   const message = `${desired.name} has no usable backup${isScheduled ? '' : ', and none is scheduled'}`;
   const remedy = {

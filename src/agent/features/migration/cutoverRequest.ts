@@ -1,0 +1,51 @@
+/** The cutover that the control plane asks a running job for, until it is withdrawn or its time is up. */
+
+import type { Millis } from '../../../base/units.ts';
+import type { MigrationControls, MigrationReport } from '../../../protocol/migration.ts';
+import type { MigrationProgress, SourceWrites } from '../../../protocol/migrationProgress.ts';
+
+export class CutoverRequest {
+  /** A monotonic clock. */
+  readonly #now: () => Millis;
+  #request: { readonly id: string; readonly deadline: Millis } | null = null;
+  #state: 'active' | 'ended' | 'committed' = 'ended';
+  #isInLastRound = false;
+  #sourceWrites: SourceWrites | undefined;
+
+  constructor(now: () => Millis = () => performance.now()) {
+    this.#now = now;
+  }
+
+  /** A request that has ended is not taken up again. */
+  set(wanted: MigrationControls['cutover']): void {
+    if (wanted === undefined && this.#state === 'active') this.#state = 'ended';
+    if (wanted === undefined || wanted.id === this.#request?.id) return;
+    this.#request = { id: wanted.id, deadline: this.#now() + wanted.timeoutMillis };
+    if (this.#state === 'ended') this.#state = 'active';
+    this.#sourceWrites = undefined;
+  }
+
+  observe({ stage, sourceWrites }: Pick<MigrationProgress, 'stage' | 'sourceWrites'>): void {
+    if (this.isActive) this.#sourceWrites = sourceWrites ?? this.#sourceWrites;
+    this.#isInLastRound = stage === 'cuttingOver' || stage === 'finishing' || stage === 'done';
+  }
+
+  /** From now on, the request cannot be withdrawn. Returns false if it has ended already. */
+  commit(): boolean {
+    if (this.isActive) this.#state = 'committed';
+    return this.#state === 'committed';
+  }
+
+  /** The timeout limits the wait for a quiet source, and does not interrupt the last round. */
+  get isActive(): boolean {
+    const isOverdue = this.#now() >= (this.#request?.deadline ?? 0) && !this.#isInLastRound;
+    if (this.#state === 'active' && isOverdue) this.#state = 'ended';
+    return this.#state !== 'ended';
+  }
+
+  get report(): Pick<MigrationReport, 'cutover'> {
+    if (this.#request === null) return {};
+    const writes = this.#sourceWrites && { sourceWrites: this.#sourceWrites };
+    return { cutover: { id: this.#request.id, ended: !this.isActive, ...writes } };
+  }
+}

@@ -1,0 +1,142 @@
+/** Cutover and RestartMigration. The agent's job does the work, and its report decides the result. */
+
+import { formatDuration, formatList, MINUTE, type Millis } from '../../../../base/units.ts';
+import { DEFAULT_CUTOVER_TIMEOUT } from '../../../../model/kinds/migration.ts';
+import { parseDuration } from '../../../../model/schema/quantity.ts';
+import { awaitsCutover, bypassesWriteBlock } from '../../core/activity/migration.ts';
+import type { OperationRule, Progress } from '../../core/operations/rule.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { retryOf } from '../../core/state.ts';
+import { hasPrimaries } from '../../protection/restore/members.ts';
+import { isExpiryConfirmed } from '../../protection/restore/ttlExpiry.ts';
+import { isCancelled, isVerified, jobReport, type RunningCutover, runningCutover } from './job.ts';
+import { sourceWritesText } from './text.ts';
+import type { MigrationState } from './types.ts';
+import { withMigration } from './update.ts';
+
+/** How long a cutover waits for an agent to confirm that it has given up, or that expiry is on. */
+const CONFIRMATION_LIMIT: Millis = MINUTE;
+
+const RUNNING: Progress = { completed: [], ended: null };
+const ended = (state: 'Succeeded' | 'Failed', message: string): Progress => ({
+  completed: [],
+  ended: { state, message },
+});
+
+/** Neither waits for a rollout, because applications may be stopped already. */
+const COMMON = { waitFor: () => null, isRepair: () => true } as const;
+
+function commonRefusal({ state, desired }: PlannerInput): string | null {
+  if (state.migration === undefined) return `${desired.name} was not created with spec.migration`;
+  if (!awaitsCutover(state)) return `${desired.name} has already been cut over`;
+  if (desired.migration === undefined) return 'spec.migration was removed; add it again';
+  const running = runningCutover(state);
+  return running === undefined ? null : `the cutover ${running.name} is running`;
+}
+
+/** The users that only the cutover allows, until they exist or have failed. */
+const awaitsUsers = ({ state, desired, observed }: PlannerInput): boolean =>
+  observed.users.some(
+    ({ uid, roles, deleting }) =>
+      !deleting &&
+      bypassesWriteBlock(roles, desired.roles) &&
+      !state.users.some((applied) => applied.uid === uid) &&
+      retryOf(state, 'applyUser', uid) === null,
+  );
+
+function afterCutover(
+  input: PlannerInput,
+  { seenAt, forced, incomplete }: NonNullable<MigrationState['cutover']>,
+): Progress {
+  const isExpiryOn = hasPrimaries(input) && isExpiryConfirmed(input);
+  const hasUsers = !awaitsUsers(input);
+  const mayWait = Math.abs(input.now - seenAt) < CONFIRMATION_LIMIT;
+  if (mayWait && !(isExpiryOn && hasUsers)) return RUNNING;
+  const data = forced ? 'may lack the last writes of the source' : 'is equal to the source';
+  const sentences = [
+    `${input.desired.name} ${data}, and accepts writes; connect the applications to it`,
+    incomplete.length > 0 && `documents or indexes may be missing in ${formatList(incomplete)}`,
+    !isExpiryOn && 'not every member has confirmed yet that TTL indexes work',
+    !hasUsers && 'some MongoDBUsers are not Ready yet',
+  ];
+  return ended('Succeeded', sentences.filter(Boolean).join('; '));
+}
+
+const stageOf = (input: PlannerInput): string | undefined => {
+  const report = jobReport(input);
+  return report?.state === 'running' ? report.progress?.stage : undefined;
+};
+
+/** The last round can take longer than the wait for a quiet source. */
+const isInLastRound = (input: PlannerInput): boolean =>
+  ['cuttingOver', 'finishing', 'done'].includes(stageOf(input) ?? '');
+
+function beforeCutover(input: PlannerInput, operation: RunningCutover): Progress {
+  const { state, now } = input;
+  const { timeoutMillis } = operation.work;
+  const { failure } = state.migration ?? {};
+  const failed = (cause: string): Progress =>
+    ended('Failed', `${cause}. Nothing was switched, so the applications can use the source again`);
+  if (failure?.resumable === false) return failed(failure.message);
+  const limit = formatDuration(timeoutMillis);
+  const report = jobReport(input);
+  const own = report?.cutover?.id === operation.uid ? report.cutover : undefined;
+  if (report?.closed && own?.ended && !isCancelled(input, operation))
+    return failed(
+      own.sourceWrites === undefined
+        ? `the copy did not catch up within ${limit}`
+        : `the source was not quiet within ${limit}: ${sourceWritesText(own.sourceWrites)}`,
+    );
+  if (isInLastRound(input) || now - operation.startedAt < timeoutMillis + CONFIRMATION_LIMIT) return RUNNING;
+  if (report?.closed && report.state === 'failed' && failure !== undefined)
+    return failed(`the cutover did not finish within ${limit}: ${failure.message}`);
+  return ended(
+    'Failed',
+    `no agent has reported the result of the cutover within ${limit}; check status.migration before the applications use the source again`,
+  );
+}
+
+export const CUTOVER: OperationRule = {
+  ...COMMON,
+  refuse: (input, { spec }) => {
+    const { failure } = input.state.migration ?? {};
+    const isForced = spec.type === 'Cutover' && spec.force === true;
+    const refusal = commonRefusal(input);
+    if (refusal !== null) return refusal;
+    if (failure?.resumable === false && !isForced) return `the migration has failed: ${failure.message}`;
+    return isVerified(input) ? null : 'the copy has not been verified yet; wait for the condition CaughtUp';
+  },
+  begin: ({ state }, { spec }) => {
+    const { timeout = '', force = false } = spec.type === 'Cutover' ? spec : {};
+    const parsed = parseDuration(timeout);
+    const timeoutMillis = parsed.ok ? parsed.value : DEFAULT_CUTOVER_TIMEOUT;
+    return {
+      begun: { members: [], work: { kind: 'Cutover', timeoutMillis, force } },
+      // A forced cutover is another job, which must not end with the failure of the copy.
+      state: force ? withMigration(state, { failure: undefined }) : state,
+    };
+  },
+  progress: (input, operation) => {
+    const { cutover } = input.state.migration ?? {};
+    return cutover ? afterCutover(input, cutover) : beforeCutover(input, operation as RunningCutover);
+  },
+  cancel: (input, operation) => {
+    const isOpening = (operation as RunningCutover).work.force || !awaitsCutover(input.state);
+    if (isOpening) return 'the database is being opened for writes';
+    const report = jobReport(input);
+    const mayStillOpen = !report?.closed || (report.cutover?.id === operation.uid && !report.cutover.ended);
+    return mayStillOpen && isCancelled(input, operation)
+      ? 'the agent has not confirmed yet that it has stopped the cutover'
+      : input.state;
+  },
+};
+
+export const RESTART_MIGRATION: OperationRule = {
+  ...COMMON,
+  refuse: commonRefusal,
+  begin: ({ state }, { uid }) => ({
+    begun: { members: [], work: { kind: 'RestartMigration' } },
+    state: withMigration(state, { restart: uid }),
+  }),
+  progress: () => ended('Succeeded', 'the copied data will be deleted, and the copy starts again'),
+};

@@ -1,0 +1,30 @@
+/** Describes the writes that reach a migration's source. */
+
+import { formatList } from '../../../../base/units.ts';
+import type { SourceWrites } from '../../../../protocol/migrationProgress.ts';
+
+type Client = SourceWrites['clients'][number];
+
+/** The clients that were seen writing. If the source names none, any connected client may be the writer. */
+export function likelyWriters({ clients }: SourceWrites): readonly Client[] {
+  const writing = clients.filter((client) => client.writing);
+  return writing.length > 0 ? writing : clients;
+}
+
+function clientText({ address, application, user }: Client): string {
+  const names = [application, user && `user ${user}`].filter(Boolean);
+  return names.length === 0 ? address : `${address} (${names.join(', ')})`;
+}
+
+export function sourceWritesText(activity: SourceWrites): string {
+  const { writes, inProgress, clients } = activity;
+  const writers = likelyWriters(activity).map(clientText);
+  const label = clients.some(({ writing }) => writing) ? 'writing clients' : 'connected clients';
+  return [
+    writes.length > 0 && `it has writes to ${formatList(writes.map(({ namespace }) => namespace))}`,
+    inProgress && 'it has transactions or writes in progress',
+    writers.length > 0 && `${label}: ${formatList([...new Set(writers)])}`,
+  ]
+    .filter(Boolean)
+    .join('; ');
+}

@@ -1,0 +1,106 @@
+/** Updates `state.migration` from the agents' reports, and assigns the job to a member. */
+
+import { equalValues } from '../../../../base/equal.ts';
+import { type Bytes, MINUTE, type Millis } from '../../../../base/units.ts';
+import type { MigrationReport } from '../../../../protocol/migration.ts';
+import { MIGRATION_EXPIRY } from '../../core/activity/migration.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { State } from '../../core/types.ts';
+import { availableMemory } from '../../protection/restore/snapshots/jobMemory.ts';
+import { withExpiry } from '../../protection/restore/state.ts';
+import { assignedJobState, canRunJob, copyId, jobReport, wantedJobId } from './job.ts';
+import type { AssignedJob, MigrationState } from './types.ts';
+
+/** An attempt that has run this long has overcome the failure of the previous one. */
+const RECOVERED_AFTER: Millis = 5 * MINUTE;
+
+/** Returns the same state if nothing changes. Fields set to undefined are removed. */
+export function withMigration(state: State, change: MigrationState): State {
+  const fields = Object.entries({ ...state.migration, ...change }).filter(([, value]) => value !== undefined);
+  const migration = Object.fromEntries(fields);
+  return equalValues(migration, state.migration) ? state : { ...state, migration };
+}
+
+export function updateMigration(input: PlannerInput): State {
+  if (input.state.migration === undefined) return input.state;
+  return [recordCutover, assignJob, recordReport].reduce(
+    (state, update) => update({ ...input, state }),
+    input.state,
+  );
+}
+
+/** The first report of an opened target counts even from a job that a restored state does not know. */
+function recordCutover(input: PlannerInput): State {
+  const { state, all, now } = input;
+  const known = state.migration?.cutover;
+  if (known !== undefined) {
+    const { lateWrites, hasGap } = jobReport(input)?.opened ?? known;
+    return withMigration(state, { cutover: { ...known, lateWrites, hasGap } });
+  }
+  const opened = all.map(({ facts }) => facts?.migration?.opened).find((each) => each !== undefined);
+  if (opened === undefined) return state;
+  const finished = withMigration(state, { cutover: { ...opened, seenAt: now }, failure: undefined });
+  return state.restore?.expiry?.at === MIGRATION_EXPIRY.at ? withExpiry(finished, false, now) : finished;
+}
+
+/** The member after the given one, or else the one with the most memory. Undefined if none can run the job. */
+function nextMember({ all }: PlannerInput, after: string | undefined): string | undefined {
+  const candidates = all.filter(canRunJob);
+  const position = candidates.findIndex(({ member }) => member.name === after);
+  const next =
+    position < 0
+      ? candidates.toSorted((a, b) => availableMemory(b) - availableMemory(a))[0]
+      : candidates[(position + 1) % candidates.length];
+  return next?.member.name;
+}
+
+function assignJob(input: PlannerInput): State {
+  const { state, desired, all } = input;
+  const id = wantedJobId(input);
+  const job = state.migration?.job;
+  if (id === null) return withMigration(state, { job: undefined, failure: undefined });
+  const assign = (member: string | undefined): AssignedJob | undefined =>
+    member === undefined ? job && { ...job, id } : { id, member, attempts: 0 };
+  const view = all.find(({ member }) => member.name === job?.member);
+  if (job?.id !== id) {
+    const member = view && canRunJob(view) ? view.member.name : nextMember(input, undefined);
+    const retries = state.retries.filter(({ action }) => action !== 'runMigration');
+    const next = retries.length === state.retries.length ? state : { ...state, retries };
+    return withMigration(next, { job: assign(member), failure: undefined });
+  }
+  // No step could start the job elsewhere.
+  if (desired.paused) return state;
+  const { silentSince: _, ...connected } = job;
+  const current = assignedJobState(input, job);
+  if (current.kind === 'silent' && !current.overdue && view !== undefined)
+    return withMigration(state, { job: { ...job, silentSince: current.since } });
+  const keepsFailing = current.kind === 'failed' && current.fault === 'member';
+  const stays = view !== undefined && canRunJob(view) && !keepsFailing;
+  return withMigration(state, { job: stays ? connected : assign(nextMember(input, job.member)) });
+}
+
+const doneBytes = ({ progress }: MigrationReport): Bytes =>
+  (progress?.bytes.copied ?? 0) + (progress?.bytes.verified ?? 0);
+
+function recordReport(input: PlannerInput): State {
+  const { state, now } = input;
+  const { job, failure } = state.migration ?? {};
+  const report = jobReport(input);
+  if (job === undefined || report === undefined) return state;
+  const isCaughtUp = report.state === 'running' && report.progress?.caughtUp === true;
+  const confirmed = withMigration(state, {
+    ...(report.closed && { blocked: true }),
+    ...(isCaughtUp && { verified: copyId(input) }),
+    ...(report.failure?.code === 'VerificationFailed' && { verified: undefined }),
+  });
+  if (report.failure !== undefined)
+    return withMigration(confirmed, { failure: { ...report.failure, doneBytes: doneBytes(report) } });
+  const hasRecovered =
+    isCaughtUp ||
+    report.watching === true ||
+    doneBytes(report) > (failure?.doneBytes ?? 0) ||
+    now - (job.sentAt ?? now) > RECOVERED_AFTER;
+  return hasRecovered
+    ? withMigration(confirmed, { failure: undefined, job: { ...job, attempts: 0 } })
+    : confirmed;
+}
