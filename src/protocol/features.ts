@@ -82,6 +82,8 @@ export const FEATURES = [
   'lastPosition',
   /** Runs the job of a migration. */
   'migration',
+  /** Restores several collections, or a database, under new names. */
+  'severalCollections',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -31,12 +31,12 @@ import { readSpace } from '../core/host/space.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
 import { runRehearsal } from '../features/rehearsal/job.ts';
 import { prepareSeed } from '../features/seeding/seed.ts';
-import { restoreClusterCollection } from '../features/snapshotRestore/clusterCollection.ts';
 import {
   type CopyRecord,
-  removeUnfinishedCopy,
-  restoreCollection,
-} from '../features/snapshotRestore/collectionCopy.ts';
+  endAttempt,
+  restoreCollections,
+} from '../features/snapshotRestore/collections/job.ts';
+import { liveDatabase } from '../features/snapshotRestore/collections/live.ts';
 import { prepareDirectory } from '../features/snapshotRestore/dataDirectory.ts';
 import { checkSource } from '../features/snapshotRestore/replay.ts';
 import {
@@ -227,7 +227,7 @@ export class Recoveries {
         doneBytes: 0,
         totalBytes: 0,
       },
-      ...(job.kind === 'collection' && {
+      ...('to' in job && {
         copy: known?.copy ?? { temporary: `${splitNamespace(job.to)[0]}.belay.restoring.${key}` },
       }),
     };
@@ -243,10 +243,10 @@ export class Recoveries {
     if (!(await this.#stop(key, 'cancelled')))
       return refusedHere('JobStopping', 'the job is still stopping', 'transient');
     const { state, directory } = entry.report;
-    if (state !== 'succeeded' && entry.copy && !(await removeUnfinishedCopy(config(), router, entry.copy)))
+    if (state !== 'succeeded' && entry.copy && !(await endAttempt(liveDatabase(config, router), entry.copy)))
       return refusedHere(
         'NotWritablePrimary',
-        `cannot drop ${entry.copy.temporary} without a primary`,
+        `the copies ${entry.copy.temporary} are not removed yet, which needs a primary`,
         'transient',
       );
     if (state === 'succeeded' && directory !== undefined && config()?.data?.directory !== directory) {
@@ -306,8 +306,8 @@ export class Recoveries {
       const { aborted } = abort.signal;
       // Work that was given up may still be running.
       abort.abort();
-      if (entry.copy && job.kind === 'collection' && !aborted)
-        await removeUnfinishedCopy(config(), job.cluster?.router, entry.copy);
+      if (entry.copy && 'to' in job && !aborted)
+        await endAttempt(liveDatabase(config, job.cluster?.router), entry.copy, { keepCommitted: true });
     }
     stopWatching();
     if (directory !== undefined) await remove(directory).catch(() => {});
@@ -386,10 +386,8 @@ export class Recoveries {
       const rehearsal = await runRehearsal(context, job, { config, install });
       return { message: rehearsal.report.message, rehearsal };
     }
-    if (job.kind === 'collections')
-      throw new RecoveryFailure('member', 'the agent cannot restore several collections');
-    const message = await (job.cluster ? restoreClusterCollection : restoreCollection)(context, job, {
-      config: this.#options.config,
+    const message = await restoreCollections(context, job, {
+      live: liveDatabase(this.#options.config, job.cluster?.router),
       record: () => entry.copy as CopyRecord,
       save: (copy) => {
         context.signal.throwIfAborted();

@@ -519,7 +519,7 @@ const restoreSpec = z.strictObject({
   restoreAs: someText()
     .optional()
     .describe(
-      'A new "db.collection" for the one collection in namespaces. The database stays online, and no data is replaced. Snapshots only.',
+      'A new "db.collection" for the one collection in namespaces. For several or a database, * stands for the old name, as in "shop_before.*". The database stays online, and no data is replaced. Snapshots only.',
     ),
 });
 

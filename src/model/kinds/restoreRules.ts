@@ -1,23 +1,65 @@
 import type { Problem } from '../../base/error.ts';
 import { type Loose, listAt, mapAt } from '../schema/paths.ts';
+import {
+  collectionOf,
+  databaseOf,
+  isOneCollection,
+  isSystemNamespace,
+  MAX_DATABASE_BYTES,
+  MAX_NAMESPACE_BYTES,
+  nameBytes,
+  newDatabasesOf,
+  newNameOf,
+  type RestoreNames,
+} from './restoreNames.ts';
 
-const MAX_NAME = 255;
 /** Leaves room for the prefix of a time series collection's buckets. */
-const MAX_NEW_NAME = MAX_NAME - 'system.buckets.'.length;
+const MAX_NEW_NAME = MAX_NAMESPACE_BYTES - 'system.buckets.'.length;
+const MAX_NAMESPACES = 1_000;
+const NAMESPACE = /^[^/\\. "$\0]+\.[^$\0.][^$\0]*$/;
 
 function nameProblem(name: string, limit: number): string | null {
-  const [, db, collection] = /^([^/\\. "$\0]{1,63})\.([^$\0.][^$\0]*)$/.exec(name) ?? [];
-  if (db === undefined || collection === undefined || collection === '*')
-    return 'must be one collection, such as "shop.orders"';
-  if (['admin', 'config', 'local'].includes(db) || collection.startsWith('system.'))
-    return 'must not be a system namespace';
+  if (!NAMESPACE.test(name))
+    return 'must be one collection, such as "shop.orders", or a database, such as "shop.*"';
+  if (isSystemNamespace(name)) return 'must not be a system namespace';
+  if (nameBytes(databaseOf(name)) > MAX_DATABASE_BYTES)
+    return `must have a database name of at most ${MAX_DATABASE_BYTES} bytes`;
   return name.length > limit ? `must have at most ${limit} characters` : null;
+}
+
+function oldNamesProblem(from: readonly string[]): string | null {
+  if (from.length === 0) return 'must name a collection or a database with spec.restoreAs';
+  if (from.length > MAX_NAMESPACES)
+    return `must have at most ${MAX_NAMESPACES} entries; select a whole database with "db.*"`;
+  for (const name of from) {
+    const problem = nameProblem(name, MAX_NAMESPACE_BYTES);
+    if (problem !== null) return from.length === 1 ? problem : `${JSON.stringify(name)} ${problem}`;
+  }
+  return null;
+}
+
+/** With these rules, different collections get different names, and a view stays beside the collections that it reads. */
+function newNamesProblem(names: RestoreNames): string | null {
+  const { from, to } = names;
+  if (isOneCollection(names) || !NAMESPACE.test(to)) return nameProblem(to, MAX_NEW_NAME);
+  if (!collectionOf(to).includes('*'))
+    return 'needs a * for the name of each collection, such as "shop_before.*" or "shop.*_before"';
+  const databases = newDatabasesOf(names);
+  if (databases.length < new Set(from.map(databaseOf)).size)
+    return 'needs a * for the name of each database, such as "*_before.*"';
+  if (new Set(databases.map((name) => name.toLowerCase())).size < databases.length)
+    return 'gives database names that differ only in case, which MongoDB does not allow';
+  for (const name of from.map((each) => newNameOf(names, each))) {
+    const problem = nameProblem(name, MAX_NEW_NAME);
+    if (problem !== null) return `gives ${JSON.stringify(name)}, which ${problem}`;
+  }
+  return null;
 }
 
 /** A Restore names either a backup or an earlier Restore. */
 export function restoreRules(document: Loose): {
   readonly problems: readonly Problem[];
-  readonly warnings: readonly [];
+  readonly warnings: readonly Problem[];
 } {
   const spec = mapAt(document, 'spec');
   const given = (field: string): boolean =>
@@ -36,19 +78,17 @@ export function restoreRules(document: Loose): {
     problems.push(problem('previousData', 'must be Keep or Discard with spec.undo'));
   if (given('keepFor') && spec['previousData'] === 'Discard')
     problems.push(problem('keepFor', 'has no effect when spec.previousData is Discard; remove one of them'));
+  const warnings: Problem[] = [];
   if (typeof spec['restoreAs'] === 'string') {
-    const [from, ...others] = listAt(spec, 'namespaces');
-    const names = {
-      namespaces:
-        from === undefined || others.length > 0
-          ? 'must name exactly one collection with spec.restoreAs'
-          : nameProblem(String(from), MAX_NAME),
-      restoreAs: nameProblem(spec['restoreAs'], MAX_NEW_NAME),
-    };
-    for (const [field, message] of Object.entries(names))
-      if (message !== null) problems.push(problem(field, message));
+    const names = { from: listAt(spec, 'namespaces').map(String), to: spec['restoreAs'] };
+    const oldProblem = oldNamesProblem(names.from);
+    const newProblem = oldProblem === null ? newNamesProblem(names) : null;
+    if (oldProblem !== null) problems.push(problem('namespaces', oldProblem));
+    if (newProblem !== null) problems.push(problem('restoreAs', newProblem));
+    if (isOneCollection(names) && names.to.includes('*'))
+      warnings.push(problem('restoreAs', 'names one collection, so its * becomes part of the new name'));
     for (const field of ['previousData', 'keepFor', 'pauseExpiry'].filter(given))
       problems.push(problem(field, 'has no effect with spec.restoreAs, which replaces no data; remove it'));
   }
-  return { problems, warnings: [] };
+  return { problems, warnings };
 }

@@ -1,8 +1,10 @@
 /** The guided restore: what to restore, to when, and where. It ends in the review of a plan. */
-import { Button, Checkbox, NativeSelect, Radio, TextInput } from '@mantine/core';
+import { Button, Checkbox, NativeSelect, Radio, Textarea, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { Link, useSearchParams } from 'wouter';
 import { navigate } from 'wouter/use-browser-location';
+import { formatList } from '../../base/units.ts';
+import { databaseOf, suffixedDatabase } from '../../model/kinds/restoreNames.ts';
 import { hasOplog, reachOf } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { documentOf, useRelated } from '../api/client.ts';
@@ -26,8 +28,10 @@ type Props = DatabaseProps & { readonly points: readonly Point[] };
 
 /** The answers other than the moment. */
 interface Form {
-  readonly what: 'database' | 'collection';
+  readonly what: 'database' | 'collection' | 'several';
   readonly collection: string;
+  /** One name or `db.*` on each line. */
+  readonly several: string;
   readonly where: 'clone' | 'inPlace';
   /** Empty for the suggested name. */
   readonly cloneName: string;
@@ -42,8 +46,18 @@ interface StepProps extends DatabaseProps {
 }
 
 const isSnapshot = ({ type }: Point): boolean => type === 'snapshot';
-const restoredName = ({ restoreAs, collection }: Form): string =>
-  restoreAs || `${collection || 'shop.orders'}_restored`;
+const namespacesOf = ({ what, collection, several }: Form): readonly string[] =>
+  (what === 'several' ? several.split('\n').map((line) => line.trim()) : [collection]).filter(
+    (name) => name !== '',
+  );
+
+function restoredName(form: Form): string {
+  if (form.restoreAs !== '') return form.restoreAs;
+  if (form.what === 'collection') return `${form.collection || 'shop.orders'}_restored`;
+  const [first, ...others] = new Set(namespacesOf(form).map(databaseOf));
+  return others.length > 0 ? '*_restored.*' : suffixedDatabase(first || 'shop', '_restored');
+}
+
 const cloneName = (form: Form, source: string): string => form.cloneName || `${source}-clone`;
 
 export function Restore({ database }: DatabaseProps): ReactNode {
@@ -69,6 +83,7 @@ function Flow({ database, points }: Props): ReactNode {
   const [form, setForm] = useState<Form>({
     what: 'database',
     collection: '',
+    several: '',
     where: edit ? 'clone' : 'inPlace',
     cloneName: '',
     restoreAs: '',
@@ -78,10 +93,16 @@ function Flow({ database, points }: Props): ReactNode {
   const set = (fields: Partial<Form>): void => setForm({ ...form, ...fields });
   const choose = (chosen: Moment): void => {
     setMoment(chosen);
-    if (chosen.kind === 'write' && chosen.write?.copyable) set({ collection: chosen.write.namespace });
+    const write = chosen.kind === 'write' ? chosen.write : undefined;
+    if (write?.copyable) set({ collection: write.namespace });
+    if (write?.kind === 'dropDatabase')
+      set({
+        several: `${write.namespace}.*`,
+        ...(form.what === 'collection' && { what: 'several', restoreAs: '' }),
+      });
   };
   // Only a snapshot restores a collection under a new name.
-  const usable = form.what === 'collection' ? points.filter(isSnapshot) : points;
+  const usable = form.what === 'database' ? points : points.filter(isSnapshot);
   const source = sourceOf(database, usable, moment);
   const needsSnapshot = !source.ok && sourceOf(database, points, moment).ok;
   return (
@@ -97,7 +118,7 @@ function Flow({ database, points }: Props): ReactNode {
         {!source.ok && (
           <Notice tone="warn" title="Choose a moment that can be restored">
             {needsSnapshot
-              ? 'One collection can only be restored from a snapshot, and none has this moment.'
+              ? 'Collections can only be restored from a snapshot, and none has this moment.'
               : source.error}
           </Notice>
         )}
@@ -130,7 +151,29 @@ const What = ({ form, set, hasSnapshots }: StepProps & { hasSnapshots: boolean }
         checked={form.what === 'collection'}
         onChange={() => set({ what: 'collection' })}
       />
+      <Radio
+        name="what"
+        label="Several collections, or one tenant"
+        description={
+          hasSnapshots
+            ? 'They come back together under new names, without downtime.'
+            : 'This needs a snapshot, and there is none.'
+        }
+        disabled={!hasSnapshots}
+        checked={form.what === 'several'}
+        onChange={() => set({ what: 'several' })}
+      />
     </div>
+    {form.what === 'several' && (
+      <Textarea
+        label="Names"
+        description="One on each line: a collection such as shop.orders, or shop.* for all collections and views of shop."
+        maw={420}
+        rows={3}
+        value={form.several}
+        onChange={({ target }) => set({ several: target.value })}
+      />
+    )}
     {form.what === 'collection' && (
       <TextInput
         label="Collection"
@@ -240,12 +283,12 @@ function When({
 function Where({ database, form, set }: StepProps): ReactNode {
   const { name } = database.metadata;
   const { edit } = useRights(database);
-  if (form.what === 'collection')
+  if (form.what !== 'database')
     return (
       <Card title="3. Where?">
         <TextInput
           label="Restore as"
-          description={`A new collection in ${name}. No existing collection is changed.`}
+          description={`${form.what === 'several' ? `New collections in ${name}; * stands for the old name` : `A new collection in ${name}`}. No existing collection is changed.`}
           placeholder={restoredName(form)}
           maw={420}
           value={form.restoreAs}
@@ -306,14 +349,15 @@ function Where({ database, form, set }: StepProps): ReactNode {
 function Finish({ database, form, source }: DatabaseProps & { form: Form; source?: Source }): ReactNode {
   const { name, namespace } = database.metadata;
   const [job, setJob] = useState<Job>();
-  const { what, collection, where } = form;
-  const isComplete = source !== undefined && (what === 'database' || collection !== '');
+  const { what, where } = form;
+  const namespaces = namespacesOf(form);
+  const isComplete = source !== undefined && (what === 'database' || namespaces.length > 0);
   const review = ({ backup, target }: Source): void => {
     const from = { backup: backup.name, ...target };
     const whole = { ...from, ...(form.pausesExpiry && { pauseExpiry: true }) };
-    if (what === 'collection') {
-      const spec = { ...from, namespaces: [collection], restoreAs: restoredName(form) };
-      setJob({ title: `Restore ${collection} as ${spec.restoreAs}`, kind: 'Restore', spec });
+    if (what !== 'database') {
+      const spec = { ...from, namespaces, restoreAs: restoredName(form) };
+      setJob({ title: `Restore ${formatList(namespaces)} as ${spec.restoreAs}`, kind: 'Restore', spec });
     } else if (where === 'inPlace') {
       const spec = { ...whole, previousData: form.keepsData ? 'Keep' : 'Discard' };
       setJob({ title: `Restore ${namespace}/${name}`, kind: 'Restore', spec });
@@ -328,8 +372,11 @@ function Finish({ database, form, source }: DatabaseProps & { form: Form; source
     }
   };
   const [subject, place] =
-    what === 'collection'
-      ? [collection, `into the new collection ${restoredName(form)}`]
+    what !== 'database'
+      ? [
+          formatList(namespaces),
+          `into the new ${what === 'several' ? 'collections' : 'collection'} ${restoredName(form)}`,
+        ]
       : [
           name,
           where === 'clone'

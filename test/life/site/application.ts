@@ -8,11 +8,15 @@ export const NAMESPACE = 'live.writes';
 const TRANSACTION_EVERY = 5;
 const MAJORITY = { writeConcern: { w: 'majority' } } as const;
 
-const collectionOf = (client: MongoClient, name = 'writes') =>
-  client.db('live').collection<{ _id: number }>(name);
+const collectionOf = (client: MongoClient, name = 'writes', database = 'live') =>
+  client.db(database).collection<{ _id: number }>(name);
 
-export async function readIds(client: MongoClient, collection?: string): Promise<readonly number[]> {
-  return (await collectionOf(client, collection).find().toArray()).map(({ _id }) => _id);
+export async function readIds(
+  client: MongoClient,
+  collection?: string,
+  database?: string,
+): Promise<readonly number[]> {
+  return (await collectionOf(client, collection, database).find().toArray()).map(({ _id }) => _id);
 }
 
 export class Application {

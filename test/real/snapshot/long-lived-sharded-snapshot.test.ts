@@ -34,7 +34,7 @@ import {
   restoreToTime,
   undo,
 } from '../../support/longLived/restores.ts';
-import { restore, restoreDocument, untilRestore } from '../../support/restores.ts';
+import { restore } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { snapshotPolicy } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -102,14 +102,9 @@ test('belay restore clone names what it does not copy', async () => {
   expect(atRest(await cloneWithCommand(fixture, 'derived', 1))).toEqual([]);
 });
 
-test('a sharded collection is restored under another name, and a time series is refused', async () => {
+test('a sharded collection is restored under another name', async () => {
   const { db, backup, time: pointInTime } = fixture;
   const copyOf = (name: string) => ({ backup, pointInTime, namespaces: [name], restoreAs: `${name}-old` });
-  await stack.apply(restoreDocument(db, 'readings', copyOf('annex.readings')));
-  expect.soft(await untilRestore(stack, 'readings')).toMatchObject({
-    state: 'Failed',
-    message: expect.stringContaining('clone the snapshot and copy the collection'),
-  });
   await restore(db, 'accounts', copyOf('bank.accounts'));
   expect(
     await db.withClient(

@@ -53,7 +53,8 @@ const request = (name: string): Promise<unknown> =>
 /** Returns with the agent stopped in the middle of the copy. */
 async function interruptCopy(name: string): Promise<number> {
   await request(name);
-  await eventually(temporary).toHaveLength(1);
+  // The journal and the copy.
+  await eventually(temporary).toHaveLength(2);
   const pid = stack.agents.get('local')?.pid ?? 0;
   kill(pid, 'SIGSTOP');
   expect(await exists(name)).toBe(false);

@@ -97,7 +97,7 @@ test('a dropped time series collection returns under its own name', async () => 
 test.each([
   ['shop.orders', 'shop.orders', 'shop.orders already exists'],
   ['shop.order', 'shop.new', 'shop.order did not exist at that time; shop had orders, series'],
-  ['shop.*', 'shop.new', 'must be one collection'],
+  ['shop.*', 'shop.new', 'needs a * for the name of each collection'],
   ['shop.orders', 'admin.new', 'must not be a system namespace'],
 ])('%s as %s fails and changes nothing', async (from, to, message) => {
   const state = await recordState(client);

@@ -50,7 +50,7 @@ spec:
                   description: Restore only these collections, "db.collection" or "db.*"; all if empty. A snapshot also needs restoreAs.
                   type: array
                   items: {type: string, minLength: 1}
-                restoreAs: {description: 'A new "db.collection" for the one collection in namespaces. The database stays online, and no data is replaced. Snapshots only.', type: string, minLength: 1}
+                restoreAs: {description: 'A new "db.collection" for the one collection in namespaces. For several or a database, * stands for the old name, as in "shop_before.*". The database stays online, and no data is replaced. Snapshots only.', type: string, minLength: 1}
             status:
               description: The state that the operator last observed.
               type: object

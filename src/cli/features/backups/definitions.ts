@@ -142,12 +142,14 @@ export function restoreCommands(program: CliCommand): void {
     .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', collect)
     .option(
       '--as <db.collection>',
-      'get the collection back from a snapshot under this new name, without downtime',
+      'get the collections back from a snapshot under this new name, without downtime; for several, * stands for the old name',
     )
     .examples(
       'belay restore create orders --backup before-migration',
       'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders',
       'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders --as shop.orders_old',
+      "belay restore create orders --time 15m --collection 'shop.*' --as 'shop_before.*'",
+      "belay restore create orders --time 15m --collection shop.orders --collection shop.carts --as 'shop.*_old'",
     )
     .run(action('createRestore'));
   restore

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { DestructiveWrites } from '../../../api/oplogSearch.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { suffixedDatabase } from '../../../model/kinds/restoreNames.ts';
 import { type Context, inform, printData, structured } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { inLine, table } from '../../core/output.ts';
@@ -52,22 +53,14 @@ function commandsFor(
   const restore = (...words: string[]): string =>
     belay(namespace, 'restore', ...words, '--backup', backup, '--position', position);
   if (!exists) return [restore('clone', name, name)];
-  const collection = write.copyable
-    ? write.namespace
-    : write.kind === 'dropDatabase' && wanted.includes('.') && wanted;
-  const copy = collection
-    ? [
-        restore(
-          'create',
-          name,
-          '--collection',
-          collection,
-          '--as',
-          `${collection}_${position.replace(':', '_')}`,
-        ),
-      ]
-    : [];
-  return [...copy, restore('create', name)];
+  const suffix = `_${position.replace(':', '_')}`;
+  const copy = (from: string, to: string): string =>
+    restore('create', name, '--collection', from, '--as', to);
+  const rewind = restore('create', name);
+  if (write.copyable) return [copy(write.namespace, write.namespace + suffix), rewind];
+  if (write.kind !== 'dropDatabase') return [rewind];
+  if (wanted.includes('.')) return [copy(wanted, wanted + suffix), rewind];
+  return [copy(`${write.namespace}.*`, suffixedDatabase(write.namespace, suffix)), rewind];
 }
 
 export async function find(context: Context, options: Options, name: string): Promise<void> {

@@ -1,11 +1,12 @@
 /** Effects that start and remove the agent's job for a collection restore. */
 
 import { BelayError } from '../../../../base/error.ts';
+import { isOneCollection } from '../../../../model/kinds/restoreNames.ts';
 import type { RouterAccess } from '../../../../protocol/recovery.ts';
 import { views } from '../../../plan/core/interpret.ts';
 import { memberHost } from '../../../plan/core/topology.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
-import { requestIdOf, sourceOf } from '../../../plan/protection/collectionRestore/checks.ts';
+import { namesOf, requestIdOf, sourceOf } from '../../../plan/protection/collectionRestore/checks.ts';
 import type { CollectionRestoreStep } from '../../../plan/protection/collectionRestore/types.ts';
 import { replayTargetOf } from '../../../plan/protection/restore/source.ts';
 import { command } from '../../core/commands.ts';
@@ -29,7 +30,7 @@ async function routerAccess({
 export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
   restoreCollection: (work, { member, request }) =>
     startRecovery(work, member, requestIdOf(request.uid), async () => {
-      const { namespaces, restoreAs } = request;
+      const names = namesOf(request);
       const source = sourceOf(request);
       if (source === null) throw new BelayError('StorageNotFound', 'the backup is no longer available');
       const [own, ...shards] = source.replicaSets.toSorted(
@@ -41,11 +42,12 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
         shards: await Promise.all(shards.map((set) => recoverySource(work, source, set))),
       };
       return {
-        kind: 'collection',
+        ...(isOneCollection(names)
+          ? { kind: 'collection', from: names.from[0] ?? '' }
+          : { kind: 'collections', from: names.from }),
         source: await recoverySource(work, source, own),
         ...replayTargetOf(source, request, views(work.state, work.reading)),
-        from: namespaces[0] ?? '',
-        to: restoreAs,
+        to: names.to,
         ...(cluster && { cluster }),
       };
     }),

@@ -1,6 +1,7 @@
 /** Whether a collection can be restored, and on which member. */
 
 import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
+import { isOneCollection, type RestoreNames } from '../../../../model/kinds/restoreNames.ts';
 import { supports } from '../../../../protocol/features.ts';
 import { JOB_MEMORY, type RecoveryReport } from '../../../../protocol/recovery.ts';
 import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
@@ -31,6 +32,11 @@ export const requestIdOf = (uid: string): string => `collection-${uid}`;
 export const reportOf = (view: MemberView | undefined, uid: string): RecoveryReport | undefined =>
   recoveryOf(view, requestIdOf(uid));
 
+export const namesOf = ({ namespaces, restoreAs }: CollectionRequest): RestoreNames => ({
+  from: namespaces,
+  to: restoreAs,
+});
+
 export const sourceOf = ({ source }: CollectionRequest): RestoreSource | null =>
   source === null || 'unavailable' in source ? null : source;
 
@@ -42,6 +48,7 @@ function spaceNeeded(request: CollectionRequest): Bytes {
 
 const canRun = ({ member, facts }: MemberView, request: CollectionRequest): boolean =>
   (request.time === null || !sourceOf(request)?.continuous || supports(facts, 'oplogArchive')) &&
+  (isOneCollection(namesOf(request)) || supports(facts, 'severalCollections')) &&
   !isRouter(member) &&
   supports(facts, member.role === 'replicaSet' ? 'recoveryJobs' : 'shardedSnapshots');
 /** Checked at admission, and again until the restore begins. */
@@ -70,6 +77,17 @@ export function collectionProblems(
   ).concat(agentProblems(input.all, request), collationProblems(input, { source, namespaces: [] }));
   const reporting = input.all.filter(({ facts }) => facts !== null);
   if (problems.length > 0 || reporting.length < input.all.length) return problems;
+  const outdated =
+    reporting.length > 0 &&
+    !reporting.some(({ member, facts }) => !isRouter(member) && supports(facts, 'severalCollections'));
+  if (outdated && !isOneCollection(namesOf(request)))
+    return [
+      {
+        field: 'namespaces',
+        message:
+          "the members' agents restore only one collection at a time; upgrade them, or name one collection and its new name",
+      },
+    ];
   const able = reporting.filter((view) => canRun(view, request));
   const [roomiest] = able.toSorted((a, b) => freeSpace(b) - freeSpace(a));
   if (roomiest === undefined)

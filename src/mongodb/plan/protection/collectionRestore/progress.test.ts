@@ -154,6 +154,7 @@ test('a second request waits for the first, and begins when that is deleted', ()
 
 test.each([
   [{ source: LOGICAL }, {}, 'is not a snapshot'],
+  [{ source: LOGICAL, namespaces: ['shop.*'], restoreAs: 'old.*' }, {}, 'is not a snapshot'],
   [{ time: 30_000 }, {}, 'outside the range'],
   [{}, { recoveries: undefined }, 'upgrade them'],
   [{}, { volume: { id: 'v', totalBytes: GIB, freeBytes: GIB } }, 'free or add disk space'],
@@ -161,6 +162,19 @@ test.each([
   const f = new Fixture(request);
   f.facts(ALL, facts as Partial<MemberFacts>);
   expect(f.status).toMatchObject({ state: 'Failed', message: expect.stringContaining(message) });
+});
+
+test('a database is restored only by an agent that can restore several collections', () => {
+  const names = { namespaces: ['shop.*'], restoreAs: 'old.*' };
+  const [mixed, outdated] = [new Fixture(names), new Fixture(names)];
+  mixed.facts(ALL, { features: [] });
+  mixed.facts([2], { features: ['severalCollections'] });
+  expect(mixed.next()).toEqual(['restoreCollection 2']);
+  outdated.facts(ALL, { features: [] });
+  expect(outdated.status).toMatchObject({
+    state: 'Failed',
+    message: expect.stringContaining('upgrade them'),
+  });
 });
 
 test('the job goes to a member with enough memory, and is refused if there is none', () => {

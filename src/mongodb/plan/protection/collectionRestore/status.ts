@@ -1,14 +1,16 @@
 /** The status and the preview of a collection restore. */
 
 import type { PlannedSteps } from '../../../../api/preview.ts';
+import { formatList } from '../../../../base/units.ts';
 import type { Restore } from '../../../../model/kinds/backup.ts';
+import { isOneCollection, newNameOf, type RestoreNames } from '../../../../model/kinds/restoreNames.ts';
 import { progressText } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { describeSource } from '../restore/source.ts';
 import { statusOf } from '../restore/status.ts';
-import { chooseMember, NO_MEMBER, NO_PRIMARY, reportOf, sourceOf } from './checks.ts';
+import { chooseMember, NO_MEMBER, NO_PRIMARY, namesOf, reportOf, sourceOf } from './checks.ts';
 import { waitReason } from './progress.ts';
 import type { CollectionRequest } from './types.ts';
 
@@ -36,6 +38,13 @@ export function collectionStatus(
   };
 }
 
+function describeCopy(names: RestoreNames): string {
+  const from = formatList(names.from);
+  if (isOneCollection(names)) return `copy ${from} with its indexes to the new collection ${names.to}`;
+  const to = formatList(names.from.map((namespace) => newNameOf(names, namespace)));
+  return `copy ${from} under temporary names, check the copies, and then rename them to ${to}`;
+}
+
 export function previewCollection(input: PlannerInput, request: CollectionRequest): PlannedSteps['steps'] {
   const source = sourceOf(request);
   const member = chooseMember(input, request)?.member.name ?? input.desired.name;
@@ -48,7 +57,7 @@ export function previewCollection(input: PlannerInput, request: CollectionReques
     {
       verb: COPYING,
       targets: [input.desired.name],
-      detail: `copy ${request.namespaces[0]} with its indexes to the new collection ${request.restoreAs}`,
+      detail: describeCopy(namesOf(request)),
     },
   ].map((step, index) => ({ ...step, number: index + 1, ...NO_IMPACT, reason: 'Restoring' }));
 }

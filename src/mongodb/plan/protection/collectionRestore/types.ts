@@ -1,11 +1,11 @@
-/** A Restore with `spec.restoreAs`. It adds one collection to the running database, so it takes no lock and keeps no data. */
+/** A Restore with `spec.restoreAs`. It adds collections to the running database, so it takes no lock and keeps no data. */
 
 import type { Millis } from '../../../../base/units.ts';
 import type { JobQueue, JobRecord } from '../../core/jobRecord.ts';
 import type { EndedRestore, RestoreRequest } from '../restore/types.ts';
 
 export interface CollectionRequest extends RestoreRequest {
-  /** The new `db.collection`. `namespaces` holds the old one. */
+  /** The new name, or the pattern of the new names. `namespaces` holds the old ones. */
   readonly restoreAs: string;
 }
 

@@ -260,7 +260,7 @@ export function snapshotRestore(saveOplog: Stages): RestoreMethod {
   return {
     versionProblem,
     selectionProblem: () =>
-      'a snapshot replaces all data; omit namespaces, or get one collection back under a new name with restoreAs (--as)',
+      'a snapshot replaces all data; omit namespaces, or get collections back under new names with restoreAs (--as)',
     strategy,
     procedure: () => procedure,
   };

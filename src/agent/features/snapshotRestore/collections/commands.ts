@@ -1,0 +1,83 @@
+/** The commands that create a collection with its options, indexes and shard key. */
+import { type Db, type Document, UUID } from 'mongodb';
+import { canonical, type Fields } from '../../../../backup/rawDocument.ts';
+import { liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
+import { formatList } from '../../../../base/units.ts';
+import type { Definition } from './journal.ts';
+import { MAJORITY, write } from './live.ts';
+
+/** Every write names the UUID, so that it fails if the collection has been replaced. */
+export interface Copy {
+  readonly db: Db;
+  readonly name: string;
+  readonly uuid: string;
+}
+
+export const create = (db: Db, name: string, options: Fields): Promise<void> =>
+  write(db, { create: name, ...Object.fromEntries(options) });
+
+/** Leaves the collection with only these indexes, besides that on `_id`. A new time series collection has one that its source may lack. */
+export async function createIndexes({ db, name, uuid }: Copy, indexes: readonly Fields[]): Promise<void> {
+  const collectionUUID = new UUID(uuid);
+  const existing = await liveIndexes(db.client, db.databaseName, name);
+  for (const [index, spec] of existing)
+    if (!spec.has('clustered') && !indexes.some((wanted) => isSameIndex(wanted, spec)))
+      await write(db, { dropIndexes: name, index, collectionUUID });
+  // By default the build waits for every voting member, also for one that is down.
+  if (indexes.length > 0)
+    await write(db, { createIndexes: name, indexes, collectionUUID, commitQuorum: 'majority' });
+}
+
+/** The server may normalize other options. */
+const isSameIndex = (a: Fields, b: Fields | undefined): boolean =>
+  ['name', 'key', 'partialFilterExpression'].every(
+    (field) => canonical(a.get(field)) === canonical(b?.get(field)),
+  );
+
+export async function missingIndexes({ db, name }: Copy, indexes: readonly Fields[]): Promise<string | null> {
+  const existing = await liveIndexes(db.client, db.databaseName, name);
+  const missing = indexes.filter((index) => !isSameIndex(index, existing.get(String(index.get('name')))));
+  return missing.length === 0
+    ? null
+    : `it lacks the index ${formatList(missing.map((index) => String(index.get('name'))))}`;
+}
+
+/** The stored shard key of a time series collection names the fields of its buckets, and the command those of its measurements. */
+function measurementKey(key: Fields, timeseries: Fields): Fields {
+  const fieldOf = (field: string): string =>
+    field.startsWith('control.')
+      ? String(timeseries.get('timeField'))
+      : String(timeseries.get('metaField')) + field.slice('meta'.length);
+  return new Map([...key].map(([field, kind]) => [fieldOf(field), kind]));
+}
+
+export function shard(
+  db: Db,
+  name: string,
+  { key, unique }: NonNullable<Definition['sharding']>,
+  options: Fields,
+): Promise<void> {
+  const timeseries = options.get('timeseries') as Fields | undefined;
+  return write(db.client.db('admin'), {
+    shardCollection: `${db.databaseName}.${name}`,
+    key: timeseries ? measurementKey(key, timeseries) : key,
+    unique,
+    collation: { locale: 'simple' },
+  });
+}
+
+/** An `insert` without its documents, which stores them unchanged. */
+export async function insertCommand({ db, name, uuid }: Copy, hasValidator: boolean): Promise<Document> {
+  const insert = {
+    insert: name,
+    collectionUUID: new UUID(uuid),
+    bypassDocumentValidation: hasValidator,
+    ...MAJORITY,
+  };
+  // Otherwise the server replaces an empty timestamp with the time. Older patch releases lack the option.
+  const exact = await db.command({ ...insert, documents: [], bypassEmptyTsReplacement: true }).then(
+    () => true,
+    (error: Error) => !error.message.includes('bypassEmptyTsReplacement'),
+  );
+  return { ...insert, ...(exact && { bypassEmptyTsReplacement: true }) };
+}

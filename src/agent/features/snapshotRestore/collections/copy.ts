@@ -1,0 +1,243 @@
+/** Copies one recovered collection into the running database under a temporary name, and reads it back. */
+import { type Db, type Document, type MongoClient, UUID } from 'mongodb';
+import { publicName } from '../../../../backup/oplog/operation.ts';
+import { type Fields, RawDocument } from '../../../../backup/rawDocument.ts';
+import { liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
+import { formatCount } from '../../../../base/units.ts';
+import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
+import { isSmall } from '../../../../system/memoryBudget.ts';
+import { rangeQuery, shardKeyIndex } from '../../../core/database/chunks.ts';
+import { measuring, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
+import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
+import { insertRaw } from '../rawInsert.ts';
+import {
+  addDocument,
+  batchSizeFor,
+  type Checksum,
+  describeDifference,
+  emptyChecksum,
+  readChecksum,
+} from './checksum.ts';
+import { type Copy, create, createIndexes, insertCommand, missingIndexes, shard } from './commands.ts';
+import type { Definition, Step } from './journal.ts';
+import { BUCKETS, drop, find, permanentFailure } from './live.ts';
+import type { Chunks } from './routing.ts';
+import type { Original } from './selection.ts';
+
+const TTL = 'expireAfterSeconds';
+
+/** The documents of a collection that one replica set has. */
+export interface Part {
+  readonly from: string;
+  readonly to: string;
+  readonly original: Original;
+  /** Absent if the replica set has all documents. */
+  readonly chunks?: Chunks;
+}
+
+/** A copy with the parts that it has so far. */
+export interface Staged {
+  readonly step: Step;
+  readonly parts: number;
+  /** For a time series collection, its measurements. */
+  readonly documents: number;
+  /** How the copy differs from its source. */
+  readonly notes: readonly string[];
+}
+
+export interface Copying {
+  readonly context: RecoveryContext;
+  readonly scratch: MongoClient;
+  readonly live: MongoClient;
+  readonly isCluster: boolean;
+  readonly skipChecks: boolean;
+  /** Says in the job's progress which of several collections this is. */
+  readonly label: string;
+  /** Counts as progress of the job. */
+  readonly advance: () => void;
+}
+
+interface Source {
+  readonly db: Db;
+  readonly name: string;
+}
+
+/** A TTL would delete the restored documents within a minute, so the definition has none. */
+async function readDefinition(
+  source: Source,
+  { from, original, chunks }: Part,
+): Promise<{ readonly definition: Definition; readonly notes: readonly string[] }> {
+  const notes: string[] = [];
+  const withoutExpiry = (fields: Fields, subject: string): Fields => {
+    if (fields.has(TTL))
+      notes.push(`${subject} had ${TTL} ${fields.get(TTL)}, which is left out so that no document expires`);
+    return new Map([...fields].filter(([name]) => name !== TTL && name !== 'temp'));
+  };
+  const options = withoutExpiry(original.options, from);
+  const indexes = [...(await liveIndexes(source.db.client, source.db.databaseName, source.name))]
+    .filter(([, spec]) => !spec.has('clustered'))
+    .map(([index, spec]) => {
+      // Without one, the index would inherit the collection's.
+      if (options.has('collation') && !spec.has('collation')) spec.set('collation', { locale: 'simple' });
+      return withoutExpiry(spec, `in ${from}, index ${index}`);
+    });
+  const sharding = chunks && { key: chunks.key, unique: chunks.unique };
+  return { definition: { options, indexes, ...(sharding && { sharding }) }, notes };
+}
+
+async function keyIndexOf({ db, name }: Source, { from, original }: Part, chunks: Chunks): Promise<Fields> {
+  const index = await shardKeyIndex(db.client, `${db.databaseName}.${name}`, chunks.key);
+  if (index !== undefined && new UUID(original.uuid).equals(chunks.uuid)) return index;
+  throw permanentFailure(
+    `at that time, a shard had no shard key index of ${from}, or the collection was being replaced; choose another time, or clone the snapshot`,
+  );
+}
+
+function actionOf({ type }: Original, isCluster: boolean): Step['action'] {
+  if (type !== 'timeseries') return 'rename';
+  return isCluster ? 'refill' : 'renameBuckets';
+}
+
+/** Replaces what an interrupted run has left. The buckets for `refill` wait in a plain collection. */
+async function createCopy(
+  db: Db,
+  name: string,
+  action: Step['action'],
+  { options, indexes, sharding }: Definition,
+  keyIndex: Fields | undefined,
+): Promise<Copy> {
+  if ((await find(db, name)) !== null) await drop(db, name);
+  await create(db, name, action === 'refill' ? new Map() : options);
+  const stored = action === 'renameBuckets' ? BUCKETS + name : name;
+  const created = await find(db, stored);
+  if (created === null) throw new RecoveryFailure('transient', `${db.databaseName}.${name} was dropped`);
+  const copy = { db, name: stored, uuid: created.uuid };
+  if (sharding && action === 'rename') {
+    await createIndexes(
+      copy,
+      indexes.filter((index) => index.get('name') === keyIndex?.get('name')),
+    );
+    await shard(db, publicName(stored), sharding, options);
+  }
+  return copy;
+}
+
+/** A compressed bucket has a count. Otherwise it has a field for each measurement's time. */
+function measurementsIn(bucket: Uint8Array, timeField: unknown): number {
+  const document = new RawDocument(Buffer.from(bucket.buffer, bucket.byteOffset, bucket.length));
+  const count = document.document('control').rawField('count');
+  if (count !== undefined) return Number(RawDocument.decode(count));
+  const times = [...document.document('data').rawFields()].find(({ name }) => name === timeField);
+  return times === undefined ? 0 : new RawDocument(times.value).names.length;
+}
+
+/** Copies the results of the queries, and calls `copied` with each document. */
+async function copyDocuments(
+  { context, label }: Copying,
+  source: Source,
+  queries: readonly Document[],
+  { db, insert }: { readonly db: Db; readonly insert: Document },
+  copied: (document: Uint8Array) => void,
+): Promise<void> {
+  const { size, count } = await source.db.command({ collStats: source.name });
+  const options = { raw: true, ...(isSmall(context.memory()) && { batchSize: batchSizeFor(size, count) }) };
+  async function* documents(): AsyncGenerator<Uint8Array> {
+    for (const query of queries)
+      for await (const document of source.db
+        .collection(source.name)
+        .find<Uint8Array>({}, { ...query, ...options })) {
+        copied(document);
+        yield document;
+      }
+  }
+  const show = (done: number): void =>
+    context.progress('copy', done, Math.max(done, size), `copying the documents${label}`);
+  show(0);
+  await insertRaw(db, insert, documents(), show);
+}
+
+/** The running database has progress as long as it answers, and lists an operation on the copy. */
+function buildIndexes({ context, label }: Copying, copy: Copy, indexes: readonly Fields[]): Promise<void> {
+  const activity = `building the indexes${label}`;
+  let sightings = 0;
+  const measure = async (): Promise<number> => {
+    const filter = { active: true, ns: `${copy.db.databaseName}.${copy.name}` };
+    const { inprog } = await copy.db
+      .admin()
+      .command({ currentOp: 1, ...filter }, { timeoutMS: CLEANUP_TIMEOUT });
+    const phase = (inprog as readonly Document[]).find((op) => op['progress'])?.['msg'];
+    if (phase && context.measures.has(measure))
+      context.progress('indexes', 0, 0, `${activity}: ${phase.replace(/.*Index Build: /, '')}`);
+    sightings += inprog.length;
+    return sightings;
+  };
+  context.progress('indexes', 0, 0, activity);
+  return measuring(context, measure, createIndexes(copy, indexes));
+}
+
+/** Returns how many of the oldest documents a capped copy lacks because its source was over its limit. */
+async function checkCopy(
+  { context, label, advance }: Copying,
+  { from, original }: Part,
+  source: Source,
+  copy: Copy,
+  expected: { readonly checksum: Checksum; readonly indexes: readonly Fields[] },
+): Promise<number> {
+  context.progress('indexes', 0, 0, `checking the copy${label}`);
+  const found = await readChecksum(copy, expected.checksum, advance);
+  const isCapped = original.options.get('capped') === true && found.documents > 0;
+  const evicted = isCapped ? Math.max(0, expected.checksum.documents - found.documents) : 0;
+  const newest = { hint: { $natural: 1 }, skip: evicted };
+  const wanted = evicted === 0 ? expected.checksum : await readChecksum(source, found, advance, newest);
+  const difference = describeDifference(wanted, found) ?? (await missingIndexes(copy, expected.indexes));
+  if (difference === null) return evicted;
+  if ((await find(copy.db, copy.name))?.uuid !== copy.uuid)
+    throw new RecoveryFailure('transient', `the copy of ${from} was dropped`);
+  throw permanentFailure(
+    `the copy of ${from} differs from the backup: ${difference}; try again, or accept it with skipChecks (--skip-checks)`,
+  );
+}
+
+/** `staged` has the parts of other shards, or else `name` is created. The last part also gets the indexes and the check. */
+export async function copyPart(
+  copying: Copying,
+  part: Part,
+  name: string,
+  staged: Staged | undefined,
+): Promise<Staged> {
+  const { from, to, original, chunks } = part;
+  const source = { db: copying.scratch.db(databaseOf(from)), name: original.storedName };
+  const db = copying.live.db(databaseOf(to));
+  const action = actionOf(original, copying.isCluster);
+  const { definition, notes } = await readDefinition(source, part);
+  const keyIndex = chunks && (await keyIndexOf(source, part, chunks));
+  const copy = staged
+    ? { db, name: staged.step.copy, uuid: staged.step.uuid }
+    : await createCopy(db, name, action, definition, keyIndex);
+
+  // A shard also has the documents that a migration has left behind, or is still copying.
+  const queries =
+    chunks && keyIndex
+      ? chunks.ranges.map((range) => rangeQuery(keyIndex, range))
+      : [{ hint: { $natural: 1 } }];
+  const insert = await insertCommand(copy, definition.options.has('validator'));
+  const checksum = { ...(staged?.step.checksum ?? emptyChecksum()) };
+  const timeField = (original.options.get('timeseries') as Fields | undefined)?.get('timeField');
+  let documents = staged?.documents ?? 0;
+  await copyDocuments(copying, source, queries, { db, insert }, (document) => {
+    addDocument(checksum, document);
+    documents += timeField === undefined ? 1 : measurementsIn(document, timeField);
+  });
+  const step = { action, to, copy: copy.name, uuid: copy.uuid, definition, checksum };
+  const result = { step, parts: (staged?.parts ?? 0) + 1, documents, notes };
+  if (result.parts < (chunks?.shards ?? 1)) return result;
+
+  const indexes = action === 'refill' ? [] : definition.indexes;
+  await buildIndexes(copying, copy, indexes);
+  const evicted = copying.skipChecks
+    ? 0
+    : await checkCopy(copying, part, source, copy, { checksum, indexes });
+  if (evicted === 0) return result;
+  const note = `the capped collection ${from} was over its limit, so the copy lacks its oldest ${formatCount(evicted, 'document')}`;
+  return { ...result, documents: documents - evicted, notes: [note, ...notes] };
+}

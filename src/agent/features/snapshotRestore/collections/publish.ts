@@ -1,0 +1,171 @@
+/** Gives the copies of a committed attempt their new names. Every step can be repeated, also by another member. */
+import { Readable } from 'node:stream';
+import { type Db, type MongoClient, UUID } from 'mongodb';
+import { splitNamespace } from '../../../../backup/oplog/operation.ts';
+import { canonical, RawDocument } from '../../../../backup/rawDocument.ts';
+import { codeOf } from '../../../../driver/command.ts';
+import { BATCH_BYTES, BATCH_DOCUMENTS } from '../../../jobs/limits.ts';
+import { insertRaw } from '../rawInsert.ts';
+import { batchSizeFor, describeDifference, readChecksum } from './checksum.ts';
+import { create, createIndexes, insertCommand, missingIndexes, shard } from './commands.ts';
+import type { Journal, Step } from './journal.ts';
+import { BUCKETS, find, findStored, isTransient, permanentFailure, write } from './live.ts';
+
+const DUPLICATE_KEY = 11_000;
+
+export interface Publishing {
+  readonly client: MongoClient;
+  readonly journal: Journal;
+  /** Whether a refilled collection is read back. */
+  readonly checksDocuments: boolean;
+  /** Called whenever there is progress, with the number of finished steps and of all steps. */
+  readonly advance: (done: number, total: number) => void;
+}
+
+/** One step, with the name that it gives. */
+interface Task {
+  readonly step: Step;
+  readonly db: Db;
+  readonly name: string;
+  readonly advance: () => void;
+  readonly record: (change: Parameters<Journal['updateStep']>[1]) => Promise<void>;
+}
+
+const nameTaken = (): Error => permanentFailure('it was created in the meantime');
+const storedAt = ({ db, name }: Task): ReturnType<typeof findStored> =>
+  findStored(db.client, `${db.databaseName}.${name}`);
+
+async function createView({ step, db, name }: Task): Promise<void> {
+  const { options } = step.definition;
+  if ((await find(db, name)) === null) await create(db, name, options);
+  const found = await find(db, name);
+  const isEqual = (field: string): boolean =>
+    canonical(found?.options.get(field)) === canonical(options.get(field));
+  if (!['viewOn', 'pipeline'].every(isEqual)) throw nameTaken();
+}
+
+async function rename(task: Task): Promise<void> {
+  const { step, db, name } = task;
+  const prefix = step.action === 'renameBuckets' ? BUCKETS : '';
+  if ((await storedAt(task)) === null) {
+    const renaming = write(db.client.db('admin'), {
+      renameCollection: `${db.databaseName}.${step.copy}`,
+      to: `${db.databaseName}.${prefix}${name}`,
+      collectionUUID: new UUID(step.uuid),
+    });
+    await renaming.catch(async (error: unknown) => {
+      // Another member may have renamed it. Otherwise, no retry brings a dropped copy back.
+      if ((await find(db, step.copy)) !== null) throw error;
+    });
+  }
+  const found = await storedAt(task);
+  if (found === null) throw permanentFailure('its copy was dropped or renamed');
+  if (found.uuid !== step.uuid) throw nameTaken();
+  // On existing buckets, this creates the view.
+  if (prefix !== '') await create(db, name, step.definition.options);
+}
+
+/** Yields batches that fit into one `insert`. */
+async function* remainingBuckets({ step, db }: Task): AsyncGenerator<readonly Uint8Array[]> {
+  const { filledUntil, checksum } = step;
+  const filter = filledUntil == null ? {} : { _id: { $gt: filledUntil as never } };
+  const batchSize = batchSizeFor(checksum.bytes, checksum.documents);
+  const cursor = db
+    .collection(step.copy)
+    .find<Uint8Array>(filter, { raw: true, sort: { _id: 1 }, batchSize, readConcern: { level: 'local' } });
+  let batch: Uint8Array[] = [];
+  let size = 0;
+  for await (const bucket of cursor) {
+    if (batch.length === BATCH_DOCUMENTS || (size > 0 && size + bucket.length > BATCH_BYTES)) {
+      yield batch;
+      [batch, size] = [[], 0];
+    }
+    batch.push(bucket);
+    size += bucket.length;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/** Returns the step with the UUID of the new collection. */
+async function createSeries(task: Task): Promise<Step> {
+  const { step, db, name } = task;
+  const existing = await storedAt(task);
+  if (existing?.uuid === step.uuid) return step;
+  // An empty one may be left from an interrupted run. If its options differ, it cannot be created again.
+  const isFree =
+    existing === null ||
+    (existing.options.has('timeseries') && (await db.collection(BUCKETS + name).findOne()) === null);
+  if (!isFree) throw nameTaken();
+  const { options, indexes, sharding } = step.definition;
+  await create(db, name, options);
+  const uuid = (await storedAt(task))?.uuid ?? '';
+  const buckets = { db, name: BUCKETS + name, uuid };
+  await createIndexes(buckets, indexes);
+  if (sharding) await shard(db, name, sharding, options);
+  await task.record({ uuid, filledUntil: null });
+  return { ...step, uuid, filledUntil: null };
+}
+
+async function refill(task: Task, checksDocuments: boolean): Promise<void> {
+  const step = await createSeries(task);
+  const buckets = { db: task.db, name: BUCKETS + task.name, uuid: step.uuid };
+  const insert = { ...(await insertCommand(buckets, false)), ordered: false };
+  for await (const batch of remainingBuckets({ ...task, step })) {
+    // An interrupted run may have inserted a part of the batch.
+    await insertRaw(task.db, insert, Readable.from(batch)).catch((error: unknown) => {
+      if (codeOf(error) !== DUPLICATE_KEY) throw error;
+    });
+    await task.record({ filledUntil: new RawDocument(Buffer.from(batch.at(-1)!)).fields().get('_id') });
+    task.advance();
+  }
+  if (!checksDocuments) return;
+  const difference =
+    describeDifference(step.checksum, await readChecksum(buckets, step.checksum, task.advance)) ??
+    (await missingIndexes(buckets, step.definition.indexes));
+  if (difference !== null)
+    throw permanentFailure(`${difference}, perhaps because an application wrote to it`);
+}
+
+/** Returns why the step is impossible, or null. */
+async function obstacleOf(task: Task, checksDocuments: boolean): Promise<string | null> {
+  try {
+    if (task.step.action === 'createView') await createView(task);
+    else if (task.step.action === 'refill') await refill(task, checksDocuments);
+    else await rename(task);
+    return null;
+  } catch (error) {
+    if (isTransient(error)) throw error;
+    return (error as Error).message;
+  }
+}
+
+/** Returns one sentence for each name that it could not give. That copy is kept under a name of its own. */
+export async function publish({
+  client,
+  journal,
+  checksDocuments,
+  advance,
+}: Publishing): Promise<readonly string[]> {
+  const steps = await journal.steps();
+  const problems: string[] = [];
+  for (const [index, step] of steps.entries()) {
+    const [database, name] = splitNamespace(step.to);
+    const task: Task = {
+      step,
+      db: client.db(database),
+      name,
+      advance: () => advance(index, steps.length),
+      record: (change) => journal.updateStep(index, change),
+    };
+    task.advance();
+    const obstacle = await obstacleOf(task, checksDocuments);
+    if (obstacle === null) continue;
+    const spareName = `belay.restored.${journal.attempt.name.slice(-8)}.${index}`;
+    const isKept = (await obstacleOf({ ...task, name: spareName }, checksDocuments)) === null;
+    problems.push(
+      `${step.to} (${obstacle}${isKept ? `; the restored one is ${database}.${spareName}` : ''})`,
+    );
+  }
+  await journal.awaitMajority();
+  return problems;
+}

@@ -1,0 +1,168 @@
+/** Collects the checked copies and the views of one attempt, from each replica set in turn. */
+import type { MongoClient } from 'mongodb';
+import type { Fields } from '../../../../backup/rawDocument.ts';
+import { formatCount, formatList } from '../../../../base/units.ts';
+import {
+  collectionOf,
+  databaseOf,
+  isOneCollection,
+  isWholeDatabase,
+  newNameOf,
+  type RestoreNames,
+} from '../../../../model/kinds/restoreNames.ts';
+import type { RecoveredNamespaces } from '../namespaces.ts';
+import { emptyChecksum } from './checksum.ts';
+import { type Copying, copyPart, type Part, type Staged } from './copy.ts';
+import type { Result, Step } from './journal.ts';
+import { creationFailure, type Live, permanentFailure, retried } from './live.ts';
+import { ownedBy, type Share } from './routing.ts';
+import { checkNewName, checkUnused, expand, readOriginal } from './selection.ts';
+import { redirectView } from './views.ts';
+
+const MAX_NOTES = 5;
+
+interface StagingOptions extends Pick<Copying, 'context' | 'isCluster' | 'skipChecks' | 'advance'> {
+  readonly live: Live;
+  readonly names: RestoreNames;
+  /** The temporary names begin with it. */
+  readonly prefix: string;
+}
+
+/** Keeps the status short, however many collections there are. */
+const firstNotes = (notes: readonly string[], subject: string): readonly string[] =>
+  notes.length <= MAX_NOTES
+    ? notes
+    : [...notes.slice(0, MAX_NOTES - 1), `and ${notes.length - MAX_NOTES + 1} more such ${subject}`];
+
+export class Staging {
+  readonly #options: StagingOptions;
+  /** Both are keyed by the old name. */
+  readonly #copies = new Map<string, Staged>();
+  readonly #views = new Map<string, Fields>();
+  readonly #omissions: string[] = [];
+
+  constructor(options: StagingOptions) {
+    this.#options = options;
+  }
+
+  async #partsOf(share: Share, recovered: RecoveredNamespaces): Promise<readonly Part[]> {
+    const { names, advance } = this.#options;
+    const untracked = (await expand(recovered, share.selected)).filter((name) => !share.tracked.has(name));
+    const parts: Part[] = [];
+    for (const from of [...untracked, ...ownedBy(share)]) {
+      const original = await readOriginal(recovered.client, from);
+      const owned = share.tracked.get(from);
+      const chunks = typeof owned === 'object' ? owned : undefined;
+      const to = newNameOf(names, from);
+      checkNewName(to, original, chunks !== undefined);
+      parts.push({ from, to, original, ...(chunks && { chunks }) });
+      advance();
+    }
+    for (const db of share.selected.filter(isWholeDatabase).map(databaseOf))
+      if ((await recovered.namesIn(db)).includes('system.js'))
+        this.#omissions.push(`the stored functions in ${db}.system.js are not restored`);
+    return parts;
+  }
+
+  async add(share: Share, recovered: RecoveredNamespaces): Promise<void> {
+    const { context, live, names, prefix } = this.#options;
+    const parts = await this.#partsOf(share, recovered);
+    await retried(live, context.signal, (client) =>
+      checkUnused(
+        client,
+        parts.map(({ to }) => to),
+      ),
+    );
+    for (const { from, original } of parts)
+      if (original.type === 'view') this.#views.set(from, original.options);
+    const collections = parts.filter(({ original }) => original.type !== 'view');
+    let done = 0;
+    const copyAll = async (client: MongoClient, queue: Part[]): Promise<void> => {
+      for (let part = queue[0]; part !== undefined; part = queue[0]) {
+        const { from, to } = part;
+        const label = isOneCollection(names) ? '' : ` of ${from} (${done + 1} of ${collections.length})`;
+        const copying = { ...this.#options, scratch: recovered.client, live: client, label };
+        const copied = copyPart(copying, part, `${prefix}.${this.#copies.size}`, this.#copies.get(from));
+        this.#copies.set(
+          from,
+          await copied.catch((error: unknown) => Promise.reject(creationFailure(error, to))),
+        );
+        queue.shift();
+        done++;
+        this.#options.advance();
+      }
+    };
+    const begun = collections.filter(({ from }) => this.#copies.has(from));
+    const fresh = collections.filter(({ from }) => !this.#copies.has(from));
+    // An interrupted copy is dropped and made again, which is impossible if it has the documents of an earlier shard.
+    if (begun.length > 0) await live(context.signal, (client) => copyAll(client, begun));
+    await retried(live, context.signal, (client) => copyAll(client, fresh));
+  }
+
+  /** Also returns the collections that the view reads although they were not restored. */
+  #viewStep(from: string, options: Fields): { readonly step: Step; readonly others: readonly string[] } {
+    const { names } = this.#options;
+    const to = newNameOf(names, from);
+    const others = new Set<string>();
+    const redirected = redirectView(options, (collection) => {
+      const namespace = `${databaseOf(from)}.${collection}`;
+      if (this.#copies.has(namespace) || this.#views.has(namespace))
+        return collectionOf(newNameOf(names, namespace));
+      others.add(`${databaseOf(to)}.${collection}`);
+      return collection;
+    });
+    const definition = { options: redirected, indexes: [] };
+    const step = {
+      action: 'createView',
+      to,
+      copy: '',
+      uuid: '',
+      definition,
+      checksum: emptyChecksum(),
+    } as const;
+    return { step, others: [...others] };
+  }
+
+  /** The views come first, so that a temporary name is listed until the last step. */
+  finish(): { readonly steps: readonly Step[]; readonly result: Result } {
+    const { names } = this.#options;
+    const views = [...this.#views].map(([from, options]) => this.#viewStep(from, options));
+    const copies = [...this.#copies.values()];
+    const steps = [...views, ...copies].map(({ step }) => step);
+    const subject = `${formatList(names.from)} as ${names.to}`;
+    const [view] = views;
+    if (view !== undefined && isOneCollection(names)) {
+      const db = databaseOf(names.from[0] ?? '');
+      if (db !== databaseOf(names.to))
+        throw permanentFailure(
+          `${names.from[0]} is a view, so it must stay in ${db}, or be restored together with the collections that it reads`,
+        );
+      const message = `restored the view ${subject}; it shows the current documents of ${formatList(view.others)}`;
+      return { steps, result: { message, warnings: [] } };
+    }
+    const viewNotes = views
+      .filter(({ others }) => others.length > 0)
+      .map(
+        ({ step, others }) =>
+          `the view ${step.to} reads the current ${formatList(others)}, which this restore did not create`,
+      );
+    const warnings = [
+      ...firstNotes(viewNotes, 'views'),
+      ...firstNotes(
+        copies.flatMap(({ notes }) => notes),
+        'differences',
+      ),
+      ...firstNotes(this.#omissions, 'databases'),
+    ];
+    const documents = formatCount(
+      copies.reduce((sum, copy) => sum + copy.documents, 0),
+      'document',
+    );
+    const viewCount = views.length === 0 ? '' : ` and ${formatCount(views.length, 'view')}`;
+    const sharded = copies.some(({ step }) => step.definition.sharding);
+    const message = isOneCollection(names)
+      ? `restored ${documents} of ${subject}${sharded ? ', with the same shard key' : ''}`
+      : `restored ${formatCount(copies.length, 'collection')} with ${documents}${viewCount} of ${subject}`;
+    return { steps, result: { message, warnings } };
+  }
+}

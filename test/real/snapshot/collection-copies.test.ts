@@ -1,0 +1,362 @@
+// @module-tag restore
+// @module-tag sharding
+/**
+ * The agent's copy of collections under new names, on plain servers. The servers also provide the recovered data, and the
+ * tests interrupt the job at exact steps. `BELAY_TEST_VERSION` chooses the release.
+ */
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { type Db, type Document, MongoClient } from 'mongodb';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import {
+  type CopyRecord,
+  endAttempt,
+  restoreCollections,
+} from '../../../src/agent/features/snapshotRestore/collections/job.ts';
+import { type Live, namesIn } from '../../../src/agent/features/snapshotRestore/collections/live.ts';
+import type { withNamespaces } from '../../../src/agent/features/snapshotRestore/namespaces.ts';
+import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
+import { GIB } from '../../../src/base/units.ts';
+import type { CollectionJob } from '../../../src/protocol/recovery.ts';
+import { recordData } from '../../../src/selftest/state.ts';
+import { ROOT, Source } from '../../support/migration/source.ts';
+import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { range } from '../../support/restores.ts';
+import { stateUnder } from '../../support/tenants.ts';
+
+const version = process.env['BELAY_TEST_VERSION'];
+const SERIES = { timeseries: { timeField: 'at', metaField: 'sensor' } };
+const measurements = (count: number): Document[] =>
+  range(count).map((n) => ({ at: new Date(1e12 + n * 1_000), sensor: { id: n % 4 }, n }));
+
+let servers: Source;
+let client: MongoClient;
+/** Direct connections by the name of the replica set. Empty unless the servers are a sharded cluster. */
+const replicaSets = new Map<string, MongoClient>();
+
+const live: Live = (_, work) => work(client);
+const recover: typeof withNamespaces = (_, { source }, __, work) => {
+  const recovered = replicaSets.get(source.replicaSet) ?? client;
+  return work({ client: recovered, namesIn: (db) => namesIn(recovered.db(db)) });
+};
+
+/** One job with its record, as an agent keeps it. */
+class Job {
+  readonly warnings: string[] = [];
+  record: CopyRecord;
+  readonly #job: CollectionJob;
+
+  constructor(from: readonly string[], to: string, key = randomBytes(8).toString('hex')) {
+    const cluster = replicaSets.size > 0 && {
+      cluster: { shards: [{ replicaSet: 's0' }, { replicaSet: 's1' }] },
+    };
+    this.#job = {
+      kind: 'collections',
+      from,
+      to,
+      source: { replicaSet: 'cfg' },
+      ...cluster,
+    } as unknown as CollectionJob;
+    this.record = { temporary: `${to.split('.')[0]}.belay.restoring.${key}` };
+  }
+
+  /** `during` runs before the next command after the job has shown this progress. Without it, the job ends there like a killed agent. */
+  async run(progress?: string, during?: () => Promise<unknown>): Promise<string> {
+    const abort = new AbortController();
+    let [interruption, isReached] = [Promise.resolve() as Promise<unknown>, false];
+    const context = {
+      directory: `${servers.dir}/job`,
+      options: {},
+      memory: () => GIB,
+      measures: new Set(),
+      signal: abort.signal,
+      warn: (message) => void this.warnings.push(message),
+      progress: (_stage, _done, _total, message) => {
+        if (isReached || progress === undefined || !message?.includes(progress)) return;
+        isReached = true;
+        if (during === undefined) abort.abort();
+        else interruption = during();
+        abort.signal.throwIfAborted();
+      },
+    } as RecoveryContext;
+    const own = await servers.connect(ROOT);
+    // Each command of the job takes a connection from the pool.
+    for (const { pool } of (own as never as Document)['topology'].s.servers.values()) {
+      const checkOut = pool.checkOut.bind(pool);
+      pool.checkOut = (options: unknown) => interruption.then(() => checkOut(options));
+    }
+    const target = {
+      live: ((_, work) => work(own)) as Live,
+      record: () => this.record,
+      save: (record: CopyRecord) => {
+        this.record = record;
+      },
+    };
+    return restoreCollections(context, this.#job, target, recover).finally(() => own.close());
+  }
+
+  async cancel(): Promise<void> {
+    await expect.poll(() => endAttempt(live, this.record), { timeout: 300_000 }).toBe(true);
+  }
+}
+
+const visibleNames = async (db: string): Promise<string[]> =>
+  (await namesIn(client.db(db))).filter((name) => name !== 'system.views').sort();
+
+async function expectEqual(original: string, copy: string): Promise<void> {
+  const state = await recordData(client);
+  expect(stateUnder(state, original)).not.toEqual({});
+  expect(stateUnder(state, copy)).toEqual(stateUnder(state, original));
+}
+
+async function fillTenant(db: Db): Promise<void> {
+  for (const name of ['a', 'b'])
+    await db.collection(name).insertMany(range(20).map((n) => ({ _id: n as never, name })));
+  await db.collection('a').createIndex({ name: 1, _id: -1 });
+  await db.createCollection('series', SERIES);
+  await db.collection('series').insertMany(measurements(40));
+  await db.collection('series').createIndex({ n: 1 });
+  const lookup = { from: 'b', localField: '_id', foreignField: '_id', as: 'b' };
+  const graph = { from: 'b', startWith: '$_id', connectFromField: '_id', connectToField: '_id', as: 'g' };
+  const pipeline = [{ $lookup: lookup }, { $graphLookup: graph }, { $unionWith: 'b' }];
+  await db.createCollection('joined', { viewOn: 'a', pipeline });
+}
+
+async function stopServers(): Promise<void> {
+  await Promise.all([...replicaSets.values()].map((each) => each.close()));
+  replicaSets.clear();
+  await servers?.stop();
+}
+
+afterEach(async () => {
+  await client.db('old').dropDatabase();
+});
+
+describe('a replica set', () => {
+  beforeAll(async () => {
+    servers = await Source.start({ version: version ?? MONGODB_7 });
+    client = await servers.connect();
+    await fillTenant(client.db('tenant'));
+  });
+  afterAll(stopServers);
+
+  test('a database comes back with its views and time series', async () => {
+    expect(await new Job(['tenant.*'], 'old.*').run()).toBe(
+      'restored 3 collections with 80 documents and 1 view of tenant.* as old.*',
+    );
+    await expectEqual('tenant.', 'old.');
+  });
+
+  test('a view reads the restored collections, and the result names any others', async () => {
+    const [whole, part] = [
+      new Job(['tenant.*'], 'old.*_1'),
+      new Job(['tenant.a', 'tenant.joined'], 'old.*_2'),
+    ];
+    for (const job of [whole, part]) await job.run();
+    const rows = (db: string, view: string) => client.db(db).collection(view).find().toArray();
+    expect(await rows('old', 'joined_1')).toEqual(await rows('tenant', 'joined'));
+    expect([whole.warnings, part.warnings]).toEqual([
+      [],
+      [expect.stringContaining('old.joined_2 reads the current old.b,')],
+    ]);
+  });
+
+  // Other tools have failed on a percent sign (TOOLS-2290), a slash (TOOLS-1163), a line break (TOOLS-3194) and a long name (TOOLS-2530).
+  test('unusual names are kept, and system collections are left out', async () => {
+    const db = client.db('ödd*');
+    const names = ['*', 'a*', 'a.b.c', '100%21', 'a/b', 'a\nb', 'Case', 'case', '__proto__', 'x'.repeat(248)];
+    for (const name of names) await db.collection(name).insertOne({ name });
+    await db.collection('system.js').insertOne({ _id: 'f' as never, value: 1 });
+    await db.command({ create: 'system.profile', capped: true, size: 4_096 });
+    const job = new Job(['ödd*.*'], 'old.*');
+    await job.run();
+    expect(await visibleNames('old')).toEqual(names.toSorted());
+    for (const name of names)
+      expect(await client.db('old').collection(name).distinct('name')).toEqual([name]);
+    expect(job.warnings).toEqual([expect.stringContaining('ödd*.system.js are not restored')]);
+    await expect(new Job(['ödd*.*'], 'old.longer_*').run()).rejects.toThrow(
+      'has 259 bytes, and MongoDB allows 255',
+    );
+  });
+
+  test.each([
+    [['tenant.*', 'Tenant2.*'], '*_old.*', 'Tenant2.* matches nothing'],
+    [
+      ['tenant.a', 'tenant.a*'],
+      'old.*',
+      'tenant.a* did not exist at that time; tenant had a, b, joined, series;',
+    ],
+    [['tenant.*'], 'Tenant.*', 'tenant exists and differs only in case'],
+    [['tenant.*'], 'tenant.*', 'tenant.a, tenant.b, tenant.joined and tenant.series already exist'],
+  ])('%j as %s fails and changes nothing', async (from, to, message) => {
+    const [before, job] = [await recordData(client), new Job(from, to)];
+    await expect(job.run()).rejects.toThrow(message);
+    await job.cancel();
+    expect(await recordData(client)).toEqual(before);
+  });
+
+  test('an interrupted copy shows no new name, and a cancellation or another restore removes it', async () => {
+    const [cancelled, lost] = [new Job(['tenant.*'], 'old.*'), new Job(['tenant.*'], 'old.*')];
+    await expect(cancelled.run('checking the copy of tenant.series')).rejects.toThrow('aborted');
+    expect((await visibleNames('old')).filter((name) => !name.includes('belay.restoring.'))).toEqual([]);
+    await cancelled.cancel();
+    expect(await visibleNames('old')).toEqual([]);
+    await expect(lost.run('(3 of 3)')).rejects.toThrow('aborted');
+    await new Job(['tenant.*'], 'old.*').run();
+    await expectEqual('tenant.', 'old.');
+  });
+
+  test.each(['another member', 'a cancellation'])('%s finishes interrupted renames', async (finisher) => {
+    const key = randomBytes(8).toString('hex');
+    const job = new Job(['tenant.*'], 'old.*', key);
+    await expect(job.run('renaming the copies (3 of 4)')).rejects.toThrow('aborted');
+    expect(await visibleNames('old')).toEqual(
+      expect.arrayContaining(['a', expect.stringContaining('belay.restoring.')]),
+    );
+    if (finisher === 'a cancellation') await job.cancel();
+    else
+      expect(await new Job(['tenant.*'], 'old.*', key).run()).toContain(
+        'restored 3 collections with 80 documents',
+      );
+    await expectEqual('tenant.', 'old.');
+  });
+
+  test('an agent that was restarted after the last step reports the same result', async () => {
+    const job = new Job(['tenant.a', 'tenant.b'], 'old.*');
+    expect(await job.run()).toBe(await job.run());
+  });
+
+  test('a job whose copies another attempt has dropped gives out no name', async () => {
+    const job = new Job(['tenant.a', 'tenant.b'], 'old.*');
+    await expect(job.run('checking the copy of tenant.b', () => job.cancel())).rejects.toMatchObject({
+      fault: 'transient',
+    });
+    await job.cancel();
+    expect(await visibleNames('old')).toEqual([]);
+  });
+
+  const intrude = (): Promise<unknown> => client.db('old').collection('b').insertOne({ name: 'new' });
+
+  test('a name that appears during the copy fails the whole restore, and stays as it is', async () => {
+    const job = new Job(['tenant.*'], 'old.*');
+    await expect(job.run('(3 of 3)', intrude)).rejects.toThrow('old.b already exists');
+    await job.cancel();
+    expect(await visibleNames('old')).toEqual(['b']);
+  });
+
+  test('a name that appears during the renames stays as it is, and the failure says where the copy is', async () => {
+    const failure = await new Job(['tenant.*'], 'old.*')
+      .run('renaming the copies (2 of 4)', intrude)
+      .catch(String);
+    const [, kept] =
+      /old\.b \(it was created in the meantime; the restored one is (\S+)\)/.exec(failure) ?? [];
+    await expectEqual('tenant.b ', `${kept} `);
+    await expectEqual('tenant.series ', 'old.series ');
+    expect(await client.db('old').collection('b').distinct('name')).toEqual(['new']);
+  });
+
+  test('a copy that differs from its source fails the restore', async () => {
+    const job = new Job(['tenant.a', 'tenant.b'], 'old.*');
+    const alter = (): Promise<unknown> =>
+      client
+        .db('old')
+        .collection(`${job.record.attempt?.name}.1`)
+        .updateOne({}, { $set: { name: 'c' } });
+    await expect(job.run('checking the copy of tenant.b', alter)).rejects.toThrow(
+      'its documents have other contents',
+    );
+  });
+
+  test('a capped collection that is over its limit keeps its newest documents', async () => {
+    const db = client.db('capped');
+    await db.createCollection('log', { capped: true, size: 100_000 });
+    await db.collection('log').insertMany(range(10).map((n) => ({ n })));
+    await db.command({ collMod: 'log', cappedMax: 4 });
+    const job = new Job(['capped.*'], 'old.*');
+    expect(await job.run()).toContain('with 4 documents');
+    expect(job.warnings).toEqual([expect.stringContaining('lacks its oldest 6 documents')]);
+  });
+
+  test('the result stays short, however many collections there are', async () => {
+    const count = Number(process.env['BELAY_TEST_COLLECTIONS'] ?? 30);
+    for (const n of range(count))
+      await client.db('many').collection(`c${n}`).createIndex({ at: 1 }, { expireAfterSeconds: 60 });
+    const job = new Job(['many.*'], 'old.*');
+    expect(await job.run()).toContain(`restored ${count} collections`);
+    expect(job.warnings.slice(4)).toEqual([`and ${count - 4} more such differences`]);
+    expect(await visibleNames('old')).toEqual(await visibleNames('many'));
+    await expect(new Job(['many.*'], 'old.*').run()).rejects.toThrow(`and ${count - 4} more already exist`);
+  });
+
+  test('the unfinished copy of a released agent is dropped', async () => {
+    const job = new Job(['tenant.a'], 'old.a', '0123456789abcdef');
+    await client.db('old').createCollection('belay.restoring.0123456789abcdef', SERIES);
+    await job.cancel();
+    expect(await visibleNames('old')).toEqual([]);
+  });
+});
+
+describe('a sharded cluster', () => {
+  const admin = (command: Document): Promise<Document> => client.db('admin').command(command);
+  const shardKeys = async (db: string): Promise<Document> => {
+    const filter = { _id: new RegExp(`^${db}\\.`) as never, unsplittable: { $ne: true } };
+    const entries = await client.db('config').collection('collections').find(filter).toArray();
+    return Object.fromEntries(entries.map(({ _id, key }) => [String(_id).slice(db.length), key]));
+  };
+
+  beforeAll(async () => {
+    servers = await Source.start({ version: version ?? MONGODB_8, topology: 'sharded' });
+    client = await servers.connect();
+    const auth = { username: '__system', password: readFileSync(`${servers.dir}/keyfile`, 'utf8') };
+    const options = { auth, authSource: 'local', tls: true, ca: servers.caPem, directConnection: true };
+    for (const address of Object.values<string>((await admin({ getShardMap: 1 }))['map'])) {
+      const [name = '', host] = address.split('/');
+      replicaSets.set(name, new MongoClient(`mongodb://${host}`, options));
+    }
+    await admin({ balancerStop: 1 });
+    await admin({ enableSharding: 'tenant', primaryShard: 's1' });
+    const db = client.db('tenant');
+    await fillTenant(db);
+    await db.createCollection('spread', SERIES);
+    await admin({ shardCollection: 'tenant.spread', key: { 'sensor.id': 1, at: 1 } });
+    await db.collection('spread').insertMany(measurements(40));
+    await admin({ shardCollection: 'tenant.a', key: { _id: 1 } });
+    // The donor keeps the moved documents as orphans for 15 minutes.
+    await admin({ moveRange: 'tenant.a', min: { _id: 10 }, toShard: 's0' });
+    const min = { 'meta.id': 2, 'control.min.at': new Date(0) };
+    await admin({ moveRange: 'tenant.system.buckets.spread', min, toShard: 's0' });
+  });
+  afterAll(stopServers);
+
+  test('a database comes back with its shard keys, views and time series, and without orphans', async () => {
+    expect(await new Job(['tenant.*'], 'old.*').run()).toBe(
+      'restored 4 collections with 120 documents and 1 view of tenant.* as old.*',
+    );
+    await expectEqual('tenant.', 'old.');
+    expect(await shardKeys('old')).toEqual(await shardKeys('tenant'));
+  });
+
+  test('a cancellation fills a time series collection whose restore was interrupted', async () => {
+    const job = new Job(['tenant.b', 'tenant.spread'], 'old.*');
+    await expect(job.run('renaming the copies (2 of 2)')).rejects.toThrow('aborted');
+    await job.cancel();
+    await expectEqual('tenant.spread ', 'old.spread ');
+    expect(await visibleNames('old')).toEqual(['b', 'spread', 'system.buckets.spread']);
+  });
+
+  test('a time series collection that appears during the renames gets no restored measurement', async () => {
+    const intrude = async (): Promise<void> => {
+      await client.db('old').createCollection('series', SERIES);
+      await client.db('old').collection('series').insertMany(measurements(1));
+    };
+    const failure = await new Job(['tenant.series'], 'old.*')
+      .run('renaming the copies', intrude)
+      .catch(String);
+    await expectEqual('tenant.series ', `${/the restored one is (\S+)\)/.exec(failure)?.[1]} `);
+    expect(await client.db('old').collection('series').countDocuments()).toBe(1);
+  });
+
+  test('a database that did not exist is refused', async () => {
+    await expect(new Job(['Tenant.*'], 'old.*').run()).rejects.toThrow('database Tenant did not exist');
+  });
+});
