@@ -27,16 +27,17 @@ export async function readEntry(
   );
 }
 
-/** A text that changes while the index builds of the target advance. */
-export async function indexBuildProgress(target: MongoClient): Promise<string> {
+/** A text that changes while the target builds an index, or scans one to make it unique. */
+export async function indexProgress(target: MongoClient): Promise<string> {
+  const isScan = { 'command.index.unique': true, waitingForLock: false };
   const pipeline = [
     { $currentOp: { allUsers: true } },
-    { $match: { msg: /^Index Build/ } },
-    { $project: { msg: 1 } },
+    { $match: { $or: [{ msg: /^Index Build/ }, isScan] } },
+    { $project: { progress: { $ifNull: ['$msg', { $toString: '$secs_running' }] } } },
   ];
-  const builds = await rawDocuments(target.db('admin'), { aggregate: 1, pipeline, cursor: {} });
-  return builds
-    .map((build) => build.text('msg'))
+  const operations = await rawDocuments(target.db('admin'), { aggregate: 1, pipeline, cursor: {} });
+  return operations
+    .map((operation) => operation.text('progress'))
     .sort()
     .join();
 }

@@ -9,7 +9,7 @@ import { NoProgress, type Progress, whileProgressing } from '../system/progress.
 import { isRouter, isSelected } from './catalog/read.ts';
 import type { Context } from './context.ts';
 import { Cutover } from './cutover.ts';
-import { indexBuildProgress } from './definer.ts';
+import { indexProgress } from './definer.ts';
 import { isAccessDenied, messageOf } from './errors.ts';
 import { MigrationFailure } from './failure.ts';
 import { openFeed } from './feed/feed.ts';
@@ -169,7 +169,7 @@ export async function runMigration(input: MigrationInput): Promise<MigrationResu
   const limit = {
     what: 'the migration',
     limit: input.stallLimit ?? STALL_LIMIT,
-    measure: () => (tracker.stage === 'indexing' ? indexBuildProgress(target) : Promise.reject()),
+    measure: () => indexProgress(target),
     cause: () => tracker.retrying ?? null,
     signal,
   };
