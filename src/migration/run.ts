@@ -127,7 +127,7 @@ function failureOf(error: unknown): MigrationFailure | null {
 }
 
 async function attemptUntilDone(run: Run, { signal }: Progress): Promise<MigrationResult> {
-  let [failures, repeats, lastMessage] = [0, 0, ''];
+  let [failures, repeats, lastCode] = [0, 0, ''];
   for (;;) {
     const ended = new AbortController();
     const attemptSignal = AbortSignal.any([signal, ended.signal]);
@@ -144,8 +144,9 @@ async function attemptUntilDone(run: Run, { signal }: Progress): Promise<Migrati
       const failure = failureOf(error);
       if (performance.now() - startedAt > MINUTE) failures = 0;
       failures++;
-      repeats = failure?.message === lastMessage ? repeats + 1 : 1;
-      lastMessage = failure?.message ?? '';
+      const isRepeated = failure?.code === lastCode && run.tracker.settledAt < startedAt;
+      repeats = isRepeated ? repeats + 1 : 1;
+      lastCode = failure?.code ?? '';
       if (failure && (!NEED_CONFIRMATION.includes(failure.code) || repeats >= CONFIRMATIONS)) throw failure;
       run.tracker.retrying = failure?.message ?? messageOf(error);
       run.tracker.report();

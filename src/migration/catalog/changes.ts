@@ -33,6 +33,10 @@ export const isClustered = ({ kind, options }: Definition): boolean =>
 export const expires = ({ options, indexes }: Definition): boolean =>
   options.has(TTL) || [...indexes.values()].some((index) => index.has(TTL));
 
+/** `collMod` cannot set the TTL of a time series index, so only the paused TTL monitor holds that one back. */
+const heldBackIndexOptions = ({ kind }: Definition): readonly string[] =>
+  kind === 'timeseries' ? [] : [TTL, 'prepareUnique'];
+
 /**
  * The definition that the target has until the cutover. It has no TTLs and no cap, so that only the source decides which
  * documents are deleted. An index that is prepared to be unique would refuse the source's existing duplicates.
@@ -41,7 +45,7 @@ export function beforeCutover(definition: Definition): Definition {
   const options = without(definition.options, TTL, 'max');
   if (isCapped(definition)) options.set('size', UNLIMITED_CAP);
   const indexes = [...definition.indexes].map(
-    ([name, index]) => [name, without(index, TTL, 'prepareUnique')] as const,
+    ([name, index]) => [name, without(index, ...heldBackIndexOptions(definition))] as const,
   );
   return { ...definition, options, indexes: new Map(indexes) };
 }
@@ -54,7 +58,7 @@ export function cutoverCommands(definition: Definition): readonly Document[] {
   if (isCapped(definition)) changes.push({ cappedSize: options.get('size') });
   if (options.has('max')) changes.push({ cappedMax: options.get('max') });
   for (const [name, index] of indexes)
-    for (const option of [TTL, 'prepareUnique'])
+    for (const option of heldBackIndexOptions(definition))
       if (index.has(option)) changes.push({ index: { name, [option]: index.get(option) } });
   return changes.map((change) => ({ collMod: nameOf(definition), ...change }));
 }

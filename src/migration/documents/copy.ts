@@ -9,7 +9,7 @@ import { DUPLICATE_KEY } from '../errors.ts';
 import { MigrationFailure } from '../failure.ts';
 import { BATCH_DOCUMENTS } from '../limits.ts';
 import { TargetRefusal } from '../target/command.ts';
-import { formatId, type Id, idOf, isQueryable, rangeQuery } from './ids.ts';
+import { formatId, type Id, idOf, isRangeBound, rangeQuery } from './ids.ts';
 
 /** While one insert waits for a majority, the next one runs. */
 const INSERTS_IN_FLIGHT = 2;
@@ -54,7 +54,7 @@ async function copyRange(context: Context, collection: Collection, deadline: Mil
   try {
     for await (const batch of find(context, 'source', source, query, throttle.batchBytes)) {
       const mayContinue = await throttle.pace(sizeOf(batch), deadline, signal);
-      const canStop = (copied > 0 || batch.length > 1) && isQueryable(idOf(batch.at(-1)!));
+      const canStop = (copied > 0 || batch.length > 1) && isRangeBound(idOf(batch.at(-1)!));
       if (!mayContinue && canStop) next = idOf(batch.pop()!);
       if (inserts.length === INSERTS_IN_FLIGHT) await inserts.shift();
       const inserting = insert(context, collection, batch);

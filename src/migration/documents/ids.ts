@@ -6,7 +6,7 @@ import type { Definition } from '../catalog/definition.ts';
 
 export type Id = Buffer;
 
-const OBJECT_ID = 7;
+const [OBJECT_ID, MAX_KEY] = [7, 127];
 /** The sizes of an ObjectId, an int and a long. The driver sends these types unchanged. */
 const FIXED_SIZES: Readonly<Record<number, number>> = { [OBJECT_ID]: 12, 16: 4, 18: 8 };
 /** `_id` and its terminator, as a little-endian number. */
@@ -45,6 +45,9 @@ export function idValue(id: Id): unknown {
 /** False for a value that the driver would alter in a query, such as invalid UTF-8 or repeated field names. */
 export const isQueryable = (id: Id): boolean =>
   id[TYPE_AT]! in FIXED_SIZES || attempt(() => id.equals(BSON.serialize({ _id: idValue(id) })), false);
+
+/** The server refuses a range that begins at MaxKey. */
+export const isRangeBound = (id: Id): boolean => id[TYPE_AT] !== MAX_KEY && isQueryable(id);
 
 /** As Extended JSON. */
 export const formatId = (id: Id): string =>

@@ -7,7 +7,7 @@ import { sizeOf } from '../cursor.ts';
 import { BATCH_DOCUMENTS, MISMATCHES } from '../limits.ts';
 import type { CollectionState } from '../target/checkpoint.ts';
 import { Comparison, firstOutOfOrder, type Mismatch } from './compare.ts';
-import { type Id, type IdRange, idOf, isQueryable, keyOf, rangeQuery } from './ids.ts';
+import { type Id, type IdRange, idOf, isRangeBound, keyOf, rangeQuery } from './ids.ts';
 
 export interface VerifiedSlice {
   readonly collection: Collection;
@@ -70,7 +70,7 @@ export async function verifySlice(
   for await (const batch of find(context, 'source', source, query, throttle.batchBytes)) {
     held = held.concat(batch);
     const until = idOf(batch.at(-1)!);
-    if (!isQueryable(until) || until.equals(idOf(held[0]!))) continue;
+    if (!isRangeBound(until) || until.equals(idOf(held[0]!))) continue;
     const documents = held.slice(0, -1);
     const compared = await compareRange(context, collection, { from: next, until }, documents);
     add(compared.mismatches);
