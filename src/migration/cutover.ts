@@ -62,11 +62,10 @@ export class Cutover {
   }
 
   async #makeEqual(): Promise<boolean> {
-    const { collections, checkpoint } = this.#context;
+    const { collections } = this.#context;
     const follower = this.#follower;
     const isComplete = (): boolean =>
       follower.remainingWork === null &&
-      checkpoint.doubted.length === 0 &&
       [...collections.values()].every(({ state }) => state.deferred === undefined);
     const omitted = [...collections.values()].filter(({ isFollowed }) => !isFollowed);
     await inLanes(omitted, COLLECTION_LANES, (collection) => follower.catalogs.recopy(collection));
@@ -74,7 +73,6 @@ export class Cutover {
       await follower.step(() => {});
       if (isComplete()) {
         await follower.compareCatalogs();
-        await checkpoint.save({ position: this.#context.position });
         if (isComplete()) return true;
       }
       if (!this.#isWanted() || !(await this.#isQuiet())) return false;

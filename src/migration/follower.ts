@@ -8,7 +8,7 @@ import { systemClock } from '../system/clock.ts';
 import { isCapped } from './catalog/changes.ts';
 import { Catalogs } from './catalogs.ts';
 import type { Collection } from './collection.ts';
-import { type Context, saveState } from './context.ts';
+import type { Context } from './context.ts';
 import { Definer } from './definer.ts';
 import { copySlice } from './documents/copy.ts';
 import { type VerifiedSlice, verifySlice } from './documents/verify.ts';
@@ -74,16 +74,6 @@ export class Follower {
     });
   }
 
-  async #verifyDoubted(): Promise<void> {
-    const { checkpoint, collections } = this.#context;
-    const { doubted } = checkpoint;
-    if (doubted.length === 0) return;
-    for (const collection of doubted.flatMap((namespace) => collections.get(namespace) ?? []))
-      if (collection.isCopied && collection.described.source.kind !== 'view')
-        await saveState(this.#context, collection, { stage: 'copied', next: undefined, bytes: 0 });
-    await checkpoint.clearDoubts(doubted);
-  }
-
   async compareCatalogs(): Promise<void> {
     const startedAt = performance.now();
     await this.catalogs.compare();
@@ -95,7 +85,6 @@ export class Follower {
   async step(begin: (work: Work) => void): Promise<void> {
     const context = this.#context;
     const all = (): Collection[] => [...context.collections.values()];
-    await this.#verifyDoubted();
     for (const collection of all()) this.#definer.add(collection);
 
     const uncopied = all().filter(({ isCopied }) => !isCopied);

@@ -89,8 +89,7 @@ export async function readContents(
     else if (found) searchable.push(entry.namespace);
   };
   const inspect = async (db: string): Promise<void> => {
-    const advance = (): void => deadline.throwIfAborted();
-    const catalog = await readCatalogParts(client, [{ db }], { shardKeys: false, advance });
+    const catalog = await readCatalogParts(client, [{ db }], { shardKeys: false, signal: deadline });
     for (const collection of catalog.unsupported) unsupported.push(collection);
     await inLanes(catalog.entries.values(), LANES, noteCollection);
     uninspected.delete(db);

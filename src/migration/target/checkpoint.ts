@@ -70,8 +70,6 @@ export class Checkpoint {
   #renewedAt = Number.NEGATIVE_INFINITY;
   #queue: Promise<unknown> = Promise.resolve();
   readonly #unsaved = new Map<string, CollectionState | undefined>();
-  /** The collections that an earlier run may have written after its lease had ended. */
-  doubted: readonly string[] = [];
 
   constructor(client: MongoClient, claimant: Claimant, signal: AbortSignal) {
     this.#client = client;
@@ -85,7 +83,7 @@ export class Checkpoint {
 
   /** Marks the writes that the next run must wait for. */
   get comment(): string {
-    return `belay migration ${this.#claimant.migration}`;
+    return `belay-migration:${this.#claimant.migration}`;
   }
 
   async #write(command: Document, signal: AbortSignal | undefined): Promise<Document> {
@@ -116,11 +114,10 @@ export class Checkpoint {
     const startedAt = performance.now();
     const held = { run: this.#claimant.run, version: this.#version };
     const change = { ...update, $inc: { version: 1 } };
-    const record = await this.#modify(held, change, { fields: { doubted: 1 } }, this.#signal);
+    const record = await this.#modify(held, change, { fields: { _id: 1 } }, this.#signal);
     if (record === null) throw new Error(`${SUBJECT} has changed`);
     this.#version++;
     this.#renewedAt = startedAt;
-    this.doubted = record['doubted'] ?? [];
   }
 
   async #renewIfDue(): Promise<void> {
@@ -166,22 +163,9 @@ export class Checkpoint {
     );
   }
 
-  /**
-   * Sends a write to a collection while this run has the lease. If the write outlasts the lease and another run has taken
-   * over, that run is told to verify the collection again.
-   */
-  async underLease<T>(namespace: string, write: () => Promise<T>): Promise<T> {
+  /** Resolves when a write may be sent. */
+  async holdLease(): Promise<void> {
     while (performance.now() - this.#renewedAt >= LEASE / 2) await this.#inTurn(() => this.#renewIfDue());
-    try {
-      return await write();
-    } finally {
-      if (performance.now() - this.#renewedAt >= LEASE) {
-        const superseded = { run: { $ne: this.#claimant.run } };
-        await this.#modify(superseded, { $addToSet: { doubted: namespace } }, { fields: { _id: 1 } }).catch(
-          () => {},
-        );
-      }
-    }
   }
 
   /** Also proves that this run still has the lease. */
@@ -191,10 +175,6 @@ export class Checkpoint {
       await this.#renew({ $set: { state: JSON.stringify(state) } });
       this.#state = state;
     });
-  }
-
-  clearDoubts(namespaces: readonly string[]): Promise<void> {
-    return this.#inTurn(() => this.#renew({ $pullAll: { doubted: namespaces } }));
   }
 
   /** Deletes the collection's state if there is none. Concurrent calls share a write. */

@@ -49,16 +49,15 @@ export class TargetWriter {
     this.#signal = signal;
   }
 
-  #send(namespace: string, command: Document): Promise<Document> {
+  async #send(namespace: string, command: Document): Promise<Document> {
     const [name = ''] = Object.keys(command);
     const db = this.#client.db(name === 'shardCollection' ? 'admin' : splitNamespace(namespace)[0]);
     const subject = `${name} on ${namespace}`;
     // An index build outlives its run, and the next run continues beside it.
     const tagged = name === 'createIndexes' ? command : { ...command, comment: this.#checkpoint.comment };
     const isLong = name === 'createIndexes' || name === 'collMod';
-    return this.#checkpoint.underLease(namespace, () =>
-      majorityWrite(db, tagged, { subject, signal: this.#signal, isLong }),
-    );
+    await this.#checkpoint.holdLease();
+    return majorityWrite(db, tagged, { subject, signal: this.#signal, isLong });
   }
 
   /** Runs a command that creates or changes the collection. */
