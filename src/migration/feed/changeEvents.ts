@@ -33,25 +33,21 @@ export interface ChangeEvent {
 /** The driver can leave only the documents of an array undecoded. */
 const PROJECTION = { clusterTime: 1, operationType: 1, ns: 1, to: 1, raw: ['$documentKey', '$lsid'] };
 
-/**
- * Opens and closes a stream, which reaches every shard, and returns the cluster time afterwards. With a read concern, each idle
- * shard advances to its `afterClusterTime`.
- */
-export async function contactShards(client: MongoClient, options: Document = {}): Promise<Timestamp> {
+export const clusterTimeOf = async (router: MongoClient): Promise<Timestamp> =>
+  (await hello(router))['$clusterTime'].clusterTime;
+
+/** Opens and closes a stream, which reaches every shard. With a read concern, each idle shard advances to its `afterClusterTime`. */
+export async function contactShards(client: MongoClient, options: Document = {}): Promise<void> {
   const pipeline = [{ $changeStream: { allChangesForCluster: true } }, { $project: { _id: 1 } }];
   // The driver's other cursors drop `afterClusterTime`.
   const command = { aggregate: 1, pipeline, cursor: { batchSize: 0 }, ...options };
   const cursor = client.db('admin').runCursorCommand(command).setBatchSize(1).setMaxTimeMS(1);
   await inTime(cursor.tryNext()).finally(() => cursor.close());
-  return (await hello(client))['$clusterTime'].clusterTime;
 }
 
 /** A router holds back events until every shard and the config servers have passed them. Idle ones advance only every 10 s. */
 async function advanceIdleShards(client: MongoClient): Promise<void> {
-  const readConcern = {
-    level: 'majority',
-    afterClusterTime: (await hello(client))['$clusterTime'].clusterTime,
-  };
+  const readConcern = { level: 'majority', afterClusterTime: await clusterTimeOf(client) };
   await contactShards(client, { readConcern });
   await run(client, { find: 'version', readConcern }, 'config').catch(nullIfRefused);
 }

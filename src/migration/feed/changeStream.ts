@@ -7,6 +7,7 @@ import { DAY, HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import {
   addEvent,
   type ChangeEvent,
+  clusterTimeOf,
   contactShards,
   type EventSource,
   eventsBetween,
@@ -40,7 +41,10 @@ async function deploymentId({ client, isRouter }: EventSource): Promise<string> 
 
 /** A router knows of the writes through other routers only after it has heard from every shard. */
 async function currentTime({ client, isRouter }: EventSource, level: 'majority' | 'latest'): Promise<bigint> {
-  if (isRouter) return (await contactShards(client)).toBigInt();
+  if (isRouter) {
+    await contactShards(client);
+    return (await clusterTimeOf(client)).toBigInt();
+  }
   const committed = level === 'majority' && (await hello(client))['lastWrite']?.majorityOpTime?.ts.toBigInt();
   return (
     committed ||

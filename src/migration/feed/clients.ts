@@ -79,6 +79,18 @@ function describe(
   return described.map((fields) => ({ ...fields, ...(user && { user }), writing }));
 }
 
+/** One entry for each user of an application. Monitoring connections have no user, and neither have idle ones in recent releases. */
+function merged(clients: readonly SourceClient[]): SourceClient[] {
+  const applications = Map.groupBy(clients, ({ address, application }) => `${address} ${application}`);
+  return [...applications.values()].flatMap((connections) => {
+    const hasUser = connections.some(({ user }) => user !== undefined);
+    const named = connections.filter(({ user, writing }) => user !== undefined || writing || !hasUser);
+    return [...Map.groupBy(named, ({ user }) => user).values()].map(
+      (group) => group.find(({ writing }) => writing) ?? group[0]!,
+    );
+  });
+}
+
 /** `writerDigests` come from the feed. Through a router, only that router's idle clients are known. */
 export async function sourceClients(
   source: FeedSource,
@@ -92,17 +104,11 @@ export async function sourceClients(
   const writing = inProgress.flatMap((operation) =>
     describe(operation, userOf(operation) ?? users.get(operation['lsid']?.uid.toString('hex')), true),
   );
-  const connected = connections
-    // A driver's monitoring connections do not log in.
-    .filter((connection) => userOf(connection) !== undefined || users.size === 0)
-    .flatMap((connection) =>
-      describe(connection, userOf(connection), writerDigests.has(digestOf(userOf(connection)))),
-    );
-  const groups = Map.groupBy([...writing, ...connected], ({ address, application, user }) =>
-    JSON.stringify([address, application, user]),
-  );
-  return [...groups.values()]
-    .map((group) => group[0]!)
+  const connected = connections.flatMap((connection) => {
+    const user = userOf(connection);
+    return describe(connection, user, writerDigests.has(digestOf(user)));
+  });
+  return merged([...writing, ...connected])
     .sort((a, b) => Number(b.writing) - Number(a.writing) || a.address.localeCompare(b.address))
     .slice(0, LISTED_NAMES);
 }
