@@ -18,6 +18,7 @@ export const SOURCES: Readonly<Record<string, RegExp>> = {
   kubernetes: /^(src\/operator|src\/.*\/pods?|packaging\/helm|test\/kubernetes)\//,
   maintenance: /^src\/(.*\/)?(maintenance|grpc)\//,
   manual: /^(docs\/tutorials|examples|src\/cli\/features\/init)\//,
+  migration: /^src\/(.*\/)?migration\//,
   network: /^src\/.*\/(exposure|routes)\//,
   platforms: /^(src\/platforms|simulator)\//,
   queries: /^src\/.*\/(queries|monitor|mcp)\//,
