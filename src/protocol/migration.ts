@@ -1,7 +1,7 @@
 /** The job of a migration, which one member's agent runs. The agent keeps it only in memory. */
 import { z } from 'zod';
 import { login } from './login.ts';
-import { migrationProgressSchema, sourceWritesSchema } from './migrationProgress.ts';
+import { type MigrationProgress, migrationProgressSchema, sourceWritesSchema } from './migrationProgress.ts';
 import { flag, list, number, object, secretText, text, time, type UnionOf } from './schema.ts';
 
 const migrationJob = object({
@@ -30,6 +30,10 @@ const migrationControls = object({
   cutover: object({ id: text, timeoutMillis: number }).exactOptional(),
 });
 export type MigrationControls = z.output<typeof migrationControls>;
+
+/** The timeout limits the wait for a quiet source, and does not interrupt these stages. */
+export const isLastRound = (stage: MigrationProgress['stage'] | undefined): boolean =>
+  stage === 'cuttingOver' || stage === 'finishing' || stage === 'done';
 
 export const migrationCommands = {
   /** Starts the job, unless it is running. A running job only takes the controls. */

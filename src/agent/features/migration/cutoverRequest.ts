@@ -1,7 +1,7 @@
 /** The cutover that the control plane asks a running job for, until it is withdrawn or its time is up. */
 
 import type { Millis } from '../../../base/units.ts';
-import type { MigrationControls, MigrationReport } from '../../../protocol/migration.ts';
+import { isLastRound, type MigrationControls, type MigrationReport } from '../../../protocol/migration.ts';
 import type { MigrationProgress, SourceWrites } from '../../../protocol/migrationProgress.ts';
 
 export class CutoverRequest {
@@ -27,7 +27,7 @@ export class CutoverRequest {
 
   observe({ stage, sourceWrites }: Pick<MigrationProgress, 'stage' | 'sourceWrites'>): void {
     if (this.isActive) this.#sourceWrites = sourceWrites ?? this.#sourceWrites;
-    this.#isInLastRound = stage === 'cuttingOver' || stage === 'finishing' || stage === 'done';
+    this.#isInLastRound = isLastRound(stage);
   }
 
   /** From now on, the request cannot be withdrawn. Returns false if it has ended already. */
@@ -36,7 +36,6 @@ export class CutoverRequest {
     return this.#state === 'committed';
   }
 
-  /** The timeout limits the wait for a quiet source, and does not interrupt the last round. */
   get isActive(): boolean {
     const isOverdue = this.#now() >= (this.#request?.deadline ?? 0) && !this.#isInLastRound;
     if (this.#state === 'active' && isOverdue) this.#state = 'ended';

@@ -3,6 +3,7 @@
 import { formatDuration, formatList, MINUTE, type Millis } from '../../../../base/units.ts';
 import { DEFAULT_CUTOVER_TIMEOUT } from '../../../../model/kinds/migration.ts';
 import { parseDuration } from '../../../../model/schema/quantity.ts';
+import { isLastRound } from '../../../../protocol/migration.ts';
 import { awaitsCutover, bypassesWriteBlock } from '../../core/activity/migration.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -10,6 +11,7 @@ import { retryOf } from '../../core/state.ts';
 import { hasPrimaries } from '../../protection/restore/members.ts';
 import { isExpiryConfirmed } from '../../protection/restore/ttlExpiry.ts';
 import { isCancelled, isVerified, jobReport, type RunningCutover, runningCutover } from './job.ts';
+import { interruptionOf } from './problems.ts';
 import { sourceWritesText } from './text.ts';
 import type { MigrationState } from './types.ts';
 import { withMigration } from './update.ts';
@@ -62,15 +64,6 @@ function afterCutover(
   return ended('Succeeded', sentences.filter(Boolean).join('; '));
 }
 
-const stageOf = (input: PlannerInput): string | undefined => {
-  const report = jobReport(input);
-  return report?.state === 'running' ? report.progress?.stage : undefined;
-};
-
-/** The last round can take longer than the wait for a quiet source. */
-const isInLastRound = (input: PlannerInput): boolean =>
-  ['cuttingOver', 'finishing', 'done'].includes(stageOf(input) ?? '');
-
 function beforeCutover(input: PlannerInput, operation: RunningCutover): Progress {
   const { state, now } = input;
   const { timeoutMillis } = operation.work;
@@ -84,10 +77,11 @@ function beforeCutover(input: PlannerInput, operation: RunningCutover): Progress
   if (report?.closed && own?.ended && !isCancelled(input, operation))
     return failed(
       own.sourceWrites === undefined
-        ? `the copy did not catch up within ${limit}`
+        ? `the cutover did not finish within ${limit}: ${interruptionOf(input) ?? 'the copy has not caught up'}`
         : `the source was not quiet within ${limit}: ${sourceWritesText(own.sourceWrites)}`,
     );
-  if (isInLastRound(input) || now - operation.startedAt < timeoutMillis + CONFIRMATION_LIMIT) return RUNNING;
+  const isFinishing = report?.state === 'running' && isLastRound(report.progress?.stage);
+  if (isFinishing || now - operation.startedAt < timeoutMillis + CONFIRMATION_LIMIT) return RUNNING;
   if (report?.closed && report.state === 'failed' && failure !== undefined)
     return failed(`the cutover did not finish within ${limit}: ${failure.message}`);
   return ended(

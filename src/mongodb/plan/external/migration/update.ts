@@ -5,6 +5,7 @@ import { type Bytes, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { MigrationReport } from '../../../../protocol/migration.ts';
 import { MIGRATION_EXPIRY } from '../../core/activity/migration.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { withoutRetry } from '../../core/state.ts';
 import type { State } from '../../core/types.ts';
 import { availableMemory } from '../../protection/restore/snapshots/jobMemory.ts';
 import { withExpiry } from '../../protection/restore/state.ts';
@@ -54,29 +55,34 @@ function nextMember({ all }: PlannerInput, after: string | undefined): string | 
   return next?.member.name;
 }
 
-function assignJob(input: PlannerInput): State {
+/** The job stays where it is while no other member can take it. */
+function nextJob(input: PlannerInput, id: string): AssignedJob | undefined {
   const { state, desired, all } = input;
-  const id = wantedJobId(input);
   const job = state.migration?.job;
-  if (id === null) return withMigration(state, { job: undefined, failure: undefined });
-  const assign = (member: string | undefined): AssignedJob | undefined =>
+  const assignTo = (member: string | undefined): AssignedJob | undefined =>
     member === undefined ? job && { ...job, id } : { id, member, attempts: 0 };
   const view = all.find(({ member }) => member.name === job?.member);
-  if (job?.id !== id) {
-    const member = view && canRunJob(view) ? view.member.name : nextMember(input, undefined);
-    const retries = state.retries.filter(({ action }) => action !== 'runMigration');
-    const next = retries.length === state.retries.length ? state : { ...state, retries };
-    return withMigration(next, { job: assign(member), failure: undefined });
-  }
+  const canStay = view !== undefined && canRunJob(view);
+  if (job?.id !== id) return assignTo(canStay ? view.member.name : nextMember(input, undefined));
   // No step could start the job elsewhere.
-  if (desired.paused) return state;
-  const { silentSince: _, ...connected } = job;
+  if (desired.paused) return job;
   const current = assignedJobState(input, job);
   if (current.kind === 'silent' && !current.overdue && view !== undefined)
-    return withMigration(state, { job: { ...job, silentSince: current.since } });
+    return { ...job, silentSince: current.since };
   const keepsFailing = current.kind === 'failed' && current.fault === 'member';
-  const stays = view !== undefined && canRunJob(view) && !keepsFailing;
-  return withMigration(state, { job: stays ? connected : assign(nextMember(input, job.member)) });
+  const { silentSince: _, ...connected } = job;
+  return canStay && !keepsFailing ? connected : assignTo(nextMember(input, job.member));
+}
+
+/** A failure belongs to the job, and the retry of its step to the job and its member. */
+function assignJob(input: PlannerInput): State {
+  const { state } = input;
+  const id = wantedJobId(input);
+  const [before, job] = [state.migration?.job, id === null ? undefined : nextJob(input, id)];
+  const isSameJob = job?.id === before?.id;
+  const next = withMigration(state, { job, ...(!isSameJob && { failure: undefined }) });
+  const isUnchanged = isSameJob && job?.member === before?.member;
+  return isUnchanged || before === undefined ? next : withoutRetry(next, 'runMigration', before.member);
 }
 
 const doneBytes = ({ progress }: MigrationReport): Bytes =>

@@ -140,3 +140,18 @@ test('a restore does not try to stop a router that lost its pod', () => {
   expect(stopped(before)).toEqual(['events-mongos-0', 'events-mongos-1']);
   expect(stopped(withoutRuntime(before, 'events-mongos-0'))).toEqual(['events-mongos-1']);
 });
+
+test('a migrated database that loses its data is not copied into again, unless its resource was deleted', () => {
+  const migration = { secretRef: { name: 'source' } };
+  const ephemeral = desired({ ...inPods([group('orders', 'db1', 'db2', 'db3')], false), migration });
+  const cutover = { at: 0, seenAt: 0, forced: false, incomplete: [], lateWrites: [], hasGap: false };
+  const state = losing({ ...running(ephemeral), migration: { cutover } }, 'orders-0', 'orders-1', 'orders-2');
+  const observed = seen(state, ephemeral, [null, null, null]);
+  const again = advance(state, ephemeral, observed, 0);
+  expect([again.phase, again.migration?.cutover, again.restore?.expiry]).toEqual([
+    'creating',
+    cutover,
+    undefined,
+  ]);
+  expect(advance({ ...state, retained: true }, ephemeral, observed, 0).migration).toEqual({});
+});
