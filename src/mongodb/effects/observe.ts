@@ -41,7 +41,7 @@ import { needsServices, observePlatform, type PlatformDeps } from './core/observ
 import { hasEnded, type OperationIndex, requestOf } from './core/operationObjects.ts';
 import type { ReconnectGrace } from './core/reconnectGrace.ts';
 import { externalLocks, observeAdoption } from './external/adoption/observe.ts';
-import { observeMigration } from './external/migration/steps.ts';
+import { observeMigration } from './external/migration/observe.ts';
 import { type BackupDeps, observeBackups, usesBackups } from './protection/backup/observe.ts';
 import { observeRehearsals, openRehearsals } from './protection/rehearsal/objects.ts';
 import { observeRestores } from './protection/restore/objects.ts';

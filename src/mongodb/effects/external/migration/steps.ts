@@ -2,27 +2,11 @@
 
 import { WATCH_KEYS } from '../../../../model/kinds/watch.ts';
 import { replicaSetName } from '../../../plan/core/topology.ts';
-import type { Desired, Observed } from '../../../plan/core/types.ts';
 import { targetAddresses, taskOf, wantedControls } from '../../../plan/external/migration/job.ts';
 import type { MigrationStep } from '../../../plan/external/migration/types.ts';
-import type { UserSecrets } from '../../changes/users/userObjects.ts';
 import { command } from '../../core/commands.ts';
-import { namedSecret } from '../../core/names.ts';
 import { type EffectTable, failed } from '../../core/work.ts';
-
-const secretNames = ({ namespace, migration }: Desired): readonly string[] =>
-  [WATCH_KEYS.uri, WATCH_KEYS.caPem, WATCH_KEYS.clientPem].map((key) =>
-    namedSecret(namespace, migration?.secretRef.name ?? '', key),
-  );
-
-export async function observeMigration(
-  secrets: UserSecrets,
-  desired: Desired,
-): Promise<Pick<Observed, 'migrationSecret'>> {
-  if (desired.migration === undefined) return {};
-  const fingerprints = await Promise.all(secretNames(desired).map((name) => secrets.fingerprint(name)));
-  return { migrationSecret: fingerprints.join() };
-}
+import { secretNames } from './observe.ts';
 
 export const MIGRATION_EFFECTS: EffectTable<MigrationStep> = {
   runMigration: async (work, { member, id }) => {
