@@ -3,17 +3,29 @@
  * the old generation, but not when it schedules a collection of the young one. So it marked the whole heap for every 10 MiB of
  * oplog, which took more CPU time than the rest of the archive's work.
  */
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { type Bytes, MIB, type Millis, SECOND } from '../base/units.ts';
 
 /** More than is in use at once, because a buffer that survives two collections moves to the old generation. */
 const STEP: Bytes = 6 * MIB;
 /** V8 chooses between 10 and 300, and the least for a program that creates few objects. */
 const GROWTH_PERCENT = 100;
+/** A larger heap has enough room for buffers, and must not double. */
+const SMALL_HEAP: Bytes = 256 * MIB;
 const CALM_AFTER: Millis = 30 * SECOND;
 
 let sinceCollection: Bytes = 0;
 let busy: NodeJS.Timeout | undefined;
+let collect: NodeJS.GCFunction | undefined = globalThis.gc;
+
+/** Only the agent starts with `--expose-gc`. The flag takes effect in new contexts. */
+function exposeCollector(): NodeJS.GCFunction {
+  setFlagsFromString('--expose-gc');
+  const exposed = runInNewContext('gc');
+  setFlagsFromString('--no-expose-gc');
+  return exposed;
+}
 
 function calmDown(): void {
   busy = undefined;
@@ -25,9 +37,9 @@ export function discardedBuffers(bytes: Bytes): void {
   sinceCollection += bytes;
   if (sinceCollection < STEP) return;
   sinceCollection = 0;
-  // Only the agent runs with `--expose-gc`.
-  if (globalThis.gc === undefined) return;
-  if (busy === undefined) setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
+  if (busy === undefined && getHeapStatistics().used_heap_size < SMALL_HEAP)
+    setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
   busy = busy?.refresh() ?? setTimeout(calmDown, CALM_AFTER).unref();
-  globalThis.gc({ type: 'minor' });
+  collect ??= exposeCollector();
+  collect({ type: 'minor' });
 }

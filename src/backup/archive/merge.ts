@@ -5,6 +5,7 @@
 
 import { crc32 } from 'node:zlib';
 import { type Bytes, DAY, MIB, MINUTE, type Millis } from '../../base/units.ts';
+import { discardedBuffers } from '../../system/garbage.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import { inBatches, listFiles, type StorageFiles, type StoredFile } from '../storage/files.ts';
 import type { Data } from './age.ts';
@@ -107,7 +108,11 @@ export class Merger {
 
   async *#contents(files: StorageFiles, segments: readonly Segment[]): AsyncGenerator<Buffer> {
     for (const segment of segments)
-      for await (const { bytes } of framesOf(files, this.#keys, segment)) yield bytes;
+      for await (const { bytes } of framesOf(files, this.#keys, segment)) {
+        yield bytes;
+        // Decrypting and encrypting each leave as much again.
+        discardedBuffers(3 * bytes.length);
+      }
   }
 
   async #merge(files: StorageFiles, group: Chain): Promise<void> {
@@ -140,6 +145,9 @@ export class Merger {
 
 async function checksumOf(data: Data): Promise<number> {
   let checksum = 0;
-  for await (const chunk of data) checksum = crc32(chunk, checksum);
+  for await (const chunk of data) {
+    checksum = crc32(chunk, checksum);
+    discardedBuffers(chunk.length);
+  }
   return checksum;
 }

@@ -38,8 +38,18 @@ export async function compress(entries: Buffer): Promise<Buffer> {
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
 }
 
-/** A frame that fits one chunk is decompressed in place, without a copy. */
-export const decompress = (frame: Buffer): Promise<Buffer> =>
-  promisify(zstdDecompress)(frame, {
-    chunkSize: Math.min(MAX_DECOMPRESSED_CHUNK, KIB + USUAL_RATIO * frame.length),
-  });
+/** The result of a zlib function with the option `info`. */
+interface WithEngine {
+  readonly buffer: Buffer;
+  readonly engine: object;
+}
+
+export async function decompress(frame: Buffer): Promise<Buffer> {
+  // A frame that fits one chunk is decompressed in place, without a copy.
+  const chunkSize = Math.min(MAX_DECOMPRESSED_CHUNK, KIB + USUAL_RATIO * frame.length);
+  const result: unknown = await promisify(zstdDecompress)(frame, { chunkSize, info: true });
+  const { buffer, engine } = result as WithEngine;
+  // Only a collection of the whole heap frees the closed engine. It must not keep its output alive until then.
+  Object.assign(engine, { _outBuffer: null, buffers: null, cb: () => {} });
+  return buffer;
+}

@@ -38,8 +38,18 @@ interface Target {
   readonly collection: string;
   readonly isApplication: boolean;
   readonly isSystem: boolean;
-  /** By the operation and its origin. */
-  readonly writes: Map<string, Finding>;
+  /** By `sourceOf`. */
+  readonly writes: Finding[];
+}
+
+/**
+ * Numbers the kinds of deletes and updates. deleteMany and updateMany are not retryable, which separates them from an
+ * application's single writes and from its transactions.
+ */
+function sourceOf(op: string, entry: Outline): number {
+  const first = op === 'd' ? 0 : 3;
+  if (!entry.hasTxnNumber) return first;
+  return first + (entry.op === 'c' ? 2 : 1);
 }
 
 export class Digest {
@@ -111,7 +121,7 @@ export class Digest {
     if (target === undefined) {
       const [db, collection] = splitNamespace(namespace);
       const [isApplication, isSystem] = [isApplicationDatabase(db), collection.startsWith('system.')];
-      target = { db, collection, isApplication, isSystem, writes: new Map() };
+      target = { db, collection, isApplication, isSystem, writes: [] };
       this.#targets.set(namespace, target);
     }
     return target;
@@ -142,12 +152,11 @@ export class Digest {
     // An insert into a time series collection updates a bucket.
     const counts = isSystem ? op === 'd' && isBuckets(collection) : op === 'd' || op === 'u';
     if (!counts) return;
-    // deleteMany and updateMany are not retryable, which separates them from an application's single writes and transactions.
-    const source = entry.hasTxnNumber ? op + entry.op : op;
-    let found = writes.get(source);
+    const source = sourceOf(op, entry);
+    let found = writes[source];
     if (found === undefined) {
       found = this.#finding(op === 'd' ? 'delete' : 'update', `${db}.${collection}`, entry.ts);
-      writes.set(source, found);
+      writes[source] = found;
       this.#events.push({ kind: 'writes', key: `${source} ${db}.${collection}`, found });
     }
     found.count++;
