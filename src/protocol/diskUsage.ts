@@ -17,3 +17,12 @@ export const diskUsage = z.object({
   collections: list(z.object({ namespace: text, bytes: number, reusableBytes: number }), LARGEST_COLLECTIONS),
 });
 export type DiskUsage = Readonly<z.output<typeof diskUsage>>;
+
+/** The current files of a member that a restore of some namespaces would need. */
+export const collectionFiles = z.object({
+  /** With their indexes, the metadata, and the databases `admin` and `config`. */
+  bytes: number,
+  /** The namespaces of the query that exist on the member. */
+  found: list(text),
+});
+export type CollectionFiles = Readonly<z.output<typeof collectionFiles>>;

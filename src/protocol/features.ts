@@ -84,6 +84,8 @@ export const FEATURES = [
   'migration',
   /** Restores several collections, or a database, under new names. */
   'severalCollections',
+  /** Restores collections from a part of a snapshot, and measures their files. */
+  'partialSnapshots',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
 import { type CollationUse, collationUseSchema } from '../model/mongodb/collation.ts';
-import { diskUsage } from './diskUsage.ts';
+import { collectionFiles, diskUsage } from './diskUsage.ts';
 import { login } from './login.ts';
 import { currentOp } from './queries.ts';
 import {
@@ -55,6 +55,8 @@ export const monitorQuery = union('kind', {
   sizes: { serviceIds: list(text), withinMillis: number },
   clock: {},
   diskUsage: { serviceId: text },
+  /** Each namespace is `db.collection` or `db.*`. */
+  collectionFiles: { serviceId: text, namespaces: list(text) },
   log: { serviceId: text, tail: z.int().min(0).max(MAX_LOG_LINES), cursor },
   logRange: { serviceId: text, ...rangeFields },
   slowQueries: { serviceId: text, since: number },
@@ -150,6 +152,7 @@ const resultSchemas = {
   clock: number,
   /** Null while the agent is still measuring. */
   diskUsage: z.object({ usage: diskUsage.nullable() }),
+  collectionFiles,
   log: logPage,
   logRange: logPage,
   slowQueries: slowShapes,

@@ -167,6 +167,15 @@ export type RecoveryFault = z.output<typeof recoveryFault>;
 export const indexName = object({ namespace: text, index: text });
 export type IndexName = z.output<typeof indexName>;
 
+/** The files that a collection restore has downloaded from all parts of a snapshot. */
+const snapshotDownload = object({
+  /** Their size on the disk. The storage has them compressed. */
+  bytes: number,
+  /** What it needed besides the selected files, and why. */
+  fallbacks: list(text),
+});
+export type SnapshotDownload = z.output<typeof snapshotDownload>;
+
 /** An entry of `MemberFacts.recoveries`. A job is reported until it is cancelled, or the member switches to its directory. */
 export const recoveryReport = object({
   requestId: text,
@@ -187,6 +196,7 @@ export const recoveryReport = object({
   outOfMemory: flag.exactOptional(),
   /** The estimated disk space for replaying the oplog. A check reports it, and a job that lacked the space to begin. */
   replayBytes: number.exactOptional(),
+  download: snapshotDownload.exactOptional(),
   /** Identifies the last oplog entry in the result. It is equal on members with equal data. */
   position: text.exactOptional(),
   /** Absent for agents before 0.5.0, which read all files. */

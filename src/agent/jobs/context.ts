@@ -6,7 +6,12 @@ import type { Bytes } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import type { RestoreCause } from '../../model/kinds/restoreCause.ts';
 import { LAYOUT_OPTIONS } from '../../model/mongodb/serverOptions.ts';
-import type { RecoveryFault, RecoverySource, RecoveryStage } from '../../protocol/recovery.ts';
+import type {
+  RecoveryFault,
+  RecoverySource,
+  RecoveryStage,
+  SnapshotDownload,
+} from '../../protocol/recovery.ts';
 import { UNKNOWN, UNRELATED } from '../../protocol/restoreCause.ts';
 
 export interface RecoveryContext {
@@ -28,6 +33,8 @@ export interface RecoveryContext {
   /** Shows an error of the storage that is being retried. Null removes it. */
   readonly retrying: (error: string | null) => void;
   readonly warn: (message: string) => void;
+  /** Adds to the download that a collection restore reports. */
+  readonly downloaded?: (addition: Partial<SnapshotDownload>) => void;
 }
 
 /** What a temporary mongod needs. */

@@ -11,6 +11,7 @@ import type { MongodContext } from './context.ts';
 
 /** Relative to the process's working directory. */
 export const OWN_ADDRESS = './mongod.sock';
+export const LOG_FILE = './mongod.log';
 
 /** The options that determine how files are read and written. */
 const FILE_OPTIONS = [
@@ -75,6 +76,8 @@ export interface Mode {
   readonly parameters?: Readonly<Record<string, boolean | string>>;
   /** Starts with `--restore`, which forgets the collections whose files are absent. */
   readonly restore?: boolean;
+  /** mongod writes its log file itself. On the standard output, MongoDB 8.3 ignores `maxLogSizeKB`. */
+  readonly logsToFile?: boolean;
   /** Matches further options of the member that apply. */
   readonly inherits?: RegExp;
   /** The work sends commands whose values must not appear in an error. */
@@ -87,7 +90,7 @@ export interface Mode {
 
 export function configOf(
   context: MongodContext,
-  { replicaSet, parameters, restore, inherits, altersTables, lacksTelemetry }: Mode,
+  { replicaSet, parameters, restore, logsToFile, inherits, altersTables, lacksTelemetry }: Mode,
 ): unknown {
   const { options, version } = context;
   const budget = context.memory();
@@ -99,6 +102,7 @@ export function configOf(
   return {
     ...inherited,
     net: { bindIp: OWN_ADDRESS, unixDomainSocket: { enabled: false } },
+    ...(logsToFile && { systemLog: { destination: 'file', path: LOG_FILE, logAppend: true } }),
     ...(replicaSet && { replication: { replSetName: replicaSet } }),
     setParameter: {
       ...mapAt(inherited, 'setParameter'),

@@ -19,7 +19,7 @@ import { dropClient } from '../core/database/mongo.ts';
 import { signal as sendSignal } from '../core/process/launch.ts';
 import { MemoryShortage, type MongodContext, RecoveryFailure } from './context.ts';
 import { KILL_LIMIT } from './limits.ts';
-import { configOf, type Mode, OWN_ADDRESS } from './scratchConfig.ts';
+import { configOf, LOG_FILE, type Mode, OWN_ADDRESS } from './scratchConfig.ts';
 
 const SETPRIV = '/usr/bin/setpriv';
 const MAX_SOCKET_PATH = 100;
@@ -33,7 +33,7 @@ const POLL: Millis = 25;
 export const dataPathOf = ({ directory }: Pick<MongodContext, 'directory'>): string =>
   join(directory, 'data');
 const configPathOf = (directory: string): string => join(directory, 'scratch.conf');
-export const logPathOf = ({ directory }: MongodContext): string => join(directory, 'mongod.log');
+export const logPathOf = ({ directory }: MongodContext): string => join(directory, LOG_FILE);
 
 /** For hosts on which a process cannot be tied to the life of the agent. */
 export function killOrphans(directories: readonly string[]): void {

@@ -32,6 +32,8 @@ export async function answerMonitor(
       return sampler.since(query.since);
     case 'diskUsage':
       return { usage: await diagnostics.diskUsage() };
+    case 'collectionFiles':
+      return diagnostics.collectionFiles(query.namespaces);
     case 'slowQueries':
       return diagnostics.slowLog.since(query.since);
     case 'indexEstimates':

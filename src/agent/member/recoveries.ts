@@ -359,6 +359,11 @@ export class Recoveries {
         const warnings = [...new Set([...(entry.report.warnings ?? []), message])].slice(0, MAX_WARNINGS);
         entry.report = { ...entry.report, warnings };
       },
+      downloaded: ({ bytes = 0, fallbacks = [] }) => {
+        const before = entry.report.download ?? { bytes: 0, fallbacks: [] };
+        const all = [...new Set([...before.fallbacks, ...fallbacks])].slice(0, MAX_WARNINGS);
+        show({ download: { bytes: before.bytes + bytes, fallbacks: all } });
+      },
     };
   }
 

@@ -24,3 +24,16 @@ export const shardedSnapshotProblem = (version: string, subject = 'MongoDB'): st
   SHARDED_SERIES.includes(seriesOf(version) ?? '')
     ? null
     : `snapshots of a sharded cluster need ${subject} ${SHARDED_SERIES.slice(0, -1).join(', ')} or ${SHARDED_SERIES.at(-1)}, and this one has ${version}`;
+
+/** Opening a part of a snapshot's files relies on `--restore` and on internal log entries. Each of these series is tested. */
+const PARTIAL_SERIES: readonly string[] = ['7.0', '8.0', '8.3'];
+
+/** Why this mongod needs all files of a snapshot; null if it can open a part. `options` has its options by dotted name. */
+export function partialSnapshotProblem(
+  version: string,
+  options: Readonly<Record<string, unknown>> = {},
+): string | null {
+  if (String(options['security.enableEncryption']) === 'true') return 'the files are encrypted at rest';
+  const isTested = PARTIAL_SERIES.includes(seriesOf(version) ?? '');
+  return isTested ? null : `restoring a part of the files is not tested with MongoDB ${version}`;
+}

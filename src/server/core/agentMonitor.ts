@@ -16,6 +16,7 @@ const NEEDS: Readonly<Record<MonitorQuery['kind'], readonly [Feature, string]>> 
   peaks: ['history', 'metric history'],
   sizes: ['metricDetails', 'the sizes of databases'],
   diskUsage: ['history', 'disk usage'],
+  collectionFiles: ['partialSnapshots', 'the sizes of collections'],
   log: ['monitor', 'logs and samples'],
   logRange: ['queries', 'logs by time'],
   databases: ['queries', 'database names'],

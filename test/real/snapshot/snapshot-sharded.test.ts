@@ -91,6 +91,8 @@ test('an undo returns every shard to its previous data', async () => {
 });
 
 test('a collection is restored under another name, with its shard key and without orphans', async () => {
+  const command = `restore create bank --backup ${backup} --collection bank.accounts --as bank.new --plan`;
+  expect((await stack.belay(command.split(' '))).out).toMatch(/downloads\s+about/);
   for (const name of ['moving', 'accounts', 'ledger']) {
     await restore(db, name, {
       backup,
@@ -98,6 +100,9 @@ test('a collection is restored under another name, with its shard key and withou
       namespaces: [`bank.${name}`],
       restoreAs: `bank.old-${name}`,
     });
+    const { message } = await untilRestore(stack, name);
+    expect(message).toMatch(/; downloaded \S+ \w+ of files from a snapshot of /);
+    expect(message).not.toContain('fell back');
     await db.withClient(async (client) => {
       expect(await client.db('bank').collection(`old-${name}`).find().sort({ _id: 1 }).toArray()).toEqual(
         books.divided.documents[name],

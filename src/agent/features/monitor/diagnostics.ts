@@ -9,7 +9,7 @@ import type { Log } from '../../../base/log.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { codeOf } from '../../../driver/command.ts';
 import type { CollationUse } from '../../../model/mongodb/collation.ts';
-import type { DiskUsage } from '../../../protocol/diskUsage.ts';
+import type { CollectionFiles, DiskUsage } from '../../../protocol/diskUsage.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { CurrentOp } from '../../../protocol/queries.ts';
 import type { IndexPage, ShardKeys } from '../../../protocol/queryStatistics.ts';
@@ -19,7 +19,12 @@ import { backgroundReading } from '../../core/database/backgroundReading.ts';
 import { ClientPool, endpointOf, internalLogin, refusal } from '../../core/database/mongo.ts';
 import type { Layout } from '../../core/layout.ts';
 import { killCurrentOp, readCurrentOps, type Server } from './currentOps.ts';
-import { CATALOG_TIME, readDirectorySizes, readLargestCollections } from './diskUsage.ts';
+import {
+  CATALOG_TIME,
+  readCollectionFiles,
+  readDirectorySizes,
+  readLargestCollections,
+} from './diskUsage.ts';
 import { estimateBenefit, SAMPLE_TIME } from './indexBenefit.ts';
 import { IndexEstimates } from './indexEstimates.ts';
 import { IndexHistory } from './indexHistory.ts';
@@ -134,6 +139,14 @@ export class Diagnostics {
     return Promise.race([this.#measuring, pause(this.#options.clock, MEASURE_WAIT).then(() => null)]);
   }
 
+  async collectionFiles(namespaces: readonly string[]): Promise<CollectionFiles> {
+    const { data } = this.#volume();
+    return this.#run(
+      (config) => [internalLogin(config)],
+      ({ client }) => readCollectionFiles(client, data, namespaces),
+    );
+  }
+
   /** Null while the catalog is being read. Objects that were found stay in the result until a reading lacks them. */
   async collations(): Promise<CollationUse | null> {
     const use = await this.#run(
@@ -169,10 +182,15 @@ export class Diagnostics {
     this.#clients.clear();
   }
 
-  /** The monitoring user may not list the catalog. */
-  async #measure(): Promise<DiskUsage> {
+  #volume(): ReturnType<Layout['volume']> {
     const volume = this.#options.volume();
     if (volume === null) throw new BelayError('NotReady', 'the member has no volume');
+    return volume;
+  }
+
+  /** The monitoring user may not list the catalog. */
+  async #measure(): Promise<DiskUsage> {
+    const volume = this.#volume();
     const collections = await this.#run(
       (config) => [internalLogin(config)],
       ({ client }) => readLargestCollections(client, volume.data),

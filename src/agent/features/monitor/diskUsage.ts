@@ -1,10 +1,11 @@
 /** Measures what takes the space of a member's volume. */
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { MongoClient } from 'mongodb';
+import type { Document, MongoClient } from 'mongodb';
+import { METADATA_FILES, WantedNamespaces } from '../../../backup/replay/neededData.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
 import { STORAGE_STATS } from '../../../driver/oplog.ts';
-import { type DiskUsage, LARGEST_COLLECTIONS } from '../../../protocol/diskUsage.ts';
+import { type CollectionFiles, type DiskUsage, LARGEST_COLLECTIONS } from '../../../protocol/diskUsage.ts';
 import { keptPath } from '../../core/host/dataDirectories.ts';
 import { fileBytes, readSpace, usedBytes } from '../../core/host/space.ts';
 import type { Layout } from '../../core/layout.ts';
@@ -29,29 +30,62 @@ export async function readDirectorySizes(
   };
 }
 
+/** An entry of `$listCatalog`. A view has no `ident`. */
+interface Listed {
+  readonly db: string;
+  readonly name: string;
+  readonly viewOn?: string;
+  readonly ident?: string;
+  readonly idxIdent?: Readonly<Record<string, string>>;
+}
+
+const listCatalog = (client: MongoClient, $match: Document): Promise<readonly Listed[]> =>
+  client
+    .db('admin')
+    .aggregate<Listed>(
+      [{ $listCatalog: {} }, { $match }, { $project: { db: 1, name: 1, viewOn: 1, ident: 1, idxIdent: 1 } }],
+      LIMIT,
+    )
+    .toArray();
+
+const filesOf = ({ ident, idxIdent = {} }: Listed): readonly string[] =>
+  ident === undefined ? [] : [ident, ...Object.values(idxIdent)].map((file) => `${file}.wt`);
+
+async function sizeOf(dataPath: string, files: readonly string[]): Promise<Bytes> {
+  let total = 0;
+  for (const file of files) total += await fileBytes(join(dataPath, file));
+  return total;
+}
+
+export async function readCollectionFiles(
+  client: MongoClient,
+  dataPath: string,
+  namespaces: readonly string[],
+): Promise<CollectionFiles> {
+  const wanted = new WantedNamespaces(namespaces);
+  const catalog = await listCatalog(client, { db: { $in: ['admin', 'config', ...wanted.databases] } });
+  const byName = new Map(catalog.map((entry) => [`${entry.db}.${entry.name}`, entry]));
+  const needed = new Set(catalog.filter(({ db, name }) => wanted.needs(`${db}.${name}`)));
+  // The loop also visits the entries that it adds, so it follows a view on a view.
+  for (const { db, viewOn } of needed) {
+    const source = viewOn && byName.get(`${db}.${viewOn}`);
+    if (source) needed.add(source);
+  }
+  const databases = new Set(catalog.map(({ db }) => `${db}.*`));
+  return {
+    bytes: await sizeOf(dataPath, [...METADATA_FILES, ...[...needed].flatMap(filesOf)]),
+    found: namespaces.filter((namespace) => byName.has(namespace) || databases.has(namespace)),
+  };
+}
+
 /** Ranks by the sizes of files, because `$collStats` of every collection would make the server open them all. */
 export async function readLargestCollections(
   client: MongoClient,
   dataPath: string,
 ): Promise<DiskUsage['collections']> {
-  const catalog = await client
-    .db('admin')
-    .aggregate<{ db: string; name: string; ident: string; idxIdent?: Record<string, string> }>(
-      [
-        { $listCatalog: {} },
-        { $match: { ident: { $exists: true } } },
-        { $project: { db: 1, name: 1, ident: 1, idxIdent: 1 } },
-      ],
-      LIMIT,
-    )
-    .toArray();
   const sizes: { db: string; name: string; bytes: Bytes }[] = [];
-  for (const { db, name, ident, idxIdent = {} } of catalog) {
-    const files = await Promise.all(
-      [ident, ...Object.values(idxIdent)].map((file) => fileBytes(join(dataPath, `${file}.wt`))),
-    );
-    sizes.push({ db, name, bytes: files.reduce((sum, bytes) => sum + bytes) });
-  }
+  for (const entry of await listCatalog(client, { ident: { $exists: true } }))
+    sizes.push({ db: entry.db, name: entry.name, bytes: await sizeOf(dataPath, filesOf(entry)) });
   const largest = sizes.sort((a, b) => b.bytes - a.bytes).slice(0, LARGEST_COLLECTIONS);
   return Promise.all(
     largest.map(async ({ db, name, bytes }) => {

@@ -4,14 +4,13 @@
  */
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
+import { partialSnapshotProblem } from '../../../model/kinds/snapshotRules.ts';
 import { distributionOf } from '../../../model/mongodb/catalog.ts';
-import { seriesOf } from '../../../model/mongodb/series.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
 import { type Contents, NeedsMoreFiles, streamFile } from './snapshotFiles.ts';
 
 const BACKUP_FILE = 'WiredTiger.backup';
-const TESTED_SERIES: readonly string[] = ['7.0', '8.0', '8.3'];
 /** Only the oplog's table has this setting. */
 const OPLOG_SETTING = 'oplogKeyExtractionVersion=';
 
@@ -24,8 +23,9 @@ export interface Checkpoint {
 
 /** Throws unless this mongod is known to open a part of the files. */
 export function requireRestoreMode({ version, options }: Pick<RecoveryContext, 'version' | 'options'>): void {
-  if (options['security.enableEncryption']) throw new NeedsMoreFiles('the files are encrypted at rest');
-  if (!TESTED_SERIES.includes(seriesOf(version) ?? '') || distributionOf(version) === 'percona')
+  const problem = partialSnapshotProblem(version, options);
+  if (problem !== null) throw new NeedsMoreFiles(problem);
+  if (distributionOf(version) === 'percona')
     throw new NeedsMoreFiles(`restoring a part of the files is not tested with MongoDB ${version}`);
 }
 

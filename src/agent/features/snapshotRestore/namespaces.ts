@@ -1,8 +1,17 @@
-/** Recovers a temporary mongod that has some namespaces as they were at the target time. */
+/**
+ * Recovers a temporary mongod that has some namespaces as they were at the target time. It tries their own files, then those and
+ * the oplog's file, and then the whole snapshot.
+ */
 import type { MongoClient } from 'mongodb';
-import type { CollectionJob } from '../../../protocol/recovery.ts';
+import { Redactor } from '../../../backup/redact.ts';
+import { WantedNamespaces } from '../../../backup/replay/neededData.ts';
+import { partialSnapshotProblem } from '../../../model/kinds/snapshotRules.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
-import { withRecoveredData } from './replay.ts';
+import { readCheckpoint } from './checkpoint.ts';
+import { findHistory } from './oplogHistory.ts';
+import { withSelectedFiles } from './partial/recover.ts';
+import { type Target, withRecoveredFiles } from './replay.ts';
+import { inspect, NeedsMoreFiles } from './snapshotFiles.ts';
 
 export interface RecoveredNamespaces {
   readonly client: MongoClient;
@@ -11,20 +20,47 @@ export interface RecoveredNamespaces {
 }
 
 /**
- * Runs `work` on a standalone mongod with the data of `job.source`. It has `admin`, `config` and each of the `namespaces` that
+ * Runs `work` on a standalone mongod with the data of `target.source`. It has `admin`, `config` and each of the `namespaces` that
  * existed, and may have others. A namespace is `db.*`, or the literal name of a collection, a time series collection or a view.
  */
-export function withNamespaces<T>(
+export async function withNamespaces<T>(
   context: RecoveryContext,
-  job: CollectionJob,
-  _namespaces: readonly string[],
+  target: Target,
+  namespaces: readonly string[],
   work: (recovered: RecoveredNamespaces) => Promise<T>,
 ): Promise<T> {
-  return withRecoveredData(context, job, (client) => {
+  const { source } = target;
+  const run = (client: MongoClient, leftOut?: (db: string) => readonly string[]): Promise<T> => {
     const namesIn = async (db: string): Promise<readonly string[]> => {
       const entries = await client.db(db).listCollections({}, { nameOnly: true }).toArray();
-      return entries.map(({ name }) => name);
+      return [...new Set([...entries.map(({ name }) => name), ...(leftOut?.(db) ?? [])])];
     };
     return work({ client, namesIn });
+  };
+  const reportFallback = (files: string, { message }: NeedsMoreFiles): void => {
+    const reason = new Redactor().add(source).message(message);
+    context.downloaded?.({ fallbacks: [`fell back to ${files} of ${source.replicaSet}, because ${reason}`] });
+  };
+  const contents = await inspect(context, source);
+  try {
+    const problem = partialSnapshotProblem(context.version, context.options);
+    if (problem !== null) throw new NeedsMoreFiles(problem);
+    const wanted = new WantedNamespaces(namespaces);
+    const checkpoint = await readCheckpoint(context, source, contents);
+    try {
+      const history = await findHistory(context, source, async () => checkpoint.timestamp);
+      return await withSelectedFiles(context, { target, contents, checkpoint, history }, wanted, run);
+    } catch (error) {
+      if (!(error instanceof NeedsMoreFiles && error.needs === 'oplogFile')) throw error;
+      reportFallback("the oplog's file", error);
+    }
+    return await withSelectedFiles(context, { target, contents, checkpoint, history: null }, wanted, run);
+  } catch (error) {
+    if (!(error instanceof NeedsMoreFiles)) throw error;
+    reportFallback('the whole snapshot', error);
+  }
+  return withRecoveredFiles(context, target, contents, null, (client) => {
+    context.downloaded?.({ bytes: contents.size });
+    return run(client);
   });
 }

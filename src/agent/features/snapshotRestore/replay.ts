@@ -143,7 +143,8 @@ async function* ownOplog(
   await rm(path);
 }
 
-function entries(
+/** The entries after `last`, until the target. It advances `last`. */
+export function entriesUntilTarget(
   context: RecoveryContext,
   { source, time, increment, skipChecks = false }: Target,
   last: Cursor,
@@ -167,7 +168,7 @@ export async function* entriesFromCheckpoint(
   history: History,
 ): AsyncGenerator<RawDocument> {
   yield* historyEntries(context, target.source, history);
-  yield* entries(context, target, { ...history.lastWrite });
+  yield* entriesUntilTarget(context, target, { ...history.lastWrite });
 }
 
 /** Creates the collections that a replay needs and the files lack. Returns the last entry of the snapshot's oplog. */
@@ -222,7 +223,7 @@ async function appendOplog(
     for (const each of [entry, ...nested]) if (each.text('op') !== 'c') written.add(each.uuid('ui'));
   };
   async function* appended(): AsyncGenerator<Buffer> {
-    for await (const entry of target.entries?.(last) ?? entries(context, target, last)) {
+    for await (const entry of target.entries?.(last) ?? entriesUntilTarget(context, target, last)) {
       if (selection?.keep?.(entry) === false) continue;
       noteWrites(entry);
       const { prepared = 0n } = outcomeOf(entry) ?? {};
@@ -395,7 +396,7 @@ export async function checkSource(context: RecoveryContext, target: Target): Pro
   let size = 0;
   context.measures.add(() => size);
   const start = { ts: timestampAt(target.source.restoreTo), term: 0n };
-  for await (const { bytes } of entries(context, target, start)) {
+  for await (const { bytes } of entriesUntilTarget(context, target, start)) {
     context.signal.throwIfAborted();
     size += bytes.length;
   }

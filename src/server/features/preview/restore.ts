@@ -10,6 +10,7 @@ import { storageHosts } from '../../../mongodb/effects/protection/backup/storage
 import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
 import { canBeUndone, describeLoss, previewRestore } from '../../../mongodb/plan/preview/restore.ts';
+import { sourceOf } from '../../../mongodb/plan/protection/collectionRestore/checks.ts';
 import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/progress.ts';
 import { previewCollection } from '../../../mongodb/plan/protection/collectionRestore/status.ts';
 import { acceptRestore } from '../../../mongodb/plan/protection/restore/accept.ts';
@@ -21,6 +22,7 @@ import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
 import { requestOf } from '../../objects/restores.ts';
 import { sceneOf } from '../../objects/scene.ts';
+import { measureCollectionFiles } from './collectionFiles.ts';
 import { waitsForLocks } from './planLocks.ts';
 
 const MEASURE_LIMIT: Millis = 10 * SECOND;
@@ -29,7 +31,7 @@ const MEASURE_LIMIT: Millis = 10 * SECOND;
 async function measureOplog(
   { store, secrets, agents }: ApiDeps,
   cluster: StoredObject<'MongoDB'>,
-  { source, time }: AcceptedRestore,
+  { source, time }: Pick<AcceptedRestore, 'source' | 'time'>,
 ): Promise<Bytes | undefined> {
   if (source?.snapshot === undefined || time === null) return undefined;
   const storages = new Storages(store, new UserSecrets(secrets), agents);
@@ -61,7 +63,16 @@ export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>
     const copy = { ...requested, restoreAs: spec.restoreAs };
     const detail = waitReason(scene, copy);
     const waits = detail === null ? [] : [{ on: 'RestoreQueued', detail }];
-    return { steps: previewCollection(scene, copy), refusals: [], waits, converges: true };
+    const [files, replayBytes] = await Promise.all([
+      measureCollectionFiles(deps, scene.all, copy.namespaces),
+      measureOplog(deps, cluster, { source: sourceOf(copy), time: copy.time }).catch(() => undefined),
+    ]);
+    return {
+      steps: previewCollection(scene, copy, { files, replayBytes }),
+      refusals: [],
+      waits,
+      converges: true,
+    };
   }
   const accepted = acceptRestore(scene, requested);
   if (!accepted.ok) throw refused(accepted.error.map(({ message }) => message).join('; '));

@@ -1,6 +1,6 @@
 /** Whether a collection can be restored, and on which member. */
 
-import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
+import { formatBytes } from '../../../../base/units.ts';
 import { isOneCollection, type RestoreNames } from '../../../../model/kinds/restoreNames.ts';
 import { supports } from '../../../../protocol/features.ts';
 import { JOB_MEMORY, type RecoveryReport } from '../../../../protocol/recovery.ts';
@@ -20,12 +20,9 @@ import {
   memoryRemedy,
   memoryShortage,
 } from '../restore/snapshots/jobMemory.ts';
-import { filesBytesOf } from '../restore/source.ts';
 import type { RestoreProblem, RestoreSource } from '../restore/types.ts';
+import { fitsWholeSnapshot, spaceNeeded } from './space.ts';
 import type { CollectionRequest } from './types.ts';
-
-/** The temporary mongod's journal, and what the member needs in the meantime. */
-const SPACE_MARGIN: Bytes = 400 * MIB;
 
 export const requestIdOf = (uid: string): string => `collection-${uid}`;
 
@@ -39,12 +36,6 @@ export const namesOf = ({ namespaces, restoreAs }: CollectionRequest): RestoreNa
 
 export const sourceOf = ({ source }: CollectionRequest): RestoreSource | null =>
   source === null || 'unavailable' in source ? null : source;
-
-/** The replica sets of a sharded cluster are recovered one after the other. */
-function spaceNeeded(request: CollectionRequest): Bytes {
-  const source = sourceOf(request);
-  return Math.max(0, ...(source?.replicaSets.map((set) => filesBytesOf(source, set)) ?? [])) + SPACE_MARGIN;
-}
 
 const canRun = ({ member, facts }: MemberView, request: CollectionRequest): boolean =>
   (request.time === null || !sourceOf(request)?.continuous || supports(facts, 'oplogArchive')) &&
@@ -98,11 +89,11 @@ export function collectionProblems(
   const busy = reporting.some(({ facts }) => facts?.recoveries?.length);
   if (busy) return [];
   const [best] = able
-    .filter((view) => freeSpace(view) >= spaceNeeded(request))
+    .filter((view) => freeSpace(view) >= spaceNeeded(input, source, view))
     .sort((a, b) => availableMemory(b) - availableMemory(a) || 0);
   if (best === undefined)
     return refused(
-      `one member needs ${formatBytes(spaceNeeded(request))} for a temporary copy of snapshot ${source?.name}, and ${roomiest.member.name} has the most with ${formatBytes(freeSpace(roomiest))} free; free or add disk space`,
+      `one member needs ${formatBytes(spaceNeeded(input, source, roomiest))} for a temporary copy of snapshot ${source?.name}, and ${roomiest.member.name} has the most with ${formatBytes(freeSpace(roomiest))} free; free or add disk space`,
     );
   return hasMemory(input, best, JOB_MEMORY.small)
     ? []
@@ -138,11 +129,16 @@ export function chooseMember(
   const { all } = input;
   const untried = all.filter(({ member }) => !failed.includes(member.name) && member.stage !== 'removing');
   const isPrimary = (view: MemberView): number => Number(stateOf(view) === 'PRIMARY');
+  const source = sourceOf(request);
+  const isCramped = (view: MemberView): number => Number(!fitsWholeSnapshot(source, view));
   return (
     untried.find((view) => reportOf(view, request.uid) !== undefined) ??
     untried
       .filter((view) => canRun(view, request) && isHealthy(view, all))
-      .filter((view) => freeSpace(view) >= spaceNeeded(request) && hasMemory(input, view, JOB_MEMORY.small))
-      .sort((a, b) => isPrimary(a) - isPrimary(b))[0]
+      .filter(
+        (view) =>
+          freeSpace(view) >= spaceNeeded(input, source, view) && hasMemory(input, view, JOB_MEMORY.small),
+      )
+      .sort((a, b) => isPrimary(a) - isPrimary(b) || isCramped(a) - isCramped(b))[0]
   );
 }

@@ -1,13 +1,14 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
-import { GIB, MINUTE } from '../../../../base/units.ts';
+import { GIB, MIB, MINUTE } from '../../../../base/units.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { withoutBackupSteps } from '../backup/plan.ts';
 import { restoreProblems } from '../restore/checks.ts';
 import type { RestoreSource } from '../restore/types.ts';
 import { collectionProblems, requestIdOf } from './checks.ts';
-import { collectionStatus } from './status.ts';
+import type { CollectionSizes } from './space.ts';
+import { collectionStatus, previewCollection } from './status.ts';
 import type { CollectionRequest } from './types.ts';
 
 const LOGICAL: RestoreSource = {
@@ -23,6 +24,11 @@ const LOGICAL: RestoreSource = {
   fcv: '8.0',
   restoreTo: 10_000,
   restorableUntil: 20_000,
+};
+const ENCRYPTED: RestoreSource = {
+  ...LOGICAL,
+  snapshot: { id: 'abc', filesBytes: GIB },
+  replicaSets: [{ name: 'orders', shardIndex: null, fileLayout: { 'security.enableEncryption': 'true' } }],
 };
 const ALL = [0, 1, 2];
 
@@ -176,6 +182,48 @@ test('a database is restored only by an agent that can restore several collectio
     message: expect.stringContaining('upgrade them'),
   });
 });
+
+const CRAMPED = { volume: { id: 'v', totalBytes: 9 * GIB, freeBytes: GIB } };
+const SELECTS_FILES = { features: ['recoveryJobs', 'partialSnapshots'] };
+
+test('a member that selects files needs no room for the whole snapshot, but one that has it is preferred', () => {
+  const [f, all, encrypted] = [new Fixture(), new Fixture(), new Fixture({ source: ENCRYPTED })];
+  f.facts(ALL, SELECTS_FILES);
+  f.facts([1], CRAMPED);
+  expect(f.next()).toEqual(['restoreCollection 2']);
+  for (const each of [all, encrypted]) each.facts(ALL, { ...SELECTS_FILES, ...CRAMPED });
+  expect(all.next()).toEqual(['restoreCollection 1']);
+  expect(encrypted.status).toMatchObject({ state: 'Failed', message: expect.stringContaining('disk space') });
+});
+
+test.each<[Partial<MemberFacts>, CollectionSizes, RegExp]>([
+  [
+    SELECTS_FILES,
+    { files: [{ bytes: 20 * MIB, found: ['shop.a'] }], replayBytes: 8 * MIB },
+    /about 20 MiB of the snapshot's 1 GiB and needs about 420 MiB.*up to 8 MiB more; a fallback.*1.4 GiB$/,
+  ],
+  [
+    { ...SELECTS_FILES, ...CRAMPED },
+    { files: [{ bytes: MIB, found: [] }] },
+    /not known in advance, because shop.a cannot be found now.*which orders-1 does not have$/,
+  ],
+  [SELECTS_FILES, {}, /not known in advance/],
+  [{}, {}, /the whole snapshot of 1 GiB and needs 1.4 GiB.*too old/],
+])('the plan shows the download and the space: %#', (facts, sizes, detail) => {
+  const f = new Fixture();
+  f.facts(ALL, facts);
+  expect(previewCollection(f.scene(), f.request, sizes)[0]?.detail).toMatch(detail);
+});
+
+test.each<Partial<RecoveryReport>>([{ state: 'running' }, { state: 'succeeded' }, { fault: 'source' }])(
+  'the reason for a fallback is in the status: %o',
+  (report) => {
+    const f = new Fixture();
+    f.next();
+    f.report(1, { ...report, download: { bytes: GIB, fallbacks: ['fell back'] } });
+    expect(f.status.message).toMatch(/; fell back$/);
+  },
+);
 
 test('the job goes to a member with enough memory, and is refused if there is none', () => {
   const short = { memory: { availableBytes: GIB / 10, memberBytes: GIB } };

@@ -28,6 +28,7 @@ import {
   requestIdOf,
   sourceOf,
 } from './checks.ts';
+import { downloadedNotes, fallbackNotes } from './space.ts';
 import type { ActiveCollectionRestore, CollectionRequest, CollectionRestoreStep } from './types.ts';
 
 /** After this, another member takes the job over from an agent that is not connected. */
@@ -52,10 +53,14 @@ function jobOf(
   return jobState({ ...active, silentSince: active.waitingSince }, seen, now, SILENCE_LIMIT);
 }
 
-function success(request: CollectionRequest, { message, warnings = [] }: RecoveryReport): Outcome {
+function success(request: CollectionRequest, report: RecoveryReport): Outcome {
+  const { message, warnings = [] } = report;
   const source = sourceOf(request);
   const origin = source === null ? '' : `, from ${describeSource(source, request)}`;
-  return { state: 'Succeeded', message: [message + origin, ...warnings].join('; ') };
+  return {
+    state: 'Succeeded',
+    message: [message + origin, ...downloadedNotes(source, report), ...warnings].join('; '),
+  };
 }
 
 /** Assigns the job to the next member that has not failed. */
@@ -101,7 +106,9 @@ function follow(
   if (job.kind === 'silent')
     return job.overdue ? reassign(input, request, active) : { ...active, waitingSince: job.since };
   const report = reportOf(view, active.uid);
-  if (job.kind === 'failed' && job.fault !== 'member') return failed(job.reason, report?.cause);
+  const withFallbacks = (reason: string): string => [reason, ...fallbackNotes(report)].join('; ');
+  if (job.kind === 'failed' && job.fault !== 'member')
+    return failed(withFallbacks(job.reason), report?.cause);
   const { name } = view.member;
   // The agent finds the primary through its own member.
   const stranded = report?.fault === 'transient' && !isHealthy(view, all);
@@ -109,7 +116,7 @@ function follow(
   const { uid, startedAt, failures } = active;
   if (other) return { uid, startedAt, failures, attempts: 0, member: other.member.name };
   if (job.kind !== 'failed') return running;
-  const reason = report?.outOfMemory ? withMemoryRemedy(input, view, job.reason) : job.reason;
+  const reason = withFallbacks(report?.outOfMemory ? withMemoryRemedy(input, view, job.reason) : job.reason);
   return reassign(input, request, { ...running, failures: { ...active.failures, [name]: reason } });
 }
 

@@ -12,6 +12,7 @@ import { describeSource } from '../restore/source.ts';
 import { statusOf } from '../restore/status.ts';
 import { chooseMember, NO_MEMBER, NO_PRIMARY, namesOf, reportOf, sourceOf } from './checks.ts';
 import { waitReason } from './progress.ts';
+import { type CollectionSizes, downloadNotes, fallbackNotes } from './space.ts';
 import type { CollectionRequest } from './types.ts';
 
 const [PREPARING, COPYING] = ['prepareCopy', 'copyCollection'];
@@ -30,7 +31,8 @@ export function collectionStatus(
   const { stage, message = 'starting', doneBytes = 0, totalBytes = 0 } = report ?? {};
   const working = report?.state === 'failed' ? `${message}; trying again` : progressText(report);
   const doing = view?.facts === null ? 'waiting for its agent' : working;
-  const job = view === undefined ? NO_MEMBER : `${view.member.name}: ${doing}`;
+  const job =
+    view === undefined ? NO_MEMBER : [`${view.member.name}: ${doing}`, ...fallbackNotes(report)].join('; ');
   return {
     ...statusOf('Running', hasPrimaries(input) ? job : `waiting: ${NO_PRIMARY}`, active),
     stage: stage === 'copy' || stage === 'indexes' ? COPYING : PREPARING,
@@ -45,14 +47,22 @@ function describeCopy(names: RestoreNames): string {
   return `copy ${from} under temporary names, check the copies, and then rename them to ${to}`;
 }
 
-export function previewCollection(input: PlannerInput, request: CollectionRequest): PlannedSteps['steps'] {
+export function previewCollection(
+  input: PlannerInput,
+  request: CollectionRequest,
+  sizes: CollectionSizes,
+): PlannedSteps['steps'] {
   const source = sourceOf(request);
-  const member = chooseMember(input, request)?.member.name ?? input.desired.name;
+  const view = chooseMember(input, request);
+  const notes = downloadNotes(input, source, request.namespaces, view, sizes);
   return [
     {
       verb: PREPARING,
-      targets: [member],
-      detail: `restore ${source && describeSource(source, request)} into a temporary directory`,
+      targets: [view?.member.name ?? input.desired.name],
+      detail: [
+        `restore ${source && describeSource(source, request)} into a temporary directory`,
+        ...notes,
+      ].join('; '),
     },
     {
       verb: COPYING,

@@ -20,7 +20,7 @@ export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> 
   readonly failures: Readonly<Record<string, string>>;
 }
 
-/** One runs at a time, because each needs the space of a whole snapshot. */
+/** One runs at a time, because each may need the space of a whole snapshot. */
 export type CollectionRestoreState = JobQueue<ActiveCollectionRestore, EndedRestore>;
 
 export type CollectionRestoreStep =

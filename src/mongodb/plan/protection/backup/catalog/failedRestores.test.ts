@@ -56,9 +56,10 @@ test.each([{ skipChecks: true }, { namespaces: ['shop.*'] }])(
   },
 );
 
-test('a collection restore reads the whole snapshot, so it marks one that is damaged', () => {
+test('a collection restore marks a damaged snapshot, but reads too little to clear the mark', () => {
   const spec = { namespaces: ['shop.a'], restoreAs: 'shop.b' };
   expect(after(result(1, BACKUP_UNUSABLE, 0, spec))?.failure).toBeDefined();
+  expect(after(result(1, BACKUP_UNUSABLE), result(2, null, 0, spec))?.failure).toBeDefined();
 });
 
 test.each<[RestoreCause, Partial<RestoreMark> | undefined, string | null]>([

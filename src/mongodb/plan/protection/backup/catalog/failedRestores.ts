@@ -34,7 +34,7 @@ export const blamesBackup = (cause: RestoreCause, time: Millis, restoreTo: Milli
   cause.code === 'BackupUnusable' ||
   (cause.code === 'ReplayFailed' && lastReplayable(cause, time, restoreTo) === null);
 
-/** A collection that is restored under a new name comes from a whole copy of the snapshot. */
+/** A restore under new names reads only some files. It tries the whole snapshot before it fails on anything but their damage. */
 const isFullTest = ({ namespaces, skipChecks, restoreAs }: RestoreResult['spec']): boolean =>
   (namespaces.length === 0 || restoreAs !== undefined) && !skipChecks;
 
@@ -116,7 +116,8 @@ function afterFailure(mark: RestoreMark, backup: MarkedBackup, restore: RelatedR
 function afterSuccess(mark: RestoreMark, restore: RelatedResult): RestoreMark | null {
   const { failure, replayLimit } = mark;
   const { spec, time, restoreTo, own } = restore;
-  const backupWorks = own && isFullTest(spec) && failure !== undefined && time >= failure.time;
+  const readAll = isFullTest(spec) && spec.restoreAs === undefined;
+  const backupWorks = own && readAll && failure !== undefined && time >= failure.time;
   const damagedUntil = replayLimit?.damagedUntil;
   const oplogWorks =
     damagedUntil !== undefined && restoreTo <= (replayLimit?.until ?? 0) && time > damagedUntil;

@@ -1,0 +1,111 @@
+/** How much of a snapshot a collection restore downloads, and the disk space that it needs. */
+
+import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
+import { partialSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
+import type { CollectionFiles } from '../../../../protocol/diskUsage.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import type { RecoveryReport } from '../../../../protocol/recovery.ts';
+import type { MemberView } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { freeSpace } from '../restore/snapshots/jobMemory.ts';
+import { filesBytesOf } from '../restore/source.ts';
+import type { RestoreSource } from '../restore/types.ts';
+
+/** The temporary mongod's journal, and what the member needs in the meantime. */
+const SPACE_MARGIN: Bytes = 400 * MIB;
+const MAX_NAMED = 3;
+
+/** What the control plane has measured for a plan. Each part is absent if no agent could tell. */
+export interface CollectionSizes {
+  /** One answer for each replica set. */
+  readonly files?: readonly CollectionFiles[] | undefined;
+  /** For replaying the saved oplog of all collections. */
+  readonly replayBytes?: Bytes | undefined;
+}
+
+const setSizes = (source: RestoreSource | null): readonly Bytes[] =>
+  source?.replicaSets.map((set) => filesBytesOf(source, set)) ?? [];
+
+const sum = (sizes: readonly Bytes[]): Bytes => sizes.reduce((total, size) => total + size, 0);
+
+/** The replica sets of a sharded cluster are recovered one after the other. */
+const spaceFor = (sizes: readonly Bytes[]): Bytes => Math.max(0, ...sizes) + SPACE_MARGIN;
+
+/** Why it is known in advance that this member downloads the whole snapshot; null if it selects files. */
+function wholeSnapshotReason(
+  { desired }: PlannerInput,
+  source: RestoreSource | null,
+  view: MemberView | undefined,
+): string | null {
+  if (lacks(view?.facts, 'partialSnapshots'))
+    return `the agent of ${view?.member.name} is too old to select files`;
+  const problems = source?.replicaSets.map(({ fileLayout }) =>
+    partialSnapshotProblem(desired.version, fileLayout),
+  );
+  return problems?.find((problem) => problem !== null) ?? null;
+}
+
+/** The space that a member needs to begin. Only its job learns the size of the selected files, and checks the space for them. */
+export const spaceNeeded = (input: PlannerInput, source: RestoreSource | null, view: MemberView): Bytes =>
+  wholeSnapshotReason(input, source, view) === null ? SPACE_MARGIN : spaceFor(setSizes(source));
+
+/** Whether the member would have room for the whole snapshot. */
+export const fitsWholeSnapshot = (source: RestoreSource | null, view: MemberView): boolean =>
+  freeSpace(view) >= spaceFor(setSizes(source));
+
+/** A snapshot does not record the sizes of its collections, so the estimate is their current size. */
+function estimateNote(
+  snapshot: readonly Bytes[],
+  namespaces: readonly string[],
+  files: CollectionSizes['files'],
+): string {
+  const total = formatBytes(sum(snapshot));
+  const unknown = `downloads only the needed part of the snapshot's ${total}, whose size is not known in advance`;
+  if (files === undefined) return `${unknown}, because a member could not measure the collections`;
+  const found = new Set(files.flatMap((answer) => answer.found));
+  const gone = namespaces.filter((namespace) => !found.has(namespace));
+  if (gone.length > 0) {
+    const names = gone.slice(0, MAX_NAMED).join(', ') + (gone.length > MAX_NAMED ? ', …' : '');
+    return `${unknown}, because ${names} cannot be found now; needs that size plus ${formatBytes(SPACE_MARGIN)} of disk space`;
+  }
+  const sizes = files.map(({ bytes }) => Math.min(bytes, Math.max(...snapshot)));
+  const download = formatBytes(Math.min(sum(sizes), sum(snapshot)));
+  return `downloads about ${download} of the snapshot's ${total} and needs about ${formatBytes(spaceFor(sizes))} of disk space, judging by the current sizes`;
+}
+
+/** For the plan of a restore on this member. */
+export function downloadNotes(
+  input: PlannerInput,
+  source: RestoreSource | null,
+  namespaces: readonly string[],
+  view: MemberView | undefined,
+  { files, replayBytes = 0 }: CollectionSizes,
+): readonly string[] {
+  const snapshot = setSizes(source);
+  const wholeSpace = formatBytes(spaceFor(snapshot));
+  const replay = replayBytes > 0 ? [`replaying the oplog needs up to ${formatBytes(replayBytes)} more`] : [];
+  const reason = wholeSnapshotReason(input, source, view);
+  if (reason !== null)
+    return [
+      `downloads the whole snapshot of ${formatBytes(sum(snapshot))} and needs ${wholeSpace} of disk space, because ${reason}`,
+      ...replay,
+    ];
+  const shortage =
+    view === undefined || fitsWholeSnapshot(source, view) ? '' : `, which ${view.member.name} does not have`;
+  return [
+    estimateNote(snapshot, namespaces, files),
+    ...replay,
+    `a fallback to the whole snapshot would need ${wholeSpace}${shortage}`,
+  ];
+}
+
+/** Why a job has downloaded more than the selected files. */
+export const fallbackNotes = (report: RecoveryReport | undefined): readonly string[] =>
+  report?.download?.fallbacks ?? [];
+
+/** For the result of a job. Agents before 0.5.0 do not report their download. */
+export function downloadedNotes(source: RestoreSource | null, report: RecoveryReport): readonly string[] {
+  if (report.download === undefined) return [];
+  const [bytes, total] = [report.download.bytes, sum(setSizes(source))].map((size) => formatBytes(size));
+  return [`downloaded ${bytes} of files from a snapshot of ${total}`, ...fallbackNotes(report)];
+}
