@@ -21,6 +21,8 @@ export interface CountingProxy {
   readonly endpointUrl: string;
   /** `line` is the method and the decoded URL. */
   readonly requests: { readonly at: number; readonly line: string }[];
+  /** The size of all response bodies so far. */
+  sentBytes(): number;
   /** Holds back the requests that match, until the returned function is called. */
   hold(matches: (line: string) => boolean): () => void;
   close(): void;
@@ -34,6 +36,7 @@ export async function startCountingProxy(
   const { hostname, port } = new URL(endpointUrl);
   const agent = new Agent({ keepAlive: true });
   const requests: CountingProxy['requests'] = [];
+  let sentBytes = 0;
   let delay = (_line: string): unknown => null;
   const server = createServer(async (incoming, outgoing) => {
     const { method, url: path = '', headers } = incoming;
@@ -45,6 +48,7 @@ export async function startCountingProxy(
       let sent = 0;
       answer.on('data', ({ length }: Buffer) => {
         sent += length;
+        sentBytes += length;
         if (sent > maxBytes) for (const side of [answer, outgoing]) side.destroy();
       });
     });
@@ -54,6 +58,7 @@ export async function startCountingProxy(
   return {
     endpointUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     requests,
+    sentBytes: () => sentBytes,
     hold: (matches) => {
       const { promise, resolve } = Promise.withResolvers<void>();
       delay = (line) => matches(line) && promise;
