@@ -55,8 +55,17 @@ beforeAll(async () => {
 });
 afterAll(() => api?.close());
 
-/** Most documents wait for hosts, Secrets or addresses that the test lacks. Without these fields, their plans go on. */
-const EXTERNAL = new Set(['placement', 'exposure', 'certsSecretPrefix', 'ca', 'size', 'paused', 'suspend']);
+/** Most documents wait for hosts, Secrets, addresses or a cutover that the test lacks. Without these fields, their plans go on. */
+const EXTERNAL = new Set([
+  'placement',
+  'exposure',
+  'migration',
+  'certsSecretPrefix',
+  'ca',
+  'size',
+  'paused',
+  'suspend',
+]);
 const selfContained = (document: Loose): Loose =>
   JSON.parse(JSON.stringify(document, (key, value) => (EXTERNAL.has(key) ? undefined : value)));
 
