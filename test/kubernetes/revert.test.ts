@@ -31,7 +31,7 @@ const CASES = crdCases().toSorted((a, b) => Number(a.name === 'members') - Numbe
 const REFUSED = [
   /^type=(Standalone|ShardedCluster)$|^(service|clusterDomain|persistent=false|externalAccess\.externalDomain)$/,
   /^(podSpec|configSrvPodSpec|shardPodSpec|shardSpecificPodSpec\[0\]|shardOverrides\[0\]\.podSpec)\.persistence\.(single|multiple\.data)\./,
-  /^(replicaSetName|adoption)$/,
+  /^(replicaSetName|adoption|migration)$/,
   /arbiterOnly$|^topology=MultiCluster$|^configSrv.*secondaryDelaySecs$/,
   // These exclude a field that is already set.
   /^cloudManager\.|\.resource\.cluster=/,

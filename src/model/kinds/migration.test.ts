@@ -43,6 +43,11 @@ test('spec.migration is removed only after the cutover, and never added to a dat
   expect(refused(migrating(), PLAIN, 'Failed')).toEqual([]);
 });
 
+test('a spec.migration that is ignored for kept data can be removed', () => {
+  const current = { ...validate(documentOf(migrating())).object, status: { phase: 'Ready' } };
+  expect(validate(documentOf(PLAIN), { current }).problems).toEqual([]);
+});
+
 test('only another selection before the cutover warns that the copy starts again', () => {
   const before = migrating({ includeDatabases: ['a', 'b'] });
   const warns = (fields: object, stage = 'Copying'): boolean =>

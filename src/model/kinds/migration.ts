@@ -158,7 +158,12 @@ export function migrationChange(
 ): { readonly problems: readonly Problem[]; readonly warnings: readonly Warning[] } {
   const old = mapAt(before, 'spec');
   const stage = textAt(before, 'status', 'migration', 'stage');
-  const isUnfinished = stage === undefined ? old['migration'] !== undefined : stage !== 'Finished';
+  // A current status without a stage belongs to kept data, for which the field is ignored.
+  const isObserved =
+    textAt(before, 'status', 'phase') !== undefined &&
+    numberAt(before, 'status', 'observedGeneration') === numberAt(before, 'metadata', 'generation');
+  const isUnfinished =
+    stage === undefined ? old['migration'] !== undefined && !isObserved : stage !== 'Finished';
   const refuse = (field: string, message: string) => ({
     problems: [{ path: `spec.${field}`, message }],
     warnings: [],

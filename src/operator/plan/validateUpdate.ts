@@ -11,6 +11,7 @@ import {
   validateChange,
 } from '../../model/index.ts';
 import { adoptionChangeProblems } from '../../model/kinds/adoption.ts';
+import { migrationChange } from '../../model/kinds/migration.ts';
 import { allowsShardRemoval, REMOVAL_NOT_ALLOWED } from '../../model/kinds/shards.ts';
 import { mapAt } from '../../model/schema/paths.ts';
 import { type Database, describeDatabase, hostnameOf } from './database.ts';
@@ -35,7 +36,7 @@ export function updateProblems(
   if (server === 'opsManager')
     return before === undefined ? [] : shardProblems(before, database, 'removing shards is not supported');
   if (before === undefined)
-    return [...adoptionProblems(database, previous), ...(hasData ? [] : creationProblems(database))];
+    return [...pendingProblems(database, previous), ...(hasData ? [] : creationProblems(database))];
   return [
     ...(allowsShardRemoval(database.model) ? [] : shardProblems(before, database, REMOVAL_NOT_ALLOWED)),
     ...versionProblems(before, database),
@@ -44,13 +45,13 @@ export function updateProblems(
   ];
 }
 
-/** An adoption is Pending for hours, and these fields are fixed as soon as the control plane has accepted them. */
-function adoptionProblems({ spec }: Database, previous: KubeObject | undefined): readonly Problem[] {
+/** An adoption or a migration is Pending for hours, and these fields are fixed as soon as the control plane has accepted them. */
+function pendingProblems({ spec }: Database, previous: KubeObject | undefined): readonly Problem[] {
   const { phase, projectId, observedGeneration } = previous?.status ?? {};
   if (previous === undefined || projectId === undefined) return [];
   if (phase !== 'Pending' || observedGeneration !== previous.metadata.generation) return [];
-  return adoptionChangeProblems(previous, spec).filter(({ path }) =>
-    /^spec\.(adoption|replicaSetName)/.test(path),
+  return [...adoptionChangeProblems(previous, spec), ...migrationChange(previous, spec).problems].filter(
+    ({ path }) => /^spec\.(adoption|replicaSetName|migration)/.test(path),
   );
 }
 

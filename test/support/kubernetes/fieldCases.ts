@@ -83,6 +83,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^resources$/, { cpu: '1', memory: '2Gi' }],
   [/^dataSource$/, { backup: 'nightly' }],
   [/^adoption$/, { seeds: ['old-0.old:27017'], keyFileSecretRef: { name: 'old-key' } }],
+  [/^migration$/, { secretRef: { name: 'source' } }],
   [/^replicaSetName$/, 'rs0'],
   [/^initialSync$/, 'Snapshot'],
   [/^dataAccess$/, { enabled: true }],
