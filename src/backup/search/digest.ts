@@ -53,17 +53,12 @@ function sourceOf(op: string, entry: Outline): number {
 }
 
 export class Digest {
-  readonly #sharded: boolean;
   readonly #targets = new Map<string, Target>();
   readonly #databasesInUse = new Set<string>();
   #events: OplogEvent[] = [];
   #second = 0;
   #wall: Millis | undefined;
   #entry!: Outline;
-
-  constructor(sharded: boolean) {
-    this.#sharded = sharded;
-  }
 
   /** Takes the entries in the order of their timestamps. */
   add(entry: Outline): void {
@@ -128,8 +123,7 @@ export class Digest {
   }
 
   #finding(kind: Finding['kind'], namespace: string, ts: bigint): Finding {
-    const copyable = !(this.#sharded && isBuckets(splitNamespace(namespace)[1]));
-    return { ...finding(kind, publicNamespace(namespace), ts), copyable };
+    return { ...finding(kind, publicNamespace(namespace), ts), copyable: true };
   }
 
   #dropOf({ entry, op, command, db, collection }: Operation, ts: bigint): Finding | null {

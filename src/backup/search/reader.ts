@@ -157,7 +157,7 @@ export async function* readParts(
   { signal, advance }: Progress,
 ): AsyncGenerator<Part> {
   const heads = oplogs.map((oplog, index) => new Head(oplog, after[index]!));
-  const digest = new Digest(oplogs.length > 1);
+  const digest = new Digest();
   const takePart = (): Part => ({ events: digest.take(), lastEntries: heads.map((head) => head.lastTaken) });
   const end = stampOf(limit);
   let [second, bytesInPart, bytesInTurn] = [0, 0, 0];

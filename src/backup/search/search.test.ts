@@ -19,7 +19,7 @@ const times = (count: number, entry = plain): Document[] => Array(count).fill(en
 
 /** The second, increment and count of what is found after the first seconds. */
 function bursts(seconds: number, entriesAt: (second: number) => readonly Document[]): readonly unknown[] {
-  const [digest, detector] = [new Digest(false), new Detector(new Findings(() => true))];
+  const [digest, detector] = [new Digest(), new Detector(new Findings(() => true))];
   const add = (entry: Document, t: number, i: number): void =>
     digest.add(new Outline().read(RawDocument.from({ ...entry, ts: new Timestamp({ t, i }) }).bytes, 0));
   for (let second = 1; second <= seconds; second++)

@@ -6,7 +6,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { type Db, type Document, MongoClient } from 'mongodb';
+import { type Db, type Document, Long, MongoClient } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import {
   type CopyRecord,
@@ -18,7 +18,10 @@ import type { withNamespaces } from '../../../src/agent/features/snapshotRestore
 import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
 import { GIB } from '../../../src/base/units.ts';
 import type { CollectionJob } from '../../../src/protocol/recovery.ts';
+import { OPERATIONS } from '../../../src/selftest/operations.ts';
 import { recordData } from '../../../src/selftest/state.ts';
+import { Workload } from '../../../src/selftest/workload.ts';
+import { SEED } from '../../support/comparison/restores.ts';
 import { ROOT, Source } from '../../support/migration/source.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { range } from '../../support/restores.ts';
@@ -334,6 +337,26 @@ describe('a sharded cluster', () => {
     );
     await expectEqual('tenant.', 'old.');
     expect(await shardKeys('old')).toEqual(await shardKeys('tenant'));
+  });
+
+  test('every kind of collection and index comes back, also from a shard other than the primary', async () => {
+    await admin({ enableSharding: 'shop', primaryShard: 's0' });
+    const indexBuilds = Object.entries(OPERATIONS).filter(([name]) => name.startsWith('createIndexes'));
+    await new Workload(client, SEED, Object.fromEntries(indexBuilds)).round();
+    await client
+      .db('shop')
+      .collection('hashed')
+      .insertMany(range(50).map((n) => ({ n })));
+    await client.db('shop').collection('hashed').createIndex({ n: 'hashed' });
+    await admin({ shardCollection: 'shop.hashed', key: { n: 'hashed' } });
+    await admin({ moveRange: 'shop.hashed', min: { n: Long.ZERO }, toShard: 's1' });
+    await servers.onEveryMongod({ setParameter: 1, reshardingMinimumOperationDurationMillis: 0 });
+    if ((await admin({ buildInfo: 1 }))['versionArray'][0] >= 8)
+      await admin({ moveCollection: 'tenant.b', toShard: 's0' });
+    await new Job(['shop.*'], 'old.*').run();
+    await expectEqual('shop.', 'old.');
+    await new Job(['tenant.b'], 'old.moved').run();
+    await expectEqual('tenant.b ', 'old.moved ');
   });
 
   test('a cancellation fills a time series collection whose restore was interrupted', async () => {

@@ -41,7 +41,7 @@ export interface Step {
   readonly to: string;
   /** The name of the copy, in the database of `to`. A view has none. */
   readonly copy: string;
-  /** In hex, of the collection that gets the name. For `refill`, it is empty until that collection has been created. */
+  /** In hex, of the collection that gets the name. For `refill`, it is that of the copy until that collection has been created. */
   readonly uuid: string;
   readonly definition: Definition;
   readonly checksum: Checksum;
