@@ -1,6 +1,5 @@
 /** Copies one recovered collection into the running database under a temporary name, and reads it back. */
 import { type Db, type Document, type MongoClient, UUID } from 'mongodb';
-import { publicName } from '../../../../backup/oplog/operation.ts';
 import { type Fields, RawDocument } from '../../../../backup/rawDocument.ts';
 import { liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
 import { formatCount } from '../../../../base/units.ts';
@@ -117,7 +116,7 @@ async function createCopy(
       copy,
       indexes.filter((index) => index.get('name') === keyIndex?.get('name')),
     );
-    await shard(db, publicName(stored), sharding, options);
+    await shard(db, name, sharding, options);
   }
   return copy;
 }
