@@ -3,7 +3,12 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { type Document, Long, MongoClient, type Timestamp, UUID } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readRecord, writeRecordFile } from '../../../src/agent/features/databaseSettings/record.ts';
+import {
+  compareSnapshot,
+  readRecord,
+  writeRecordFile,
+} from '../../../src/agent/features/databaseSettings/record.ts';
+import { withCopy } from '../../../src/agent/features/rehearsal/copy.ts';
 import { adoptFiles, openWithNewOplog } from '../../../src/agent/features/seeding/seed.ts';
 import { readCheckpoint } from '../../../src/agent/features/snapshotRestore/checkpoint.ts';
 import { prepareDirectory } from '../../../src/agent/features/snapshotRestore/dataDirectory.ts';
@@ -12,7 +17,8 @@ import { withRecoveredData, withRecoveredFiles } from '../../../src/agent/featur
 import { skippingOplogFile } from '../../../src/agent/features/snapshotRestore/skipOplogFile.ts';
 import { inspect, restoreFiles } from '../../../src/agent/features/snapshotRestore/snapshotFiles.ts';
 import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
-import { withMongod } from '../../../src/agent/jobs/scratchMongod.ts';
+import { OWN_ADDRESS } from '../../../src/agent/jobs/scratchConfig.ts';
+import { dataPathOf } from '../../../src/agent/jobs/scratchMongod.ts';
 import { frameOf, positionOf } from '../../../src/backup/archive/frames.ts';
 import { ArchiveKeys } from '../../../src/backup/archive/keys.ts';
 import { segmentKey } from '../../../src/backup/archive/layout.ts';
@@ -24,6 +30,7 @@ import { writeSnapshotMetadata } from '../../../src/backup/snapshots/metadata.ts
 import { directoryFiles } from '../../../src/backup/storage/files.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { GIB } from '../../../src/base/units.ts';
+import { oplogEdge } from '../../../src/driver/oplog.ts';
 import type { ResticBuild } from '../../../src/install/restic.ts';
 import type { RecoverySource } from '../../../src/protocol/recovery.ts';
 import { ExternalSet, ROOT } from '../../support/external/replicaSet.ts';
@@ -191,13 +198,13 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
     await set?.stop();
   });
 
-  test('a restore skips the file, and still has the oplog for the comparison with the settings record', async () => {
+  test('a restore skips the file, and a member becomes primary on the result', async () => {
     await archive(oplog);
     const context = contextOf();
     expect((await readCheckpoint(context, source, await inspect(context, source))).timestamp).toBe(
       checkpoint,
     );
-    const config = { _id: 'copy', version: 1, members: [{ _id: 0, host: 'localhost:1' }] };
+    const config = { _id: 'rehearsal', version: 1, members: [{ _id: 0, host: OWN_ADDRESS }] };
     const job = {
       kind: 'directory',
       directory: 1,
@@ -207,9 +214,25 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
     } as const;
     const { oplogFile } = await prepareDirectory(context, job);
     expectSkipped(oplogFile);
-    await withMongod(context, {}, async (copy) => {
+    await withCopy(context, async (copy) => {
+      await copy
+        .db('other')
+        .collection('later')
+        .insertOne({}, { writeConcern: { w: 'majority' } });
+      expect(await oplogEdge(copy, 'oldest')).toMatchObject({ t: 9 });
       expect(await hashes(copy)).toEqual(expected);
       expect(await copy.db('shop').collection('paid').countDocuments()).toBe(6);
+    });
+  });
+
+  test('without the file, the data is still compared with the settings record', async () => {
+    await archive(oplog);
+    const context = contextOf();
+    await withRecoveredData(context, { source }, async (copy, { oplogFile }) => {
+      expectSkipped(oplogFile);
+      expect(await compareSnapshot(copy, dataPathOf(context))).toBeNull();
+      await copy.db('shop').dropCollection('audited');
+      expect(await compareSnapshot(copy, dataPathOf(context))).toBe('collection shop.audited is missing');
     });
   });
 

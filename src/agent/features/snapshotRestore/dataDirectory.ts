@@ -5,7 +5,7 @@ import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../../../backup/settings/cluster.ts';
 import { type Bytes, GIB, MIB, SECOND } from '../../../base/units.ts';
-import { OPLOG } from '../../../driver/oplog.ts';
+import { OPLOG, oplogOf, STORAGE_STATS } from '../../../driver/oplog.ts';
 import { OPLOG_SIZE } from '../../../model/mongodb/serverOptions.ts';
 import { type ConfigSettings, modesOf, writeConcernWarning } from '../../../protocol/databaseSettings.ts';
 import type { RecoveryJob, RecoveryReport, ReplicaSetSeed } from '../../../protocol/recovery.ts';
@@ -18,10 +18,13 @@ import { dropBackupState } from '../backup/methods.ts';
 import { compareSnapshot, removeRecordFile } from '../databaseSettings/record.ts';
 import { joinCluster } from './clusterIdentity.ts';
 import { flushAll } from './flush.ts';
-import { withRecoveredData } from './replay.ts';
+import { type Recovered, withRecoveredData } from './replay.ts';
 
 /** These refer to oplog entries that no longer exist. A primary creates them again. */
 const STALE_CONFIG = ['transactions', 'image_collection'];
+
+/** A file of this size is deleted faster than mongod starts. */
+const SMALL_OPLOG: Bytes = 64 * MIB;
 
 /** Without the option, mongod's own default. */
 function oplogSize({ options, directory }: RecoveryContext): Bytes {
@@ -123,32 +126,48 @@ async function seedReplicaSet(
     .insertOne({ protocolVersion: 1, ...BSON.EJSON.deserialize(config), term });
 }
 
+type DirectoryJob = Extract<RecoveryJob, { kind: 'directory' }>;
+
+async function adaptData(
+  context: RecoveryContext,
+  job: DirectoryJob,
+  client: MongoClient,
+  { written }: Recovered,
+): Promise<void> {
+  const difference = job.skipChecks ? null : await compareSnapshot(client, dataPathOf(context));
+  if (difference !== null)
+    throw new RecoveryFailure(
+      'source',
+      `the restored data does not match the source: ${difference}`,
+      REPLAY_FAILED,
+    );
+  await removeRecordFile(dataPathOf(context));
+  await resetUndefinedWriteConcern(context, client, job.seed);
+  await removeWriteBlock(context, client);
+  await dropSourceState(client);
+  if (job.seed.cluster) await joinCluster(client, job.seed.cluster, job.source.replicaSet);
+  await correctCounts(context, client, written);
+}
+
+async function hasSmallOplog(client: MongoClient): Promise<boolean> {
+  const stats = await oplogOf(client).aggregate([STORAGE_STATS]).next();
+  return stats?.['storageStats'].storageSize < SMALL_OPLOG;
+}
+
 export async function prepareDirectory(
   context: RecoveryContext,
-  job: Extract<RecoveryJob, { kind: 'directory' }>,
+  job: DirectoryJob,
 ): Promise<Pick<RecoveryReport, 'position' | 'oplogFile' | 'unfinishedIndexes'>> {
-  const { last, oplogFile, unfinishedIndexes } = await withRecoveredData(
-    context,
-    job,
-    async (client, recovered) => {
-      const difference = job.skipChecks ? null : await compareSnapshot(client, dataPathOf(context));
-      if (difference !== null)
-        throw new RecoveryFailure(
-          'source',
-          `the restored data does not match the source: ${difference}`,
-          REPLAY_FAILED,
-        );
-      await removeRecordFile(dataPathOf(context));
-      await resetUndefinedWriteConcern(context, client, job.seed);
-      await removeWriteBlock(context, client);
-      await dropSourceState(client);
-      if (job.seed.cluster) await joinCluster(client, job.seed.cluster, job.source.replicaSet);
-      await correctCounts(context, client, recovered.written);
-      return recovered;
-    },
-  );
-  // This start also deletes the file of the old oplog, which would otherwise delay the member's.
-  await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, last));
+  const result = await withRecoveredData(context, job, async (client, recovered) => {
+    const isLastStart = recovered.oplogFile.skippedBytes > 0 && (await hasSmallOplog(client));
+    await adaptData(context, job, client, recovered);
+    if (isLastStart) await seedReplicaSet(context, client, job.seed, recovered.last);
+    return { ...recovered, isLastStart };
+  });
+  const { last, oplogFile, unfinishedIndexes, isLastStart } = result;
+  // Only the next start deletes the file of the old oplog. A large one would delay the member's.
+  if (!isLastStart)
+    await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, last));
   await flushAll(context);
   const position = `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
   return {
