@@ -116,7 +116,7 @@ export async function inspect(context: RecoveryContext, source: RecoverySource):
       });
     return sizes;
   };
-  const [files, oplog] = await Promise.all([list(source.snapshot), list(source.oplog)]);
+  const files = await list(source.snapshot);
   const catalog = [...files.keys()].find((path) => posix.basename(path) === '_mdb_catalog.wt');
   if (catalog === undefined)
     throw new RecoveryFailure('source', 'the snapshot has no MongoDB data directory', BACKUP_UNUSABLE);
@@ -125,7 +125,7 @@ export async function inspect(context: RecoveryContext, source: RecoverySource):
     tree: `${source.snapshot}:${root}`,
     files: new Map([...files].map(([path, size]) => [posix.relative(root, path), size])),
     size: [...files.values()].reduce((sum, size) => sum + size, 0),
-    oplogSize: oplog.get(`/${PART_OPLOG}`) ?? 0,
+    oplogSize: (await list(source.oplog)).get(`/${PART_OPLOG}`) ?? 0,
   };
 }
 
