@@ -1,5 +1,5 @@
 /** Recovery without the oplog's file, on a snapshot whose checkpoint is held behind its last write, inside a prepared transaction. */
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { type Document, Long, MongoClient, type Timestamp, UUID } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -220,6 +220,14 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
         .collection('later')
         .insertOne({}, { writeConcern: { w: 'majority' } });
       expect(await oplogEdge(copy, 'oldest')).toMatchObject({ t: 9 });
+      // With the file of the replayed oplog, no snapshot of this member could skip its own.
+      const oplogFiles = async (): Promise<unknown> => {
+        await copy.db('admin').command({ fsync: 1, lock: true });
+        const tables = readFileSync(`${dataPathOf(context)}/WiredTiger.backup`, 'utf8');
+        await copy.db('admin').command({ fsyncUnlock: 1 });
+        return tables.match(/^file:.*\n.*oplogKeyExtractionVersion/gm)?.length;
+      };
+      await expect.poll(oplogFiles, PATIENT).toBe(1);
       expect(await hashes(copy)).toEqual(expected);
       expect(await copy.db('shop').collection('paid').countDocuments()).toBe(6);
     });

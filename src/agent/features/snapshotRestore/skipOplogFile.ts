@@ -51,7 +51,7 @@ export async function skippingOplogFile<T>(
       oplogFile = checkpoint.oplogFile;
       return checkpoint.timestamp;
     });
-    // The journal has only writes to `local`. Those of the other collections in it are also in the checkpoint, which was made under the lock.
+    // The journal holds only writes to `local`, and the checkpoint that was made under the lock has them too.
     const files = [...contents.files.keys()].filter(
       (name) => name !== oplogFile && !name.startsWith('journal/'),
     );
