@@ -30,7 +30,7 @@ export function requireRestoreMode({ version, options }: Pick<RecoveryContext, '
 }
 
 /** The file alternates between a line with a key and a line with its settings. It can have hundreds of megabytes. */
-export async function parseCheckpoint(backupFile: Readable, files: Contents['files']): Promise<Checkpoint> {
+async function parseCheckpoint(backupFile: Readable, files: Contents['files']): Promise<Checkpoint> {
   const oplogFiles: string[] = [];
   let timestamp = 0n;
   let absent: string | undefined;
