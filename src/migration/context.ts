@@ -1,11 +1,11 @@
 /** What the parts of one attempt share. After an error, the next attempt starts from the checkpoint with a new context. */
-import type { Document, MongoClient } from 'mongodb';
+import { type Document, MaxKey, type MongoClient } from 'mongodb';
 import { splitNamespace } from '../backup/oplog/operation.ts';
-import type { Bytes } from '../base/units.ts';
 import type { Definition } from './catalog/definition.ts';
 import { type DatabaseSelection, storedNamespace } from './catalog/read.ts';
 import type { Collection } from './collection.ts';
 import { rawBatches } from './cursor.ts';
+import { type IdRange, idOf, isMaxKey, rangeQuery } from './documents/ids.ts';
 import { readConcernAt } from './feed/feed.ts';
 import type { Feed, FeedPosition } from './feed/types.ts';
 import type { Tracker } from './progress.ts';
@@ -54,10 +54,32 @@ export function find(
   side: Side,
   definition: Definition,
   query: Document,
-  batchBytes?: Bytes,
 ): AsyncGenerator<Buffer[]> {
   context.signal.throwIfAborted();
   const [db, name] = splitNamespace(storedNamespace(definition));
   const readConcern = side === 'source' ? readConcernAt(context.position) : { level: 'local' };
-  return rawBatches(context[side].client.db(db), { find: name, ...query, readConcern }, batchBytes);
+  return rawBatches(
+    context[side].client.db(db),
+    { find: name, ...query, readConcern },
+    context.throttle.batchBytes,
+  );
+}
+
+/** Reads a range of the stored documents, in the order of their `_id`s. */
+export async function* findRange(
+  context: Context,
+  side: Side,
+  definition: Definition,
+  range: IdRange,
+  options: Document = {},
+): AsyncGenerator<Buffer[]> {
+  const query = { ...rangeQuery(definition, range, context[side].isRouter), ...options };
+  let hasMaxKey = false;
+  for await (const batch of find(context, side, definition, query)) {
+    hasMaxKey = isMaxKey(idOf(batch.at(-1)!));
+    yield batch;
+  }
+  // A scan with `min` and without `max` can end before MaxKey.
+  if ('min' in query && !('max' in query) && !hasMaxKey)
+    yield* find(context, side, definition, { filter: { _id: { $eq: new MaxKey() } }, ...options });
 }

@@ -1,7 +1,7 @@
 import { type Bytes, KIB, MIB, MINUTE, type Millis, SECOND } from '../base/units.ts';
 
-/** The size that a cursor's batches aim at. A throttle lowers it. */
-export const BATCH_BYTES: Bytes = 2 * MIB;
+/** The size that a cursor's batches aim at. From 1 MiB on, the agent gets each buffer from the kernel, which doubles the CPU time. */
+export const BATCH_BYTES: Bytes = 896 * KIB;
 export const SMALLEST_BATCH_BYTES: Bytes = 16 * KIB;
 export const BATCH_DOCUMENTS = 10_000;
 /** For every command except those that scan a whole collection. */
@@ -16,7 +16,7 @@ export const SLICE: Millis = 5 * SECOND;
 export const ROUND_INTERVAL: Millis = 500;
 export const ROUND_IDS = 50_000;
 /** The changed documents are fetched in groups of at most this number and size. */
-export const FETCH_IDS = 2_000;
+export const FETCH_IDS = 800;
 export const FETCH_BYTES: Bytes = 8 * MIB;
 /** A collection whose failed documents have larger `_id`s in total is copied again. */
 export const DEFERRED_BYTES: Bytes = MIB;

@@ -81,9 +81,9 @@ function createIndexes(definition: Definition, indexes: readonly Fields[]): Docu
 
 function supportsShardKey(index: Fields, shardKey: Fields): boolean {
   const key = [...nestedFields(index, 'key')];
-  const isRestricted = ['partialFilterExpression', 'sparse', 'collation', 'hidden'].some((name) =>
-    index.has(name),
-  );
+  const isRestricted =
+    Number(index.get('sparse') ?? 0) !== 0 ||
+    ['partialFilterExpression', 'collation', 'hidden'].some((name) => index.has(name));
   const hasPrefix = [...shardKey].every(
     ([field, order], at) => key[at]?.[0] === field && String(key[at]?.[1]) === String(order),
   );

@@ -29,7 +29,7 @@ const IGNORED_OPTIONS = [
 ];
 /** Old servers stored any other field that a driver sent, such as `safe` or `w`, and later ones refuse it. */
 const INDEX_OPTIONS: ReadonlySet<string> = new Set([
-  ...['v', 'key', 'name', 'unique', 'prepareUnique', 'sparse', 'hidden', TTL],
+  ...['v', 'key', 'name', 'unique', 'prepareUnique', 'sparse', 'hidden', 'background', TTL],
   ...['partialFilterExpression', 'collation', 'storageEngine', 'wildcardProjection'],
   ...['weights', 'default_language', 'language_override', 'textIndexVersion'],
   ...[
@@ -48,7 +48,7 @@ const DEFAULT_OPTIONS: Readonly<Record<string, unknown>> = {
   capped: false,
 };
 /** Old drivers sent these as numbers. */
-const INDEX_FLAGS = ['unique', 'sparse', 'hidden', 'prepareUnique'];
+const INDEX_FLAGS = ['unique', 'hidden', 'prepareUnique'];
 /** These hold queries, in which the types of numbers matter. */
 const QUERIES = ['validator', 'pipeline', 'partialFilterExpression'];
 /** The server records its flags for buckets among the storage options. */
@@ -97,7 +97,8 @@ export function portableIndex(listed: Fields): Fields {
 }
 
 function comparable(name: string, value: unknown): string {
-  if (value === undefined) return '';
+  if (value === undefined || name === 'background') return '';
+  if (name === 'sparse') return Number(value) === 0 ? '' : 'true';
   return QUERIES.includes(name) ? Buffer.from(BSON.serialize({ value })).toString('hex') : canonical(value);
 }
 
@@ -108,7 +109,12 @@ export const differingFields = (a: Fields, b: Fields): string[] =>
   );
 
 const textOf = (fields: Fields): string =>
-  JSON.stringify([...fields].map(([name, value]) => [name, comparable(name, value)]).sort());
+  JSON.stringify(
+    [...fields]
+      .map(([name, value]) => [name, comparable(name, value)])
+      .filter(([, text]) => text !== '')
+      .sort(),
+  );
 
 /** Equal for definitions without differences. */
 export function digestOf({ kind, options, indexes, shardKey }: Definition): string {

@@ -3,13 +3,13 @@ import type { Document } from 'mongodb';
 import type { Millis } from '../../base/units.ts';
 import { beforeCutover, creationCommands, isCapped } from '../catalog/changes.ts';
 import type { Collection } from '../collection.ts';
-import { type Context, find, saveState } from '../context.ts';
+import { type Context, find, findRange, saveState } from '../context.ts';
 import { sizeOf } from '../cursor.ts';
 import { DUPLICATE_KEY } from '../errors.ts';
 import { MigrationFailure } from '../failure.ts';
 import { BATCH_DOCUMENTS } from '../limits.ts';
 import { TargetRefusal } from '../target/command.ts';
-import { formatId, type Id, idOf, isRangeBound, rangeQuery } from './ids.ts';
+import { formatId, type Id, idOf, isRangeBound } from './ids.ts';
 
 /** While one insert waits for a majority, the next one runs. */
 const INSERTS_IN_FLIGHT = 2;
@@ -38,21 +38,25 @@ async function insert(
 
 /** The rounds have not followed the documents after the checkpoint, so those may be outdated. */
 async function removeTail(context: Context, { described, state }: Collection): Promise<void> {
-  const tail = rangeQuery(described.wanted, { from: state.next }, context.target.isRouter);
-  for await (const batch of find(context, 'target', described.wanted, { ...tail, projection: { _id: 1 } }))
-    await context.writer.delete(described.wanted, batch.map(idOf));
+  const tail = findRange(
+    context,
+    'target',
+    described.wanted,
+    { from: state.next },
+    { projection: { _id: 1 } },
+  );
+  for await (const batch of tail) await context.writer.delete(described.wanted, batch.map(idOf));
 }
 
 /** Each slice opens a new cursor, which sees the changes that the last round left to the copy. */
 async function copyRange(context: Context, collection: Collection, deadline: Millis): Promise<void> {
   const { throttle, signal } = context;
   const { source } = collection.described;
-  const query = rangeQuery(source, { from: collection.state.next }, context.source.isRouter);
   const inserts: Promise<void>[] = [];
   let copied = 0;
   let next: Id | undefined;
   try {
-    for await (const batch of find(context, 'source', source, query, throttle.batchBytes)) {
+    for await (const batch of findRange(context, 'source', source, { from: collection.state.next })) {
       const mayContinue = await throttle.pace(sizeOf(batch), deadline, signal);
       const canStop = (copied > 0 || batch.length > 1) && isRangeBound(idOf(batch.at(-1)!));
       if (!mayContinue && canStop) next = idOf(batch.pop()!);
@@ -87,7 +91,7 @@ async function copyCapped(context: Context, collection: Collection): Promise<voi
   for await (const [last] of find(context, 'target', wanted, { ...inOrder(-1), limit: 1 }))
     skipThrough = idOf(last!);
   await saveState(context, collection, { stage: 'copying', bytes: 0 });
-  for await (const batch of find(context, 'source', source, inOrder(1), context.throttle.batchBytes)) {
+  for await (const batch of find(context, 'source', source, inOrder(1))) {
     let first = 0;
     while (skipThrough !== undefined && first < batch.length)
       if (idOf(batch[first++]!).equals(skipThrough)) skipThrough = undefined;

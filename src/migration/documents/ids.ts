@@ -46,8 +46,10 @@ export function idValue(id: Id): unknown {
 export const isQueryable = (id: Id): boolean =>
   id[TYPE_AT]! in FIXED_SIZES || attempt(() => id.equals(BSON.serialize({ _id: idValue(id) })), false);
 
+export const isMaxKey = (id: Id): boolean => id[TYPE_AT] === MAX_KEY;
+
 /** The server refuses a range that begins at MaxKey. */
-export const isRangeBound = (id: Id): boolean => id[TYPE_AT] !== MAX_KEY && isQueryable(id);
+export const isRangeBound = (id: Id): boolean => !isMaxKey(id) && isQueryable(id);
 
 /** As Extended JSON. */
 export const formatId = (id: Id): string =>

@@ -2,12 +2,12 @@
 import type { Bytes, Millis } from '../../base/units.ts';
 import { isCapped } from '../catalog/changes.ts';
 import type { Collection } from '../collection.ts';
-import { type Context, find, type Side } from '../context.ts';
+import { type Context, find, findRange, type Side } from '../context.ts';
 import { sizeOf } from '../cursor.ts';
 import { BATCH_DOCUMENTS, MISMATCHES } from '../limits.ts';
 import type { CollectionState } from '../target/checkpoint.ts';
 import { Comparison, firstOutOfOrder, type Mismatch } from './compare.ts';
-import { type Id, type IdRange, idOf, isRangeBound, keyOf, rangeQuery } from './ids.ts';
+import { type Id, type IdRange, idOf, isRangeBound, keyOf } from './ids.ts';
 
 export interface VerifiedSlice {
   readonly collection: Collection;
@@ -25,11 +25,8 @@ async function compareRange(
   documents: readonly Buffer[],
 ): Promise<{ readonly mismatches: readonly Mismatch[]; readonly isComplete: boolean }> {
   const comparison = new Comparison(documents);
-  const query = {
-    ...rangeQuery(described.wanted, range, context.target.isRouter),
-    batchSize: documents.length + 1,
-  };
-  for await (const batch of find(context, 'target', described.wanted, query))
+  const inOneBatch = { batchSize: documents.length + 1 };
+  for await (const batch of findRange(context, 'target', described.wanted, range, inOneBatch))
     if (comparison.add(batch).mismatches.length > MISMATCHES)
       return { mismatches: comparison.mismatches, isComplete: false };
   return { mismatches: comparison.end(), isComplete: true };
@@ -66,8 +63,7 @@ export async function verifySlice(
 
   /** The documents from `next` on that were read, but not compared yet. */
   let held: Buffer[] = [];
-  const query = rangeQuery(source, { from: next }, context.source.isRouter);
-  for await (const batch of find(context, 'source', source, query, throttle.batchBytes)) {
+  for await (const batch of findRange(context, 'source', source, { from: next })) {
     held = held.concat(batch);
     const until = idOf(batch.at(-1)!);
     if (!isRangeBound(until) || until.equals(idOf(held[0]!))) continue;
