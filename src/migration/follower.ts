@@ -19,6 +19,8 @@ import { Rounds } from './rounds.ts';
 import { judge } from './verdict.ts';
 
 export type Work = 'copying' | 'indexing' | 'verifying';
+/** Called before each kind of work. */
+type WorkListener = (work: Work) => void;
 
 /** An interrupted capped collection comes first, because a round that names it would restart its copy. */
 function copyRank({ state, described }: Collection): number {
@@ -43,12 +45,16 @@ export class Follower {
     this.#rounds = new Rounds(context, this.catalogs);
   }
 
+  get #all(): Collection[] {
+    return [...this.#context.collections.values()];
+  }
+
   #needsVerification = ({ state, isFollowed }: Collection): boolean =>
     state.stage === 'copied' && (isFollowed || this.isSourceQuiet);
 
   /** The earliest kind of work that a collection still needs; null if there is none. */
   get remainingWork(): Work | null {
-    const all = [...this.#context.collections.values()];
+    const all = this.#all;
     if (all.some(({ isCopied }) => !isCopied)) return 'copying';
     if (all.some(({ isDefined }) => !isDefined)) return 'indexing';
     return all.some(this.#needsVerification) ? 'verifying' : null;
@@ -81,52 +87,57 @@ export class Follower {
     this.#catalogsDueAt = now + Math.max(CATALOG_INTERVAL, (now - startedAt) / CATALOG_TIME_SHARE);
   }
 
-  /** Does a slice of each kind of work, and catches up. `begin` is called before each kind. */
-  async step(begin: (work: Work) => void): Promise<void> {
-    const context = this.#context;
-    const all = (): Collection[] => [...context.collections.values()];
-    for (const collection of all()) this.#definer.add(collection);
-
-    const uncopied = all().filter(({ isCopied }) => !isCopied);
+  async #copy(begin: WorkListener): Promise<void> {
+    const uncopied = this.#all.filter(({ isCopied }) => !isCopied).sort((a, b) => copyRank(a) - copyRank(b));
     if (uncopied.length > 0) begin('copying');
-    await this.#slice(
-      uncopied.sort((a, b) => copyRank(a) - copyRank(b)),
-      async (collection, deadline) => {
-        await copySlice(context, collection, deadline);
-        this.#definer.add(collection);
-      },
-    );
+    await this.#slice(uncopied, async (collection, deadline) => {
+      await copySlice(this.#context, collection, deadline);
+      this.#definer.add(collection);
+    });
+  }
 
-    const slices: VerifiedSlice[] = [];
+  /** Waits briefly for the indexes, so that a small collection is complete within one step. */
+  async #verify(begin: WorkListener): Promise<readonly VerifiedSlice[]> {
+    const ready = (): Collection[] =>
+      this.#all.filter((each) => each.isDefined && this.#needsVerification(each));
     if (this.remainingWork === 'indexing') {
-      if (!all().some((collection) => collection.isDefined && this.#needsVerification(collection)))
-        begin('indexing');
-      await Promise.race([this.#definer.idle(), pause(systemClock, ROUND_INTERVAL, context.signal)]);
+      if (ready().length === 0) begin('indexing');
+      await Promise.race([this.#definer.idle(), pause(systemClock, ROUND_INTERVAL, this.#context.signal)]);
     }
-    if (this.remainingWork !== 'copying') {
-      const unverified = all().filter(
-        (collection) => collection.isDefined && this.#needsVerification(collection),
-      );
-      if (unverified.length > 0) begin('verifying');
-      await this.#slice(unverified, async (collection, deadline) => {
-        slices.push(await verifySlice(context, collection, deadline));
-      });
-    }
-    const unfinished = new Set(all().filter((each) => !each.isDefined || this.#needsVerification(each)));
+    const unverified = ready();
+    if (unverified.length > 0) begin('verifying');
+    const slices: VerifiedSlice[] = [];
+    await this.#slice(unverified, async (collection, deadline) => {
+      slices.push(await verifySlice(this.#context, collection, deadline));
+    });
+    return slices;
+  }
+
+  async #recordSettled(): Promise<void> {
+    const { checkpoint, tracker, advance } = this.#context;
+    if (!checkpoint.state.wasVerified) await checkpoint.save({ wasVerified: true });
+    const isFirst = tracker.settledAt < 0;
+    tracker.settledAt = performance.now();
+    advance();
+    if (isFirst) tracker.report();
+  }
+
+  /** Does a slice of each kind of work, and catches up. */
+  async step(begin: WorkListener): Promise<void> {
+    for (const collection of this.#all) this.#definer.add(collection);
+    await this.#copy(begin);
+    const slices = this.remainingWork === 'copying' ? [] : await this.#verify(begin);
+
+    // Counted before the rounds, because a source that keeps replacing collections gives each round new work.
+    const unfinished = new Set(this.#all.filter((each) => !each.isDefined || this.#needsVerification(each)));
     for (const { collection, progress } of slices)
       if (progress.stage === 'verified') unfinished.delete(collection);
-    await judge(context, this.#rounds, slices);
+    await judge(this.#context, this.#rounds, slices);
 
-    // The last round may have found new work. Even so, the target had everything that was known before it.
-    const isSettled = unfinished.size === 0 && !all().some(({ isStuck }) => isStuck);
+    const isSettled = unfinished.size === 0 && !this.#all.some(({ isStuck }) => isStuck);
     const isCompareDue =
       this.#catalogsDueAt === undefined ? isSettled : performance.now() >= this.#catalogsDueAt;
     if (isCompareDue && !this.isSourceQuiet) await this.compareCatalogs();
-    if (!isSettled) return;
-    if (!context.checkpoint.state.wasVerified) await context.checkpoint.save({ wasVerified: true });
-    const isFirst = context.tracker.settledAt < 0;
-    context.tracker.settledAt = performance.now();
-    context.advance();
-    if (isFirst) context.tracker.report();
+    if (isSettled) await this.#recordSettled();
   }
 }

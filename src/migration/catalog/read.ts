@@ -97,7 +97,9 @@ function unlessGone(error: unknown): RawDocument[] {
 /** Temporary collections of `$out` and resharding get their final name by a rename, which the feed reports. */
 const isTemporary = (listed: RawDocument): boolean =>
   listed.document('options').has('temp') ||
-  /^system\.(buckets\.)?resharding\.|^(system\.buckets\.)?tmp\.agg_out\./.test(listed.text('name'));
+  /^system\.(buckets\.)?resharding\.|^(system\.buckets\.)?tmp\.agg_out\.[\da-f-]{36}$/.test(
+    listed.text('name'),
+  );
 
 /** Why a listed collection cannot be copied; null if it can. `all` has its database's collections by name. */
 function obstacleOf(listed: RawDocument, all: ReadonlyMap<string, RawDocument>): string | null {
