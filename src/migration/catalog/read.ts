@@ -50,8 +50,6 @@ export interface Catalog {
   readonly entries: ReadonlyMap<string, CatalogEntry>;
   /** A migration refuses to run while there are any. */
   readonly unsupported: readonly UnsupportedCollection[];
-  /** The server's own collections, such as `system.profile`, which are not copied. */
-  readonly internal: readonly string[];
 }
 
 /** The collection that stores the documents. */
@@ -205,7 +203,6 @@ export async function readCatalogParts(
 ): Promise<Catalog> {
   const entries = new Map<string, CatalogEntry>();
   const unsupported: UnsupportedCollection[] = [];
-  const internal: string[] = [];
   const storedNames = (name: string): string[] => [name, `system.buckets.${name}`];
   const ids = parts.every(({ names }) => names !== undefined && names.length <= NAMES_PER_FILTER)
     ? {
@@ -220,8 +217,7 @@ export async function readCatalogParts(
     const all = new Map(listing.map((listed) => [listed.text('name'), listed]));
     await inLanes(all, CATALOG_LANES, async ([name, listed]) => {
       const namespace = `${db}.${name}`;
-      if (name === 'system.views' || isTemporary(listed)) return;
-      if (name === 'system.profile') return void internal.push(namespace);
+      if (name === 'system.views' || name === 'system.profile' || isTemporary(listed)) return;
       const reason = obstacleOf(listed, all);
       if (reason !== null) return void unsupported.push({ namespace, reason });
       if (isBuckets(name)) return;
@@ -234,7 +230,7 @@ export async function readCatalogParts(
     });
   };
   await inLanes(parts, CATALOG_LANES / 2, readPart);
-  return { entries, unsupported, internal };
+  return { entries, unsupported };
 }
 
 export async function readCatalog(client: MongoClient, selection: DatabaseSelection): Promise<Catalog> {
