@@ -44,7 +44,7 @@ test('spec.migration is removed only after the cutover, and never added to a dat
 });
 
 test('a spec.migration that is ignored for kept data can be removed', () => {
-  const current = { ...validate(documentOf(migrating())).object, status: { phase: 'Ready' } };
+  const current = { ...validate(documentOf(migrating())).object!, status: { phase: 'Ready' } };
   expect(validate(documentOf(PLAIN), { current }).problems).toEqual([]);
 });
 
