@@ -11,6 +11,7 @@ import { codeOf } from '../../../driver/command.ts';
 import { selectedDatabases } from '../../../migration/catalog/read.ts';
 import type { WriteMark } from '../../../migration/feed/types.ts';
 import { removeCheckpoint } from '../../../migration/target/checkpoint.ts';
+import { selectionOf } from '../../../model/kinds/migration.ts';
 import type { CutoverRecord, MigrationJob } from '../../../protocol/migration.ts';
 import { MAJORITY, type Target } from './target.ts';
 
@@ -116,7 +117,7 @@ export async function prepareTarget(
   const { blocked, selection: previous, restarts = [] } = (await readGate(client)) ?? {};
   if (blocked) await confirmWriteBlock(client);
   else await blockEmptyTarget(claim);
-  const selection = JSON.stringify([include, exclude].map((names) => [...new Set(names)].sort()));
+  const selection = JSON.stringify(selectionOf({ includeDatabases: include, excludeDatabases: exclude }));
   const newRestarts = restart === undefined || restarts.includes(restart) ? [] : [restart];
   if (selection === previous && newRestarts.length === 0) return;
   await updateGate(claim, { selection: null });
