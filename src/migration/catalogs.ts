@@ -3,7 +3,7 @@ import { splitNamespace } from '../backup/oplog/operation.ts';
 import { formatList } from '../base/units.ts';
 import { codeOf } from '../driver/command.ts';
 import type { MigrationDifference } from '../protocol/migrationProgress.ts';
-import { beforeCutover } from './catalog/changes.ts';
+import { beforeCutover, isCapped } from './catalog/changes.ts';
 import { definitionDifferences } from './catalog/definition.ts';
 import {
   type Catalog,
@@ -61,7 +61,9 @@ export class Catalogs {
 
   #track(described: Described, state: CollectionState): void {
     const { collections, feed } = this.#context;
-    const isFollowed = described.source.kind === 'view' || feed.covers(storedNamespace(described.source));
+    const { source } = described;
+    const isCovered = feed.covers(storedNamespace(source)) && (feed.coversEvictions || !isCapped(source));
+    const isFollowed = source.kind === 'view' || isCovered;
     collections.set(state.namespace, new Collection(described, state, isFollowed));
   }
 

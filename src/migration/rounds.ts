@@ -54,8 +54,8 @@ export class Rounds {
       );
     await this.#followCatalog(batch, changes.keys());
     const changed = [...collections.values()].filter(
-      ({ namespace, state }) =>
-        state.stage !== 'new' && (changes.has(namespace) || state.deferred !== undefined),
+      ({ namespace, state, isFollowed }) =>
+        isFollowed && state.stage !== 'new' && (changes.has(namespace) || state.deferred !== undefined),
     );
     await inLanes(changed, COLLECTION_LANES, async (collection) => {
       const own = changes.get(collection.namespace) ?? [];

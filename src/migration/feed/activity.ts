@@ -4,9 +4,10 @@ import { isDumped, publicNamespace, splitNamespace } from '../../backup/oplog/op
 import { RawDocument, type RawField } from '../../backup/rawDocument.ts';
 import { codeOf } from '../../driver/command.ts';
 import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
-import { TTL } from '../catalog/definition.ts';
-import { type CatalogEntry, readCatalogParts, storedNamespace } from '../catalog/read.ts';
+import { expires } from '../catalog/changes.ts';
+import { readCatalogParts, storedNamespace } from '../catalog/read.ts';
 import { rawDocuments } from '../cursor.ts';
+import { NAMESPACE_NOT_FOUND } from '../errors.ts';
 import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES } from '../limits.ts';
 import { sourceClients, writesInProgress } from './clients.ts';
@@ -16,7 +17,6 @@ import type { Feed, FeedPosition, NamespaceWrites, SourceActivity, WriteMark } f
 
 const LISTED_IDS = 5;
 const LONGEST_ID = 200;
-const NAMESPACE_NOT_FOUND = 26;
 
 type Counters = Readonly<Record<string, string>>;
 
@@ -47,9 +47,6 @@ async function writeCounters(feed: Feed, namespaces: readonly string[]): Promise
   });
   return counters;
 }
-
-const expires = ({ options, indexes }: CatalogEntry): boolean =>
-  options.has(TTL) || [...indexes.values()].some((index) => index.has(TTL));
 
 async function expiryCounters(feed: Feed, databases: Iterable<string>): Promise<Counters> {
   // Without a feed, the TTL monitor's deletes are not seen.

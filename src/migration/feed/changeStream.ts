@@ -4,6 +4,7 @@ import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { timeOf, timestampAt } from '../../backup/oplog/space.ts';
 import { hasCode } from '../../base/error.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../../base/units.ts';
+import { MigrationFailure } from '../failure.ts';
 import {
   addEvent,
   type ChangeEvent,
@@ -37,6 +38,23 @@ async function deploymentId({ client, isRouter }: EventSource): Promise<string> 
   }
   const reply = await run(client, { replSetGetConfig: 1 }).catch(nullIfRefused);
   return String(reply?.['config'].settings?.replicaSetId ?? '');
+}
+
+/** Empty for a replica set, or if the user may not list them. */
+async function shardNames({ client, isRouter }: EventSource): Promise<string[]> {
+  const reply = isRouter ? await run(client, { listShards: 1 }).catch(nullIfRefused) : null;
+  return (reply?.['shards'] ?? []).map(({ _id }: Document) => String(_id));
+}
+
+/** Returns the current shards. A stream silently omits the events of a shard that has been removed. */
+async function requireShards(source: EventSource, { shards = [] }: FeedPosition): Promise<string[]> {
+  const current = await shardNames(source);
+  const removed = shards.find((name) => !current.includes(name));
+  if (removed === undefined) return current;
+  throw new MigrationFailure(
+    'SourceHistoryLost',
+    `the shard ${removed} was removed from the source, so its last changes could be missed`,
+  );
 }
 
 /** A router knows of the writes through other routers only after it has heard from every shard. */
@@ -88,8 +106,9 @@ async function read(source: EventSource, from: FeedPosition, changes: Changes): 
     addEvent(changes, event);
     [lastEvent, count] = [ts, count + 1];
   }
+  const shards = await requireShards(source, from);
   return changes.batch(
-    { ...from, time: String(reached), ...(count > 0 && { lastEvent: String(lastEvent) }) },
+    { ...from, shards, time: String(reached), ...(count > 0 && { lastEvent: String(lastEvent) }) },
     end,
   );
 }
@@ -103,7 +122,7 @@ async function windowLeft(source: EventSource, position: FeedPosition): Promise<
 }
 
 /** `greeting` is the server's reply to `hello`. */
-export function changeStreamFeed(feedSource: FeedSource, greeting: Document): Feed {
+export function changeStreamFeed(feedSource: FeedSource, greeting: Document, coversEvictions: boolean): Feed {
   const source: EventSource = {
     client: feedSource.client,
     isRouter: greeting['msg'] === 'isdbgrid',
@@ -112,6 +131,7 @@ export function changeStreamFeed(feedSource: FeedSource, greeting: Document): Fe
   const position = async (level: 'majority' | 'latest'): Promise<FeedPosition> => ({
     kind: 'changeStream',
     history: await deploymentId(source),
+    shards: await shardNames(source),
     time: String(await currentTime(source, level)),
   });
   return {
@@ -119,6 +139,7 @@ export function changeStreamFeed(feedSource: FeedSource, greeting: Document): Fe
     kind: 'changeStream',
     covers: (namespace) =>
       showsSystemCollections(greeting) || !splitNamespace(namespace)[1].startsWith('system.'),
+    coversEvictions,
     position: () => position('majority'),
     latestPosition: () => position('latest'),
     read: (from, maxIds) => read(source, from, new Changes(feedSource.includes, maxIds)),

@@ -16,7 +16,7 @@ const IN_PROGRESS: Document = {
     { 'transaction.parameters.autocommit': false },
     { active: true, op: { $in: ['insert', 'update', 'remove', 'bulkWrite'] } },
     ...WRITE_COMMANDS.map((name) => ({ active: true, [`command.${name}`]: { $exists: true } })),
-    { active: true, 'command.pipeline': { $exists: true } },
+    { active: true, 'command.pipeline.0': { $exists: true } },
   ],
 };
 
@@ -35,7 +35,7 @@ async function currentOps(
     idleConnections,
     localOps: isRouter && idleConnections,
   };
-  const fields = ['ns', 'active', 'client', 'effectiveUsers', 'lsid.uid', 'transaction.parameters'];
+  const fields = ['op', 'ns', 'client', 'effectiveUsers', 'lsid.uid', 'transaction.parameters'];
   const metadata = ['driver.name', 'application', 'mongos.client'].map((field) => `clientMetadata.${field}`);
   const projection = Object.fromEntries([...fields, ...metadata].map((field) => [field, 1]));
   // The stages' arguments may hold the application's data, so only the name of the last one is read.
@@ -51,12 +51,12 @@ export async function writesInProgress(source: FeedSource): Promise<readonly Doc
     const [database] = splitNamespace(namespace);
     return isApplicationDatabase(database) && source.includes(database);
   };
-  const isWrite = ({ transaction, stage, ns = '', clientMetadata }: Document): boolean => {
-    if (transaction !== undefined) return true;
-    // An aggregation can write to any database. The TTL monitor and the balancer have no client.
-    return stage === null || stage === undefined
-      ? isMigrated(ns) && clientMetadata !== undefined
-      : OUTPUT_STAGES.includes(stage);
+  const isWrite = ({ op, transaction, stage, ns = '', clientMetadata }: Document): boolean => {
+    // These can write to any database.
+    if (transaction !== undefined || op === 'bulkWrite') return true;
+    if (typeof stage === 'string') return OUTPUT_STAGES.includes(stage);
+    // The TTL monitor and the balancer have no client.
+    return isMigrated(ns) && clientMetadata !== undefined;
   };
   const operations = await currentOps(source, false, IN_PROGRESS).catch(nullIfRefused);
   return operations?.filter(isWrite) ?? null;

@@ -48,6 +48,7 @@ export const counterFeed = (source: FeedSource): Feed => ({
   ...source,
   kind: 'none',
   covers: () => true,
+  coversEvictions: true,
   position: () => currentPosition(source),
   latestPosition: () => currentPosition(source),
   read: async (from) => changesBetween(from, await currentPosition(source), new Changes(source.includes)),

@@ -1,5 +1,5 @@
 /** Chooses the best feed that a source and its user allow. */
-import type { MongoClient } from 'mongodb';
+import type { Document, MongoClient } from 'mongodb';
 import { codeOf } from '../../driver/command.ts';
 import { OPLOG } from '../../driver/oplog.ts';
 import { MigrationFailure } from '../failure.ts';
@@ -13,6 +13,7 @@ import type { Feed, FeedChoice, FeedKind, FeedSource } from './types.ts';
 export { readConcernAt } from './position.ts';
 
 const MAJORITY_READS_NOT_ENABLED = 148;
+const WIRE_VERSION_5_0 = 13;
 
 async function canReadOplog(client: MongoClient): Promise<boolean> {
   const find = { find: OPLOG, projection: { ts: 1 }, limit: 1, singleBatch: true };
@@ -50,14 +51,21 @@ export async function chooseFeed(client: MongoClient): Promise<FeedChoice> {
   return none('ChangeStreamRefused');
 }
 
+/** Before the feature compatibility version 5.0, each member evicts by itself. A router does not tell that version. */
+async function logsEvictions(client: MongoClient, { maxWireVersion, msg }: Document): Promise<boolean> {
+  if (maxWireVersion !== WIRE_VERSION_5_0 || msg === 'isdbgrid') return maxWireVersion > WIRE_VERSION_5_0;
+  const reply = await run(client, { getParameter: 1, featureCompatibilityVersion: 1 }).catch(nullIfRefused);
+  return reply?.['featureCompatibilityVersion']?.version === '5.0';
+}
+
 /** To resume, pass the kind of the saved position. */
 export async function openFeed(source: FeedSource, kind?: FeedKind): Promise<Feed> {
-  switch (kind ?? (await chooseFeed(source.client)).kind) {
-    case 'oplog':
-      return oplogFeed(source);
-    case 'changeStream':
-      return changeStreamFeed(source, await hello(source.client));
-    case 'none':
-      return counterFeed(source);
-  }
+  const { client } = source;
+  const chosen = kind ?? (await chooseFeed(client)).kind;
+  if (chosen === 'none') return counterFeed(source);
+  const greeting = await hello(client);
+  const coversEvictions = await logsEvictions(client, greeting);
+  return chosen === 'oplog'
+    ? oplogFeed(source, coversEvictions)
+    : changeStreamFeed(source, greeting, coversEvictions);
 }

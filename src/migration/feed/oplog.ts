@@ -131,10 +131,11 @@ async function windowLeft(client: MongoClient, position: FeedPosition): Promise<
   return Math.max(0, Math.round(window - (newest - timeOf(timestampOf(position)))));
 }
 
-export const oplogFeed = (source: FeedSource): Feed => ({
+export const oplogFeed = (source: FeedSource, coversEvictions: boolean): Feed => ({
   ...source,
   kind: 'oplog',
   covers: () => true,
+  coversEvictions,
   position: () => majorityPosition(source.client),
   latestPosition: () => latestPosition(source.client),
   read: (from, maxIds) => read(source, from, maxIds),

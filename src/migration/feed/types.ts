@@ -21,6 +21,8 @@ export interface FeedPosition {
   readonly history: string;
   /** For a change stream, the timestamp of its last event. */
   readonly lastEvent?: string;
+  /** For a change stream, the shards whose oplogs it has to read. */
+  readonly shards?: readonly string[];
   /** Without a feed, the UUID and the write counter of each collection. */
   readonly counters?: Readonly<Record<string, string>>;
 }
@@ -69,6 +71,8 @@ export interface Feed extends FeedSource {
   readonly kind: FeedKind;
   /** False if `read` omits the writes to this collection, which must then be copied again at the cutover. */
   covers(namespace: string): boolean;
+  /** False if `read` omits the documents that capped collections evict. Those collections must be copied again too. */
+  readonly coversEvictions: boolean;
   /** A position such that reads with `readConcernAt(position)` see every earlier change. */
   position(): Promise<FeedPosition>;
   /** Like `position`, but after every acknowledged write, even one that no majority has yet. */

@@ -245,6 +245,22 @@ function testFeed(prefix: string, login: Login, expected: { kind: string; isComp
     expect(open.clients[0]).toEqual({ ...APPLICATION, writing: true });
   });
 
+  test('is not quiet while a write is running, before it has changed anything', async () => {
+    const mark = await markWrites(feed);
+    const running = items('orders').updateMany({ $where: 'sleep(600000) || true' }, { $set: { n: 1 } });
+    running.catch(() => {});
+    await expect
+      .poll(() => activitySince(feed, mark), LONG_POLL)
+      .toMatchObject({ quiet: false, writes: [], inProgress: 1 });
+    const admin = root.db('admin');
+    for await (const { opid } of admin.aggregate([
+      { $currentOp: { allUsers: true } },
+      { $match: { op: 'update', ns: `${prefix}.orders` } },
+    ]))
+      await admin.command({ killOp: 1, op: opid });
+    await expect(running).rejects.toThrow(/interrupted/i);
+  });
+
   test("is quiet despite the TTL monitor's deletes, but not despite deleteMany", async () => {
     await source.onEveryMongod({ setParameter: 1, ttlMonitorEnabled: false });
     await items('carts').createIndex({ at: 1 }, { expireAfterSeconds: 0 });
@@ -267,7 +283,7 @@ function testFeed(prefix: string, login: Login, expected: { kind: string; isComp
     ]);
   });
 
-  test('sees that a new password does not stop a connected client', async () => {
+  test('sees that a new password does not stop a connected client, and that removing its role does', async () => {
     const former: Login = { user: `${prefix}-former`, pwd: 'former-7', roles: WRITER.roles };
     await root.db('admin').command({ createUser: former.user, pwd: former.pwd, roles: former.roles });
     const client = await source.connect(former, { maxPoolSize: 1, ...MAJORITY });
@@ -275,10 +291,14 @@ function testFeed(prefix: string, login: Login, expected: { kind: string; isComp
     await root.db('admin').command({ updateUser: former.user, pwd: 'changed-8' });
     const mark = await markWrites(feed);
     await client.db(prefix).collection('orders').insertOne({});
-    const { quiet, clients } = await activitySince(feed, mark);
-    await client.close();
+    const { quiet, clients, mark: next } = await activitySince(feed, mark);
     expect(quiet).toBe(false);
     expect(clients.map(({ user }) => user)).toContain(`${former.user}@admin`);
+
+    await root.db('admin').command({ updateUser: former.user, roles: ['readAnyDatabase'] });
+    await expect(client.db(prefix).collection('orders').insertOne({})).rejects.toMatchObject({ code: 13 });
+    expect(await activitySince(feed, next)).toMatchObject({ quiet: true });
+    await client.close();
   });
 }
 
