@@ -1,7 +1,7 @@
 /** Commands that give a running deployment the state of one that has been in use for years. They do not depend on Belay. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Document, MaxKey, MinKey, type MongoClient } from 'mongodb';
+import { type Document, Double, MaxKey, MinKey, type MongoClient } from 'mongodb';
 import type { Deployment, ReplicaSet } from '../comparison/deployment.ts';
 import { PATIENCE } from '../stack.ts';
 import {
@@ -70,6 +70,10 @@ function balancerWindow(hoursFromNow: number): Document {
   return { activeWindow: { start: at(hoursFromNow), stop: at(hoursFromNow + 1) } };
 }
 
+/** The source of a migration can be older than any release that Belay runs. */
+const majorVersion = async (client: MongoClient): Promise<number> =>
+  (await client.db('admin').command({ buildInfo: 1 }))['versionArray'][0];
+
 async function configure({ client, sets }: Deployment): Promise<void> {
   const { sizeMB, minRetentionHours, ...parameters } = AT_RUN_TIME;
   for (const set of sets) {
@@ -80,11 +84,12 @@ async function configure({ client, sets }: Deployment): Promise<void> {
       await run(
         member.client,
         'admin',
-        { replSetResizeOplog: 1, size: sizeMB, minRetentionHours },
+        { replSetResizeOplog: 1, size: new Double(sizeMB), minRetentionHours: new Double(minRetentionHours) },
         { setParameter: 1, ...parameters },
       );
   }
-  const { clusterParameters } = await client.db('admin').command({ getClusterParameter: '*' });
+  const { clusterParameters = [] } =
+    (await majorVersion(client)) < 6 ? {} : await client.db('admin').command({ getClusterParameter: '*' });
   for (const { _id } of clusterParameters) {
     if (RESERVED_CLUSTER_PARAMETERS.includes(_id)) continue;
     if (!(_id in CLUSTER_PARAMETERS))
@@ -126,6 +131,7 @@ const customers = (from: number, count: number): Document => ({
 
 async function createData({ client }: Deployment): Promise<void> {
   const now = new Date();
+  const images = (await majorVersion(client)) >= 6 && { changeStreamPreAndPostImages: { enabled: true } };
   await run(
     client,
     'shop',
@@ -144,7 +150,7 @@ async function createData({ client }: Deployment): Promise<void> {
     },
     { create: 'audit', capped: true, size: 65_536 },
     { insert: 'audit', documents: [{ _id: 2 }, { _id: 1 }] },
-    { create: 'prices', changeStreamPreAndPostImages: { enabled: true }, validator: { cents: { $gte: 0 } } },
+    { create: 'prices', ...images, validator: { cents: { $gte: 0 } } },
     upsert('prices', 'tea', { cents: 100 }),
     upsert('prices', 'tea', { cents: 120 }),
     { create: 'visits', timeseries: { timeField: 'at' }, expireAfterSeconds: YEAR_SECONDS },
@@ -156,8 +162,7 @@ async function createData({ client }: Deployment): Promise<void> {
 
 /** Query settings exist from MongoDB 8.0 on. */
 async function pinQuery({ client }: Deployment): Promise<void> {
-  const { versionArray } = await client.db('admin').command({ buildInfo: 1 });
-  if (versionArray[0] < 8) return;
+  if ((await majorVersion(client)) < 8) return;
   await run(client, 'admin', {
     setQuerySettings: { find: 'customers', filter: { region: 1 }, $db: 'shop' },
     settings: { indexHints: { ns: { db: 'shop', coll: 'customers' }, allowedIndexes: ['region_1'] } },

@@ -8,6 +8,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Document, MongoClient, type MongoClientOptions } from 'mongodb';
 import { makeCertificate } from '../certificates.ts';
+import type { Deployment } from '../comparison/deployment.ts';
 import { freePort } from '../engine/freePort.ts';
 import { MONGODB_7 } from '../mongodb.ts';
 import { installServers } from './install.ts';
@@ -42,7 +43,19 @@ export interface SourceOptions {
   readonly members?: number;
   /** Further arguments of each `mongod`. */
   readonly args?: readonly string[];
+  readonly routerArgs?: readonly string[];
+  /** Fields of each member's entry in its replica set's configuration. */
+  readonly memberConfig?: Document;
 }
+
+const DEFAULTS: Required<SourceOptions> = {
+  version: MONGODB_7,
+  topology: 'replicaSet',
+  members: 1,
+  args: [],
+  routerArgs: [],
+  memberConfig: {},
+};
 
 interface Server {
   readonly port: number;
@@ -88,7 +101,7 @@ export class Source {
   #bin = '';
 
   private constructor(options: SourceOptions) {
-    this.#options = { version: MONGODB_7, topology: 'replicaSet', members: 1, args: [], ...options };
+    this.#options = { ...DEFAULTS, ...options };
   }
 
   /** Resolves when `ROOT`, `WRITER` and `READER` exist. */
@@ -137,7 +150,11 @@ export class Source {
       ...['s0', 's1'].map((name) => this.#startSet(name, this.#options.members, ['--shardsvr'])),
     ]);
     await this.#createUsers('cfg');
-    const router = await this.#startServer('mongos', '', () => ['--configdb', `cfg/${addresses(config)}`]);
+    const router = await this.#startServer('mongos', '', () => [
+      '--configdb',
+      `cfg/${addresses(config)}`,
+      ...this.#options.routerArgs,
+    ]);
     for (const shard of shards)
       await this.#commandOn(router, { addShard: `${shard[0]?.setName}/${addresses(shard)}` });
     return router;
@@ -146,7 +163,11 @@ export class Source {
   async #startSet(name: string, count: number, args: readonly string[]): Promise<readonly Server[]> {
     const start = (): Promise<Server> => this.#startMongod(name, ['--replSet', name, ...args]);
     const servers = await Promise.all(Array.from({ length: count }, start));
-    const members = servers.map((server, _id) => ({ _id, host: addresses([server]) }));
+    const members = servers.map((server, _id) => ({
+      _id,
+      host: addresses([server]),
+      ...this.#options.memberConfig,
+    }));
     const settings = { electionTimeoutMillis: 5_000, heartbeatIntervalMillis: 500 };
     await this.#commandOn(servers[0]!, { replSetInitiate: { _id: name, members, settings } });
     await this.#primaryOf(name);
@@ -198,14 +219,18 @@ export class Source {
   }
 
   /** Logs in to a `mongod` with the keyfile, which works before any user exists. */
-  #commandOn(server: Server, command: Document): Promise<Document> {
+  #directClient(server: Server): MongoClient {
     const login = isMongod(server) ? { user: '__system', pwd: this.#key, roles: [] } : ROOT;
-    const client = new MongoClient(this.#uri([server], login), {
+    return new MongoClient(this.#uri([server], login), {
       ca: this.caPem,
       authSource: isMongod(server) ? 'local' : 'admin',
       directConnection: true,
       serverSelectionTimeoutMS: 5_000,
     });
+  }
+
+  #commandOn(server: Server, command: Document): Promise<Document> {
+    const client = this.#directClient(server);
     return client
       .db('admin')
       .command(command)
@@ -244,6 +269,18 @@ export class Source {
     });
     this.#clients.push(client);
     return client.connect();
+  }
+
+  /** Connections to the replica sets, for the long-lived history. Each must have one member. */
+  async deployment(): Promise<Deployment> {
+    const sets = this.#servers.filter(isMongod).map((server) => {
+      const client = this.#directClient(server);
+      this.#clients.push(client);
+      const label = this.#options.topology === 'sharded' ? server.setName : 'rs';
+      return { label, name: server.setName, primary: client, members: [{ label: `${label}-0`, client }] };
+    });
+    sets.sort((a, b) => a.label.localeCompare(b.label));
+    return { client: await this.connect(), sets, routers: [], labels: new Map() };
   }
 
   /** Runs a command in `admin` on every `mongod`. */
