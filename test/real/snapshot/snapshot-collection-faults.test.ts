@@ -91,6 +91,15 @@ test('a wrong password and a damaged pack are reported', async () => {
   expect([await exists('locked'), await exists('damaged')]).toEqual([false, false]);
 });
 
+test('an agent that is killed while it selects the files starts again', async () => {
+  await request('early');
+  await eventually(() => globSync(`${stack.dir}/agent-*/volumes/*/recovery/*/data/*.wt`)).not.toEqual([]);
+  await killChild(stack.agents.get('local'));
+  await stack.startAgent('local');
+  await expectRestored('early');
+  expect((await untilRestore(stack, 'early')).message).not.toContain('the whole snapshot');
+});
+
 test('the temporary mongod dies with the agent, and the next agent finishes the copy', async () => {
   await interruptCopy('killed');
   const [lock = ''] = globSync(`${stack.dir}/agent-*/volumes/*/recovery/*/data/mongod.lock`);
