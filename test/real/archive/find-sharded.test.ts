@@ -63,6 +63,23 @@ test('the copy of a collection has the documents of both shards', async () => {
   expect((await contents(db))[/--as (\S+)/.exec(command)?.[1] ?? '']).toEqual(range(201));
 });
 
+test('the commands for a dropped database and a dropped time series collection get them back', async () => {
+  const commandFor = (name: string): string =>
+    found.find(({ namespace }) => namespace === name)?.commands[0]?.replaceAll("'", '') ?? '';
+  await runCommand(db, commandFor('old'));
+  await runCommand(db, commandFor('shop.visits'));
+  await db.withClient(async (client) => {
+    const copy = client.db(/--as (\w+)\.\*/.exec(commandFor('old'))?.[1]);
+    for (const name of ['a', 'b']) expect(await copy.collection(name).distinct('_id')).toHaveLength(200);
+    expect(
+      await client
+        .db('shop')
+        .listCollections({ name: /^visits/ })
+        .toArray(),
+    ).toMatchObject([{ type: 'timeseries' }]);
+  }, 'databaseAdmin');
+});
+
 test('the restored cluster does not finish the drop', async () => {
   await runCommand(db, found.find(({ namespace }) => namespace === 'shop.carts')?.commands.at(-1));
   // It waits for any DDL command that the shard has resumed.
