@@ -1,5 +1,5 @@
 /** Measures the databases of a source, and notes the collections that need the user's attention. */
-import type { Document, MongoClient } from 'mongodb';
+import { type Document, type MongoClient, MongoServerError } from 'mongodb';
 import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 import { abortable } from '../../system/clock.ts';
@@ -15,6 +15,7 @@ import { inLanes } from '../lanes.ts';
 const LANES = 4;
 /** The source ends a command that has outlived the inspection. */
 const MAX_TIME: Millis = 60 * SECOND;
+const MAX_MESSAGE = 300;
 
 export interface DatabaseSize {
   readonly name: string;
@@ -33,6 +34,8 @@ export interface Contents {
   readonly sizes: readonly DatabaseSize[];
   /** The databases whose collections were not all inspected. */
   readonly uninspected: readonly string[];
+  /** The databases whose collections or indexes the source refused to list. */
+  readonly unreadable: readonly { readonly db: string; readonly message: string }[];
   readonly unsupported: readonly UnsupportedCollection[];
   /** Namespaces. */
   readonly collated: readonly string[];
@@ -66,6 +69,7 @@ export async function readContents(
 ): Promise<Contents> {
   const sizes: DatabaseSize[] = [];
   const uninspected = new Set(databases);
+  const unreadable: Contents['unreadable'][number][] = [];
   const unsupported: UnsupportedCollection[] = [];
   const [collated, timeseries, searchable]: [string[], string[], string[]] = [[], [], []];
   const collationVersions = new Set<string>();
@@ -89,9 +93,14 @@ export async function readContents(
     else if (found) searchable.push(entry.namespace);
   };
   const inspect = async (db: string): Promise<void> => {
-    const catalog = await readCatalogParts(client, [{ db }], { shardKeys: false, signal: deadline });
-    for (const collection of catalog.unsupported) unsupported.push(collection);
-    await inLanes(catalog.entries.values(), LANES, noteCollection);
+    try {
+      const catalog = await readCatalogParts(client, [{ db }], { shardKeys: false, signal: deadline });
+      for (const collection of catalog.unsupported) unsupported.push(collection);
+      await inLanes(catalog.entries.values(), LANES, noteCollection);
+    } catch (error) {
+      if (!(error instanceof MongoServerError)) throw error;
+      unreadable.push({ db, message: error.message.slice(0, MAX_MESSAGE) });
+    }
     uninspected.delete(db);
   };
   const measure = async (db: string): Promise<void> => {
@@ -109,6 +118,7 @@ export async function readContents(
   return {
     sizes: [...sizes],
     uninspected: [...uninspected],
+    unreadable: [...unreadable],
     unsupported: [...unsupported],
     collated: collated.toSorted(),
     collationVersions: [...collationVersions],

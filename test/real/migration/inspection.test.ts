@@ -211,12 +211,28 @@ test('a sharded cluster of 5.0 has a change stream without time series, and zone
   expect(out).toMatch(/type: ReplicaSet[\s\S]*version: "8.0"/);
 });
 
-test('a standalone server needs its writes stopped', async () => {
-  source = await Source.start({ version: MONGODB_7, topology: 'standalone' });
+test('a standalone server needs its writes stopped, and an index that it cannot list is a blocker', async () => {
+  source = await Source.start({
+    version: MONGODB_5,
+    topology: 'standalone',
+    args: ['--setParameter', 'enableTestCommands=1'],
+  });
   onTestFinished(() => source.stop());
-  await (await source.connect(ROOT)).db('shop').collection('orders').insertOne({});
+  const root = await source.connect(ROOT);
+  await root.db('shop').collection('orders').insertOne({});
   const { code, err } = await migrate(source.uri(), '--source-ca', source.caFile);
   expect(code, err).toBe(0);
   expect(err).toContain('warning NoChangeFeed');
   expect(err).toContain('stop the writes, and start');
+  // Releases before 3.4 stored any option that a driver sent.
+  await root
+    .db('admin')
+    .command({ configureFailPoint: 'skipIndexCreateFieldNameValidation', mode: 'alwaysOn' });
+  await root
+    .db('shop')
+    .command({ createIndexes: 'orders', indexes: [{ key: { n: 1 }, name: 'n', w: 1, safe: null }] });
+  expect((await inspect(source.uri())).findings[0]).toMatchObject({
+    level: 'blocker',
+    code: 'CatalogUnreadable',
+  });
 });

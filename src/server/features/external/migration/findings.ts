@@ -78,6 +78,15 @@ export function contentFindings(target: Target, survey: SourceSurvey): readonly 
           ),
         ]
       : []),
+    ...survey.unreadable
+      .slice(0, 1)
+      .map(({ message }) =>
+        blocker(
+          'CatalogUnreadable',
+          `the source cannot list the collections or indexes of ${formatList(survey.unreadable.map(({ db }) => db))}: ${message}`,
+          'try again; if it lasts, drop and create again any index that has options of an old driver, or leave the database out with --exclude',
+        ),
+      ),
     ...[...unsupported].map(([reason, [first, ...others]]) =>
       blocker(
         'UnsupportedCollection',

@@ -34,6 +34,7 @@ const SURVEY: SourceSurvey = {
   databases: ['shop'],
   sizes: [size('shop', 100)],
   uninspected: [],
+  unreadable: [],
   unsupported: [],
   collated: [],
   collationVersions: [],
