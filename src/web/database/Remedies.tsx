@@ -58,6 +58,7 @@ function Control({ database, step }: DatabaseProps & { step: NextStep }): ReactN
   if (!operate) return null;
   if (action === 'EditSpec' && edit) return link('Edit the configuration', 'configuration');
   if (action === 'CreateBackup') return link('Open the backups', 'backups');
+  if (action === 'RestartMigration' && edit) return operation('Copy again', { type: 'RestartMigration' });
   if (member === undefined) return null;
   if (action === 'ReadLogs') {
     const query = new URLSearchParams({ member, ...(since && { since }), ...(until && { until }) });

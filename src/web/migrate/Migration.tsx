@@ -11,7 +11,7 @@ import type { MigrationStage } from '../../model/kinds/migration.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { words } from '../ui/format.ts';
-import { Card, Copyable, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
+import { Card, Copyable, Notice, Pill, Table } from '../ui/parts.tsx';
 
 const UNFINISHED = 'Your applications keep using the source. To abort, delete this database.';
 const STAGES: Readonly<Record<MigrationStage, string>> = {
@@ -22,7 +22,7 @@ const STAGES: Readonly<Record<MigrationStage, string>> = {
   CuttingOver: 'This database accepts writes once the source is quiet and its last changes are copied.',
   Finished:
     'Point your applications at this database. Before you shut the source down, remove spec.migration.',
-  Failed: 'The source is unchanged. Start the copy again, or delete this database.',
+  Failed: UNFINISHED,
 };
 
 export function Migration({ database }: DatabaseProps): ReactNode {
@@ -33,23 +33,17 @@ export function Migration({ database }: DatabaseProps): ReactNode {
   const { stage, message, writers = [], lateWrites } = migration;
   const percent = migrationPercent(migration);
   const isCaughtUp = conditions.some(({ type, status }) => type === 'CaughtUp' && status === 'True');
-  const start = (type: string, title: string) => () => setJob({ title, kind: 'Operation', spec: { type } });
   return (
     <Card
       title="Migration"
       actions={
         <>
           <Pill tone={stage === 'Failed' ? 'bad' : 'info'}>{words(stage)}</Pill>
-          {edit && stage === 'Failed' && (
-            <SmallButton onClick={start('RestartMigration', 'Start the copy again')}>
-              Start again…
-            </SmallButton>
-          )}
           {edit && stage === 'Following' && (
             <Button
               size="xs"
               variant={isCaughtUp ? 'filled' : 'default'}
-              onClick={start('Cutover', 'Cut over')}
+              onClick={() => setJob({ title: 'Cut over', kind: 'Operation', spec: { type: 'Cutover' } })}
             >
               Cut over…
             </Button>
