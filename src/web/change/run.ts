@@ -70,11 +70,11 @@ export async function progressOf(database: ObjectName, { plan, after, goal }: Ru
   const object = await goalObject(database, goal);
   const state = object.kind === 'MongoDB' ? changeState(object, goal) : (object.status?.state ?? 'Waiting');
   const message = state === 'Superseded' ? 'A newer change has replaced this one.' : object.status?.message;
-  if (object.kind === 'Restore') {
-    const current =
-      state === 'Succeeded'
-        ? plan.steps.length
-        : plan.steps.findIndex(({ verb }) => verb === object.status?.stage);
+  // The journal has no entries for the steps of a restore or a cutover.
+  if (object.kind === 'Restore' || (object.kind === 'Operation' && object.spec.type === 'Cutover')) {
+    const running =
+      object.kind === 'Restore' ? plan.steps.findIndex(({ verb }) => verb === object.status?.stage) : 0;
+    const current = state === 'Succeeded' ? plan.steps.length : running;
     const steps = plan.steps.map(
       (_, i): StepProgress => ({ state: i < current ? 'done' : i === current ? 'running' : 'pending' }),
     );

@@ -182,7 +182,9 @@ function Report({ source, estimate, notCopied, findings, documents }: Inspection
             <summary>
               {formatCount(users.length, 'MongoDBUser')} for belay apply; this page creates only the database
             </summary>
-            <Copyable text={users.map((user) => stringify(user)).join('---\n')} />
+            <div style={{ whiteSpace: 'pre-wrap' }}>
+              <Copyable text={users.map((user) => stringify(user)).join('---\n')} />
+            </div>
           </details>
         )}
       </Card>

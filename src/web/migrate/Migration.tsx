@@ -30,7 +30,7 @@ export function Migration({ database }: DatabaseProps): ReactNode {
   const { edit } = useRights(database);
   const [job, setJob] = useState<Job>();
   if (migration === undefined || database.spec.migration === undefined) return null;
-  const { stage, message, writers = [], lateWrites } = migration;
+  const { stage, writers = [], lateWrites } = migration;
   const percent = migrationPercent(migration);
   const isCaughtUp = conditions.some(({ type, status }) => type === 'CaughtUp' && status === 'True');
   return (
@@ -52,7 +52,7 @@ export function Migration({ database }: DatabaseProps): ReactNode {
       }
     >
       {percent !== undefined && <Progress aria-label="Progress of the migration" value={percent} />}
-      <div className="muted">{[message, ...migrationFigures(migration)].join(' · ')}</div>
+      <div className="muted">{migrationFigures(migration).join(' · ')}</div>
       <div>{STAGES[stage]}</div>
       {stage === 'Finished' && connectionString && <Copyable text={connectionString} />}
       <Table

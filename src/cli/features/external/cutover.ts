@@ -6,7 +6,6 @@ import { type Context, databaseName, inform } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { inLine, table } from '../../core/output.ts';
 import { type OperationOptions, requestOperation } from '../operations/commands.ts';
-import { showPlans } from '../preview/commands.ts';
 import { planText } from '../preview/display.ts';
 
 interface CutoverOptions extends Omit<OperationOptions, 'timeout'> {
@@ -19,12 +18,11 @@ interface CutoverOptions extends Omit<OperationOptions, 'timeout'> {
 /** The operation ends at its own timeout, so the command need not give up first. */
 const WAIT_LIMIT: Millis = 2 * DAY;
 
-/** Shows the plan, so that a refusal comes before any question. */
+/** Shows the plan. If the control plane refuses the operation, that comes before any question. */
 async function review(context: Context, name: string, spec: object): Promise<void> {
   const body = { spec: { ...spec, mongodbResourceRef: { name } } };
   const request = { params: { ns: context.namespace }, body, query: { dryRun: 'plan' } } as const;
   const plan = await context.client.call('POST namespaces/{ns}/operations', request);
-  if (plan.refusals.length > 0) await showPlans(context, [plan]);
   inform(context, `${planText(plan)}\n`);
 }
 

@@ -19,7 +19,8 @@ import { afterWaits } from './pending.ts';
 
 export interface PreviewStep {
   readonly number: number;
-  readonly verb: Step['kind'];
+  /** A cutover's stages are not steps of the planner. */
+  readonly verb: Step['kind'] | 'checkSource' | 'copyChanges' | 'allowWrites';
   readonly targets: readonly string[];
   readonly detail: string;
   /** The effect on availability, in words. */

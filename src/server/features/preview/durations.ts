@@ -40,6 +40,7 @@ const UNTIMED_STEPS: ReadonlySet<string> = new Set([
   'moveData',
   'createBackup',
   'downloadSnapshot',
+  'runMigration',
 ]);
 
 /** The size of the initial sync that a reconfiguration started, if it is known. */

@@ -11,6 +11,7 @@ import { clientWarnings, finishWarnings } from '../../../mongodb/plan/external/a
 import { operationWait } from '../../../mongodb/plan/operations.ts';
 import { rangeWarnings } from '../../../mongodb/plan/preview/archive.ts';
 import { withBackupPreview } from '../../../mongodb/plan/preview/backup.ts';
+import { withMigrationPreview } from '../../../mongodb/plan/preview/migration.ts';
 import { type DetailedPreview, detailedPreview } from '../../../mongodb/plan/preview/preview.ts';
 import { uncheckedWarnings } from '../../../mongodb/plan/status/buildWarnings.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -97,7 +98,12 @@ export async function planOperation(
     cancelRequested: false,
   };
   const asked = { ...observed, requests: [...observed.requests, request] };
-  const seen = detailedPreview(asked, desired, state, now);
+  const seen = withMigrationPreview(
+    detailedPreview(asked, desired, state, now),
+    desired,
+    now,
+    operation.spec,
+  );
   const over = seen.state.ended.find((e) => e.uid === request.uid);
   const why = over === undefined ? (operationWait({ ...seen, desired, now }, request) ?? '') : '';
   // An abort ends in the block AdoptionAborted, which is its goal.
@@ -111,6 +117,7 @@ export async function planOperation(
     about: `${operation.spec.type} of ${cluster.metadata.namespace}/${cluster.metadata.name}`,
     generation: { from: null, to: 1 },
     changes: [],
+    ...(operation.spec.type === 'RestartMigration' && { deletes: 'the data that has been copied' }),
     warnings: [
       ...adoptionPlanWarnings({ desired, state, observed }, operation.spec.type),
       ...(operation.spec.type === 'RaiseFCV' ? fcvWarnings(deps, cluster) : []),
@@ -122,7 +129,11 @@ export async function planOperation(
       waits,
       refusals: why === '' && !aborted ? seen.refusals : [],
     })),
-    converges: over?.state === 'Succeeded' && (seen.converges || aborted),
+    // The preview cannot predict the agent's report that ends a cutover.
+    converges:
+      operation.spec.type === 'Cutover'
+        ? seen.refusals.length === 0
+        : over?.state === 'Succeeded' && (seen.converges || aborted),
   };
 }
 
@@ -138,7 +149,8 @@ async function previewOf(
   const metadata = { ...object.metadata, uid: current?.metadata.uid ?? 'new', generation };
   const scene = await sceneOf(deps, { ...object, metadata });
   const { observed, desired, state, now } = scene;
-  const preview = withBackupPreview(detailedPreview(observed, desired, state, now), desired, now);
+  const planned = withMigrationPreview(detailedPreview(observed, desired, state, now), desired, now);
+  const preview = withBackupPreview(planned, desired, now);
   const warnings = [
     ...clientWarnings({ observed, desired, state }),
     ...finishWarnings({ ...preview, desired, now, all: views(preview.state, preview.observed) }),
