@@ -94,14 +94,13 @@ function nextSteps(
   if (options.kubernetes) return kubernetesSteps(report, namespace, name, options);
   if (options.dryRun)
     return 'No blockers. Run this command without --dry-run to store the Secret that the document needs.';
-  const stopWrites = 'stop the writes';
   const hasFeed = report.source?.feed !== 'none';
   return [
     `The source is unchanged. Stored in Belay: Secret ${report.secrets.join(', ')}. Save the documents, and then:`,
     table(null, [
-      [hasFeed ? '  start' : `  ${stopWrites}, and start`, belay(namespace, 'apply', '-f', 'FILE')],
+      [hasFeed ? '  start' : '  stop the writes, and start', belay(namespace, 'apply', '-f', 'FILE')],
       ['  wait', belay(namespace, 'wait', 'mongodb', name, '--for', 'CaughtUp', '--timeout', '24h')],
-      [hasFeed ? `  ${stopWrites}, and finish` : '  finish', belay(namespace, 'cutover', name)],
+      [hasFeed ? '  stop the writes, and finish' : '  finish', belay(namespace, 'cutover', name)],
     ]),
   ].join('\n');
 }

@@ -5,7 +5,8 @@ import { validate } from '../../../../model/index.ts';
 import { blocker, type DiscoveryInput } from '../../../../mongodb/plan/external/discovery/types.ts';
 import { documentsOf, resourcesOf, type Target } from './documents.ts';
 import { estimateOf, totalOf } from './estimate.ts';
-import { accessBlockers, contentFindings, feedFindings, notCopied, targetFindings } from './findings.ts';
+import { accessBlockers, contentFindings, feedFindings, targetFindings } from './findings.ts';
+import { notCopied } from './notCopied.ts';
 
 const LISTED_DATABASES = 20;
 
