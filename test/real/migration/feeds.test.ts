@@ -456,6 +456,16 @@ describe.each([MONGODB_5, MONGODB_7])('a sharded cluster of MongoDB %s', (versio
     expect(idsIn(batch, 'shop.spread').sort()).toEqual([1, 2, 3]);
   });
 
+  test('a position that has a shard which is gone ends the feed', async () => {
+    const feed = await feedOf(READER);
+    const position = await feed.position();
+    expect(position.shards).toEqual(['s0', 's1']);
+    await app.db('shop').collection('orders').insertOne({});
+    await expect(feed.read({ ...position, shards: ['s0', 's1', 's2'] })).rejects.toMatchObject({
+      code: 'SourceHistoryLost',
+    });
+  });
+
   test('a user without a change stream is refused', async () => {
     await expect(chooseFeed(await connect(ONE_DATABASE))).rejects.toMatchObject({ code: 'SourceRefused' });
   });
