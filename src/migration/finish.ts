@@ -55,8 +55,9 @@ export async function undoCutoverSettings(checkpoint: Checkpoint): Promise<void>
 }
 
 /**
- * Ends a migration whose source is lost, with the changes that the target has. Returns the collections whose copy or whose
- * indexes were being renewed, and may be incomplete. After an error that is no `MigrationFailure`, it may be called again.
+ * Ends a migration whose source is lost, with the changes that the target has. Returns the collections that may be incomplete:
+ * the feed omits them, or their copy or indexes were being renewed.
+ * After an error that is no `MigrationFailure`, it may be called again.
  */
 export async function finishWithoutSource(
   client: MongoClient,
@@ -73,7 +74,9 @@ export async function finishWithoutSource(
     const states = await checkpoint.loadCollections();
     const target = { client, isRouter: await isRouter(client) };
     await applyCutoverSettings(target, new TargetWriter(client, checkpoint, signal), states);
-    return states.filter(({ definition }) => definition === undefined).map(({ namespace }) => namespace);
+    return states
+      .filter(({ stage, definition }) => stage !== 'verified' || definition === undefined)
+      .map(({ namespace }) => namespace);
   } finally {
     await checkpoint.release();
   }

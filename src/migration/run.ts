@@ -149,6 +149,8 @@ async function attemptUntilDone(run: Run, { signal }: Progress): Promise<Migrati
       lastCode = failure?.code ?? '';
       if (failure && (!NEED_CONFIRMATION.includes(failure.code) || repeats >= CONFIRMATIONS)) throw failure;
       run.tracker.retrying = failure?.message ?? messageOf(error);
+      // The next attempt must find the source quiet again, and the cutover may time out meanwhile.
+      if (run.tracker.stage === 'cuttingOver') run.tracker.enter('waitingForQuiet');
       run.tracker.report();
     } finally {
       ended.abort(new Error('the attempt has ended'));

@@ -11,7 +11,8 @@ import { Comparison, type Mismatch } from './compare.ts';
 import { duplicateId } from './copy.ts';
 import { beforeId, formatId, type Id, idOf, idValue, isQueryable, keyOf } from './ids.ts';
 
-const GROUPS_IN_FLIGHT = 2;
+/** While one group waits for a server, the others keep both sides busy. */
+const GROUPS_IN_FLIGHT = 4;
 
 export interface Change {
   readonly id: Id;
@@ -63,7 +64,8 @@ async function withSourceDocuments(
   ids: readonly Id[],
   handle: (group: readonly Id[], documents: readonly Buffer[]) => Promise<void>,
 ): Promise<void> {
-  const lanes = isCapped(collection.described.source) ? 1 : GROUPS_IN_FLIGHT;
+  const hasLargeDocuments = collection.idsPerFetch < FETCH_IDS / GROUPS_IN_FLIGHT;
+  const lanes = hasLargeDocuments || isCapped(collection.described.source) ? 1 : GROUPS_IN_FLIGHT;
   const fetchGroup = async (group: readonly Id[]): Promise<void> => {
     const limit = group.length > 1 ? FETCH_BYTES : Number.POSITIVE_INFINITY;
     const documents = await fetch(context, 'source', collection, group, limit);
