@@ -162,7 +162,7 @@ export class Catalogs {
 
   /** Reads both catalogs in full. It fails if the target no longer has a definition that it was given. */
   async compare(): Promise<void> {
-    const { collections, tracker } = this.#context;
+    const { collections } = this.#context;
     const source = await this.#readSource();
     await this.#reconcile(
       [...collections.values()].map(({ state }) => state),
@@ -178,9 +178,5 @@ export class Catalogs {
       definitionDifferences(beforeCutover(described.wanted), entries.get(namespace)),
     );
     if (differences.length + extra.length > 0) throw differenceFailure([...differences, ...extra]);
-    tracker.collationVersionChanged = defined.some(
-      ({ namespace, described }) =>
-        described.source.collationVersion !== entries.get(namespace)?.collationVersion,
-    );
   }
 }

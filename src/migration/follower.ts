@@ -8,7 +8,7 @@ import { systemClock } from '../system/clock.ts';
 import { isCapped } from './catalog/changes.ts';
 import { Catalogs } from './catalogs.ts';
 import type { Collection } from './collection.ts';
-import type { Context } from './context.ts';
+import { type Context, saveState } from './context.ts';
 import { Definer } from './definer.ts';
 import { copySlice } from './documents/copy.ts';
 import { type VerifiedSlice, verifySlice } from './documents/verify.ts';
@@ -113,6 +113,14 @@ export class Follower {
     return slices;
   }
 
+  /** After a cutover that did not finish, the collections that the feed omits become outdated again. */
+  async #revokeVerifications(): Promise<void> {
+    const outdated = this.#all.filter(({ isFollowed, state }) => !isFollowed && state.stage === 'verified');
+    await Promise.all(
+      outdated.map((collection) => saveState(this.#context, collection, { stage: 'copied' })),
+    );
+  }
+
   async #recordSettled(): Promise<void> {
     const { checkpoint, tracker, advance } = this.#context;
     if (!checkpoint.state.wasVerified) await checkpoint.save({ wasVerified: true });
@@ -124,6 +132,7 @@ export class Follower {
 
   /** Does a slice of each kind of work, and catches up. */
   async step(begin: WorkListener): Promise<void> {
+    if (!this.isSourceQuiet) await this.#revokeVerifications();
     for (const collection of this.#all) this.#definer.add(collection);
     await this.#copy(begin);
     const slices = this.remainingWork === 'copying' ? [] : await this.#verify(begin);

@@ -6,14 +6,14 @@ import { CAUGHT_UP_BYTES, CAUGHT_UP_WITHIN } from './limits.ts';
 import type { CollectionState } from './target/checkpoint.ts';
 
 type Counted = { readonly state: CollectionState; readonly isFollowed: boolean };
-type Totals = Pick<MigrationProgress, 'bytes' | 'collections' | 'cutoverBytes' | 'recopying'>;
+type Totals = Pick<MigrationProgress, 'bytes' | 'collections' | 'recopying'>;
 
 /** Also returns the size that must be copied or verified before the migration is caught up. */
 function totalsOf(all: Iterable<Counted>): Totals & { readonly outstanding: Bytes } {
   const bytes = { total: 0, copied: 0, verified: 0 };
   const collections = { total: 0, copied: 0, verified: 0 };
   const recopying: string[] = [];
-  let [cutoverBytes, outstanding] = [0, 0];
+  let outstanding = 0;
   for (const { state, isFollowed } of all) {
     const isCopied = state.stage === 'copied' || state.stage === 'verified';
     const size = isCopied ? state.size : Math.max(state.size, state.bytes);
@@ -25,10 +25,9 @@ function totalsOf(all: Iterable<Counted>): Totals & { readonly outstanding: Byte
     if (isCopied) collections.copied++;
     else if (state.isRecopy && recopying.length < LISTED_NAMES) recopying.push(state.namespace);
     if (state.stage === 'verified') collections.verified++;
-    if (!isFollowed) cutoverBytes += size;
     if (isFollowed || !isCopied) outstanding += size - verified;
   }
-  return { bytes, collections, cutoverBytes, recopying, outstanding };
+  return { bytes, collections, recopying, outstanding };
 }
 
 /** All its times are monotonic. */
@@ -44,7 +43,6 @@ export class Tracker {
   settledAt: Millis = Number.NEGATIVE_INFINITY;
   /** When the source will discard changes that the target needs. */
   windowEndsAt: Millis | null = null;
-  collationVersionChanged = false;
   retrying: string | undefined;
   sourceWrites: SourceWrites | undefined;
 
@@ -75,7 +73,6 @@ export class Tracker {
       changesApplied: this.changesApplied,
       lagMillis: isFinal ? 0 : Math.round(now - this.followedUntil),
       windowLeftMillis: this.windowEndsAt === null ? null : Math.max(0, Math.round(this.windowEndsAt - now)),
-      collationVersionChanged: this.collationVersionChanged,
       ...(this.retrying !== undefined && { retrying: this.retrying }),
       ...(this.sourceWrites !== undefined && { sourceWrites: this.sourceWrites }),
     });

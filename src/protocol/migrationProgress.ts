@@ -46,12 +46,8 @@ export const migrationProgressSchema = object({
   lagMillis: number,
   /** The time until the source discards changes that the target still needs; null if unknown or unlimited. */
   windowLeftMillis: number.nullable(),
-  /** The size of the collections that the feed omits. The cutover copies them again. */
-  cutoverBytes: number,
   /** Collections that are being copied again: they were replaced, or written on a source without a feed. */
   recopying: list(text, LISTED_NAMES),
-  /** The target's collations have another version than the source's, so some texts may sort differently. */
-  collationVersionChanged: flag,
   /** The error after which the copy is trying again. */
   retrying: text.exactOptional(),
   /** Why the cutover is waiting. */

@@ -75,7 +75,7 @@ test('shards the target like the source, and copies again at the cutover what th
   const copiedVisits = pair.target.db('sales').collection('visits');
   expect(await copiedVisits.countDocuments()).toBe(300);
   expect(progress.feed).toBe('changeStream');
-  expect(progress.cutoverBytes).toBeGreaterThan(0);
+  expect(progress.collections).toMatchObject({ total: 3, verified: 2 });
   await orders.updateMany({ number: { $lt: 100 } }, { $inc: { number: -1000 } });
   await orders.updateOne({ _id: 1, region: -1 }, { $set: { region: 5 } });
   await events.deleteMany({ user: { $lt: 50 } });
@@ -113,7 +113,8 @@ test('follows sharded time series and clustered collections into a replica set a
 
   const pairs = [clusterToSet, clusterToCluster];
   const runs = await Promise.all(pairs.map((pair) => inTwoSlices(pair.migration('metrics'))));
-  for (const run of runs) expect(await run.caughtUp()).toMatchObject({ cutoverBytes: 0 });
+  for (const run of runs)
+    expect(await run.caughtUp()).toMatchObject({ collections: { total: 2, verified: 2 } });
   await visit(2);
   await clustered.updateMany({ region: 1 }, { $set: { changed: true } });
   await clustered.deleteMany({ region: -1 });

@@ -30,9 +30,7 @@ const FOLLOWING: MigrationProgress = {
   changesApplied: 0,
   lagMillis: 0,
   windowLeftMillis: DAY,
-  cutoverBytes: 0,
   recopying: [],
-  collationVersionChanged: false,
 };
 const OPENED = { at: DAY, forced: false, incomplete: [], lateWrites: [], hasGap: false };
 const CUTOVER = { ...ref, type: 'Cutover' } as const;
