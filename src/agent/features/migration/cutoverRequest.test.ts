@@ -31,8 +31,20 @@ test('the timeout does not interrupt the last round, but a withdrawal does', () 
   expect(request.commit()).toBe(false);
 });
 
+test('a cutover does not use the last round of one that was withdrawn', () => {
+  const { request } = requested();
+  request.observe({ stage: 'cuttingOver' });
+  request.set(undefined);
+  request.set({ id: 'b', timeoutMillis: 100 });
+  for (const stage of ['cuttingOver', 'finishing', 'done'] as const) request.observe({ stage });
+  expect(request.commit()).toBe(false);
+  for (const stage of ['waitingForQuiet', 'cuttingOver', 'done'] as const) request.observe({ stage });
+  expect(request.commit()).toBe(true);
+});
+
 test('a committed cutover cannot be withdrawn', () => {
   const { request, clock } = requested();
+  request.observe({ stage: 'cuttingOver' });
   expect(request.commit()).toBe(true);
   request.set(undefined);
   clock.now = 1_000;

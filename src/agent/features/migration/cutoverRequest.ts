@@ -9,7 +9,9 @@ export class CutoverRequest {
   readonly #now: () => Millis;
   #request: { readonly id: string; readonly deadline: Millis } | null = null;
   #state: 'active' | 'ended' | 'committed' = 'ended';
-  #isInLastRound = false;
+  #stage: MigrationProgress['stage'] | undefined;
+  /** The request for which the run has last made the target equal. */
+  #lastRoundOf: string | undefined;
   #sourceWrites: SourceWrites | undefined;
 
   constructor(now: () => Millis = () => performance.now()) {
@@ -27,17 +29,21 @@ export class CutoverRequest {
 
   observe({ stage, sourceWrites }: Pick<MigrationProgress, 'stage' | 'sourceWrites'>): void {
     if (this.isActive) this.#sourceWrites = sourceWrites ?? this.#sourceWrites;
-    this.#isInLastRound = isLastRound(stage);
+    if (stage === 'cuttingOver' && stage !== this.#stage) this.#lastRoundOf = this.#request?.id;
+    this.#stage = stage;
   }
 
-  /** From now on, the request cannot be withdrawn. Returns false if it has ended already. */
+  /**
+   * From now on, the request cannot be withdrawn. Returns false if it has ended already, or if the last round was that of an
+   * earlier request, after which applications may have written to the source again.
+   */
   commit(): boolean {
-    if (this.isActive) this.#state = 'committed';
+    if (this.isActive && this.#lastRoundOf === this.#request?.id) this.#state = 'committed';
     return this.#state === 'committed';
   }
 
   get isActive(): boolean {
-    const isOverdue = this.#now() >= (this.#request?.deadline ?? 0) && !this.#isInLastRound;
+    const isOverdue = this.#now() >= (this.#request?.deadline ?? 0) && !isLastRound(this.#stage);
     if (this.#state === 'active' && isOverdue) this.#state = 'ended';
     return this.#state !== 'ended';
   }
