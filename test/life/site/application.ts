@@ -25,6 +25,8 @@ export class Application {
   readonly #ledger: Ledger;
   #client: MongoClient | undefined;
   #stopped = false;
+  #isPaused = false;
+  #sending: Promise<void> = Promise.resolve();
 
   constructor(open: () => Promise<MongoClient>, ledger: Ledger) {
     this.#open = open;
@@ -40,15 +42,28 @@ export class Application {
 
   async run(pause: Millis): Promise<void> {
     while (!this.#stopped) {
+      while (this.#isPaused) await sleep(pause);
       const isTransaction = this.#ledger.writes.length % TRANSACTION_EVERY === TRANSACTION_EVERY - 1;
       const write = this.#ledger.send(isTransaction, Date.now());
       try {
-        await this.#send(this.#client!, write);
+        this.#sending = this.#send(this.#client!, write);
+        await this.#sending;
       } catch (error) {
         this.lastError = String(error);
         await sleep(SECOND / 2);
       }
       await sleep(pause);
+    }
+  }
+
+  /** Ends the current write, and sends no other during `work`. */
+  async whilePaused(work: () => Promise<void>): Promise<void> {
+    this.#isPaused = true;
+    try {
+      await this.#sending.catch(() => {});
+      await work();
+    } finally {
+      this.#isPaused = false;
     }
   }
 
