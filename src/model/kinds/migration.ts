@@ -10,6 +10,11 @@ import { isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../schema/pa
 import type { Warning } from '../schema/problems.ts';
 import { parseBytes } from '../schema/quantity.ts';
 
+/** The user that copies into the database, in `admin`. */
+export const COPY_USER = 'belay-migration';
+/** Ends the name of the Secret that `belay migrate` stores. */
+export const SOURCE_SECRET_SUFFIX = '-migration';
+
 const MAX_DATABASES = 10_000;
 const MIN_BYTES_PER_SECOND = 1024;
 

@@ -33,7 +33,7 @@ beforeAll(async () => {
   api = await makeApi();
   const grant = { name: 'team', role: 'admin', namespaces: ['shop'], validFor: null } as const;
   team = (await api.tokens.createApiToken(grant)).token.reveal();
-  for (const document of [secretOf('source', URI), migrating('orders')])
+  for (const document of [secretOf('source', URI), secretOf('next-migration', URI), migrating('orders')])
     expect((await apply(document)).status).toBeLessThan(300);
 });
 afterAll(() => api.close());
@@ -57,6 +57,15 @@ test.each([
     userWith({ passwordSecretKeyRef: { name: 'source', key: 'connectionString' } }),
   ],
   ["publish a user's connection string in its Secret", userWith({ connectionStringSecretName: 'source' })],
+  [
+    'change the Secret of a migration that has not begun',
+    secretOf('next-migration', 'mongodb://other.test/'),
+  ],
+  ['refer to that Secret', userWith({ connectionStringSecretName: 'next-migration' })],
+  [
+    'refer to the string of a future migration',
+    userWith({ passwordSecretKeyRef: { name: 'later-migration', key: 'connectionString' } }),
+  ],
 ])('the admin of one namespace may not %s', async (_, document) => {
   expect((await apply(document, team)).status).toBe(403);
 });
@@ -64,6 +73,18 @@ test.each([
 test('the admin of one namespace may limit the rate, and apply other Secrets', async () => {
   for (const document of [migrating('orders', { maxBytesPerSecond: '1Mi' }), secretOf('own', UNSAFE)])
     expect((await apply(document, team)).status).toBeLessThan(300);
+});
+
+test('the password of a user may be in a Secret with a similar name', async () => {
+  const secret = { ...secretOf('schema-migration', ''), stringData: { password: 'long-enough-password' } };
+  const user = userWith({ passwordSecretKeyRef: { name: 'schema-migration', key: 'password' } });
+  for (const document of [user, secret, secret])
+    expect((await apply(document, team)).status).toBeLessThan(300);
+});
+
+test('the name of the user that copies is reserved', async () => {
+  const { status, text } = await apply(userWith({ username: 'belay-migration' }));
+  expect([status, text]).toEqual([422, expect.stringContaining('reserved')]);
 });
 
 test('an unsafe connection string is refused with the Secret or with the database, and not repeated', async () => {

@@ -1,26 +1,45 @@
 /** Admission of the Secrets that hold the connection string of a migration's source. */
 
+import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
 import { checkSourceString } from '../../migration/source/connectionString.ts';
+import { SOURCE_SECRET_SUFFIX } from '../../model/kinds/migration.ts';
 import { WATCH_KEYS } from '../../model/kinds/watch.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { namedSecret } from '../../mongodb/effects/core/names.ts';
 import { allows, type Identity, requireRole } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { Admitted } from './admission.ts';
 import { newSecretReferences } from './namespaceAccess.ts';
 
-/** A database whose migration uses one of these Secrets. */
+/** A database whose migration uses this Secret. */
 async function migrationUsing(
   store: Store,
   namespace: string,
-  names: readonly string[],
+  name: string,
 ): Promise<StoredObject<'MongoDB'> | undefined> {
-  if (names.length === 0) return undefined;
   const databases = await listAll(store, 'MongoDB', { namespace });
-  return databases.find(({ spec }) => spec.migration && names.includes(spec.migration.secretRef.name));
+  return databases.find(({ spec }) => spec.migration?.secretRef.name === name);
+}
+
+/** Also true for a Secret that `belay migrate` has stored, and that no database names yet, or any longer. */
+async function namesSource(deps: ApiDeps, namespace: string, name: string): Promise<boolean> {
+  const uri = namedSecret(namespace, name, WATCH_KEYS.uri);
+  if (name.endsWith(SOURCE_SECRET_SUFFIX) && (await deps.secrets.get(uri))) return true;
+  return (await migrationUsing(deps.store, namespace, name)) !== undefined;
+}
+
+/** The Secrets from which a user newly takes a key of a source. They need not exist yet. */
+function sourceKeyReferences(object: unknown, current: StoredObject | null): readonly string[] {
+  return ['passwordSecretKeyRef', 'scramSecretKeyRef'].flatMap((field) => {
+    const reference = mapAt(object, 'spec', field);
+    const isSourceKey = Object.values(WATCH_KEYS).some((key) => key === reference['key']);
+    const isNew = !equalValues(reference, mapAt(current, 'spec', field));
+    return isSourceKey && isNew ? [textAt(reference, 'name') ?? ''] : [];
+  });
 }
 
 /**
@@ -28,7 +47,7 @@ async function migrationUsing(
  * it could reveal or overwrite it, as a user's password for example.
  */
 export async function authorizeMigrationSecrets(
-  { store }: ApiDeps,
+  deps: ApiDeps,
   { by, dryRun }: { readonly by: Identity | null; readonly dryRun: boolean },
   admitted: Exclude<Admitted, { kind: 'nothing' }>,
   current: StoredObject | null,
@@ -38,15 +57,12 @@ export async function authorizeMigrationSecrets(
   const isSecret = admitted.kind === 'secret';
   const { namespace } = isSecret ? admitted.secret : admitted.key;
   const names = isSecret ? [admitted.secret.name] : newSecretReferences(admitted.object, current);
-  const database = await migrationUsing(store, namespace, names);
-  if (database === undefined) return;
-  const name = database.spec.migration?.secretRef.name;
-  requireRole(
-    by,
-    role,
-    null,
-    `Secret ${name} names the source of the migration of ${database.metadata.name}`,
-  );
+  const keyed = isSecret ? [] : sourceKeyReferences(admitted.object, current);
+  for (const name of new Set([...names, ...keyed])) {
+    const isReserved = keyed.includes(name) && name.endsWith(SOURCE_SECRET_SUFFIX);
+    if (isReserved || (await namesSource(deps, namespace, name)))
+      requireRole(by, role, null, `Secret ${name} is for the source of a migration`);
+  }
 }
 
 function stringProblems(
@@ -71,7 +87,7 @@ export async function migrationSecretProblems(
       'the connection string',
       values[WATCH_KEYS.uri],
     );
-    return problems.length > 0 && (await migrationUsing(store, namespace, [name])) ? problems : [];
+    return problems.length > 0 && (await migrationUsing(store, namespace, name)) ? problems : [];
   }
   const { key, object } = admitted;
   const name = object.kind === 'MongoDB' ? object.spec.migration?.secretRef.name : undefined;

@@ -251,6 +251,12 @@ describe('before the cutover', () => {
     expect(migration.refusal({ ...CUTOVER, force: true })).not.toBeNull();
   });
 
+  test('a source without a feed that is still written is the stated reason for a repeated copy', () => {
+    const migration = Migration.caughtUp();
+    migration.report({ progress: { ...FOLLOWING, stage: 'copying', feed: 'none', recopying: ['shop.a'] } });
+    expect(migration.status.migration?.message).toMatch(/shop\.a again.*writes on the source stop/);
+  });
+
   test("it warns once half of the source's oplog is needed", () => {
     const migration = Migration.caughtUp();
     const warnsAt = (lagMillis: number): boolean => {

@@ -19,8 +19,14 @@ function runningProgress(input: PlannerInput): MigrationProgress | undefined {
   return report?.state === 'running' && report.progress?.stage !== 'starting' ? report.progress : undefined;
 }
 
-function followingText({ caughtUp, feed, recopying }: MigrationProgress): string {
-  if (recopying.length > 0) return `copying ${formatList(recopying)} again`;
+function recopyText({ feed, recopying }: MigrationProgress): string {
+  const advice = feed === 'none' ? '; the copy cannot finish until the writes on the source stop' : '';
+  return `copying ${formatList(recopying)} again${advice}`;
+}
+
+function followingText(progress: MigrationProgress): string {
+  const { caughtUp, feed, recopying } = progress;
+  if (recopying.length > 0) return recopyText(progress);
   if (!caughtUp) return 'catching up with the source';
   return feed === 'none'
     ? 'the copy is verified, and the source has not changed since; ready for the cutover'
@@ -33,8 +39,10 @@ function progressActivity(progress: MigrationProgress): Activity {
     `${formatBytes(done)} of ${formatBytes(Math.max(done, bytes.total))}`;
   switch (stage) {
     case 'starting':
-    case 'copying':
-      return { stage: 'Copying', message: `copying the source, ${amount(bytes.copied)}` };
+    case 'copying': {
+      const again = progress.recopying.length > 0 ? `; ${recopyText(progress)}` : '';
+      return { stage: 'Copying', message: `copying the source, ${amount(bytes.copied)}${again}` };
+    }
     case 'indexing':
       return { stage: 'Copying', message: 'building the indexes of the copy' };
     case 'verifying':

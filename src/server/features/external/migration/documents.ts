@@ -1,8 +1,10 @@
 /** The MongoDB that receives a source's data, and the MongoDBUsers for its users. */
+
 import type { InspectionRequest } from '../../../../api/external.ts';
 import { type Bytes, GIB } from '../../../../base/units.ts';
 import type { Account, SourceSurvey } from '../../../../migration/source/survey.ts';
 import { API_VERSION, MONGODB_COM, validate } from '../../../../model/index.ts';
+import { SOURCE_SECRET_SUFFIX } from '../../../../model/kinds/migration.ts';
 import { EXTERNAL_DB } from '../../../../model/kinds/user.ts';
 import { compareSeries, DEFAULT_SERIES, SERIES, seriesOf } from '../../../../model/mongodb/series.ts';
 import { type Loose, mapAt } from '../../../../model/schema/paths.ts';
@@ -16,7 +18,7 @@ export interface Target extends InspectionRequest {
   readonly namespace: string;
 }
 
-export const secretNameOf = (name: string): string => `${name}-migration`;
+export const secretNameOf = (name: string): string => `${name}${SOURCE_SECRET_SUFFIX}`;
 
 /** The oldest supported series that is not older than the source, so that applications meet the fewest changes. */
 export function versionOf({ version }: Target, survey: SourceSurvey): string {
