@@ -17,6 +17,7 @@ import { taskOf, wantedControls } from '../external/migration/job.ts';
 import { operationRefusal } from '../operations.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
+import { operationStatus } from '../status/operationStatus.ts';
 import { applyOutcome, guard, startStep } from '../steps.ts';
 import { advance } from '../updateState.ts';
 
@@ -331,6 +332,13 @@ describe('the cutover', () => {
     migration.report({ progress: FOLLOWING, cutover: { id: 'op-1', ended: false } });
     migration.request(CUTOVER, 'op-1', true);
     expect([migration.result, migration.perform()]).toEqual([undefined, ['runMigration orders-0']]);
+    // Otherwise `belay cancel` would report a refusal.
+    const scene = migration.scene();
+    const status = operationStatus(scene.observed.requests[0]!, {
+      ...scene,
+      plan: plan(scene.observed, scene.desired, scene.state, scene.now),
+    });
+    expect(status).toMatchObject({ state: 'Running', cancelRequested: true, cancellable: true });
     migration.report({ closed: false });
     expect(migration.result).toBeUndefined();
     migration.report({});

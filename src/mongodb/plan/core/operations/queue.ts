@@ -119,8 +119,8 @@ function advanceRunning(rules: OperationRules, input: PlannerInput, before: Runn
   const moved = completed.join() === before.completed.join() ? state : withUpdatedOperation(state, operation);
   // A deleted document counts as a cancellation.
   if (observed.requests.some((r) => r.uid === operation.uid && !r.cancelRequested)) return moved;
-  const left = rule.cancel?.({ ...input, state: moved }, operation) ?? moved;
-  if (typeof left === 'string') return moved;
+  const left = rule.cancel ? rule.cancel({ ...input, state: moved }, operation) : moved;
+  if (left === null || typeof left === 'string') return moved;
   return stopOperation(left, operation, { state: 'Cancelled', message: 'cancelled on request' }, now);
 }
 

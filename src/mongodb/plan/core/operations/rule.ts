@@ -32,8 +32,11 @@ export interface OperationRule {
     request: OperationRequest,
   ) => { readonly begun: Begun; readonly state: State };
   readonly progress: (input: PlannerInput, operation: RunningOperation) => Progress;
-  /** The state after cancelling, or the reason why cancelling is unsafe now. By default, nothing is undone. */
-  readonly cancel?: (input: PlannerInput, operation: RunningOperation) => State | string;
+  /**
+   * The state after cancelling, or the reason why cancelling is unsafe now; null while an accepted cancellation is under way.
+   * By default, nothing is undone.
+   */
+  readonly cancel?: (input: PlannerInput, operation: RunningOperation) => State | string | null;
   /** Refused during an adoption: it would shut out the external members, or stop the members that they depend on. */
   readonly afterAdoption?: true;
 }

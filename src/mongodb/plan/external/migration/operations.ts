@@ -119,9 +119,7 @@ export const CUTOVER: OperationRule = {
     if (isOpening) return 'the database is being opened for writes';
     const report = jobReport(input);
     const mayStillOpen = !report?.closed || (report.cutover?.id === operation.uid && !report.cutover.ended);
-    return mayStillOpen && isCancelled(input, operation)
-      ? 'the agent has not confirmed yet that it has stopped the cutover'
-      : input.state;
+    return mayStillOpen ? null : input.state;
   },
 };
 
