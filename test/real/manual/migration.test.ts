@@ -1,7 +1,6 @@
 /** The manual's page on migrating. The tests build on each other. */
 import { copyFileSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { commandsOf } from '../../support/markdown.ts';
@@ -30,7 +29,10 @@ async function shown(...args: readonly string[]): Promise<string> {
 }
 
 beforeAll(async () => {
-  [stack, source] = await Promise.all([Stack.start(), Source.start({ version: MONGODB_7 })]);
+  [stack, source] = await Promise.all([
+    Stack.start(),
+    Source.start({ version: MONGODB_7, args: ['--setParameter', 'transactionLifetimeLimitSeconds=600'] }),
+  ]);
   home = path.join(stack.dir, 'home');
   mkdirSync(home);
   copyFileSync(source.caFile, path.join(home, 'ca.pem'));
@@ -61,13 +63,12 @@ test('the copy is planned, starts and catches up', async () => {
 });
 
 test('a cutover names the client that still writes', async () => {
-  let isWriting = true;
-  const writing = (async () => {
-    for (; isWriting; await sleep(100)) await application.db('shop').collection('orders').insertOne({});
-  })();
+  // An open transaction keeps the source from being quiet, however slow the machine is.
+  const session = application.startSession();
+  session.startTransaction();
+  await application.db('shop').collection('orders').insertOne({}, { session });
   const output = await shown('cutover', 'orders', '--timeout', '30s');
-  isWriting = false;
-  await writing;
+  await session.endSession();
   expect(output).toMatch(/checkout[\s\S]*Failed|Failed.*checkout/);
   expect(output).not.toContain('Point your applications');
 });
