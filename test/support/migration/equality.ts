@@ -7,12 +7,15 @@ import type { Database } from '../database.ts';
 
 /** A collation's version differs by build, and the index option `background` has no effect. */
 const NOT_COPIED = /,\[\\"version\\",\\"[\d.]+\\"\]|\["background",true\],/g;
+/** The target accepts 5.0's buckets with mixed types only with this flag, which the server lists among the options. */
+const MIXED_BUCKETS =
+  '["storageEngine",{"wiredTiger":{"configString":"app_metadata=(timeseriesBucketsMayHaveMixedSchemaData=true)"}}],';
 
 /** Adds the bytes of the buckets to the record of the data. */
 async function recordExactly(client: MongoClient): Promise<RecordedState> {
   const state: Record<string, string> = {};
   for (const [key, value] of Object.entries(await recordData(client))) {
-    state[key] = value.replace(NOT_COPIED, '');
+    state[key] = value.replace(NOT_COPIED, '').replace(MIXED_BUCKETS, '');
     const [, db = '', name] = /^([^.]*)\.(.*) options$/.exec(key) ?? [];
     if (!value.startsWith('timeseries ')) continue;
     const buckets = await documentHashes(client.db(db).collection(`system.buckets.${name}`));
