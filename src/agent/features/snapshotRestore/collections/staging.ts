@@ -10,11 +10,13 @@ import {
   newNameOf,
   type RestoreNames,
 } from '../../../../model/kinds/restoreNames.ts';
+import { readSpace } from '../../../core/host/space.ts';
 import type { RecoveredNamespaces } from '../namespaces.ts';
 import { emptyChecksum } from './checksum.ts';
 import { type Copying, copyPart, type Part, type Staged } from './copy.ts';
 import type { Result, Step } from './journal.ts';
 import { creationFailure, type Live, permanentFailure, retried } from './live.ts';
+import { requireRoomForCopies } from './room.ts';
 import { ownedBy, type Share } from './routing.ts';
 import { checkNewName, checkUnused, expand, readOriginal } from './selection.ts';
 import { redirectView } from './views.ts';
@@ -65,7 +67,7 @@ export class Staging {
   }
 
   async add(share: Share, recovered: RecoveredNamespaces): Promise<void> {
-    const { context, live, names, prefix } = this.#options;
+    const { context, live, names, prefix, isCluster, advance } = this.#options;
     const parts = await this.#partsOf(share, recovered);
     await retried(live, context.signal, (client) =>
       checkUnused(
@@ -76,6 +78,10 @@ export class Staging {
     for (const { from, original } of parts)
       if (original.type === 'view') this.#views.set(from, original.options);
     const collections = parts.filter(({ original }) => original.type !== 'view');
+    // In a sharded cluster, the copies may go to other shards than this member's.
+    const space = isCluster ? null : readSpace(context.directory);
+    if (space)
+      await requireRoomForCopies({ scratch: recovered.client, advance }, collections, space.freeBytes);
     let done = 0;
     const copyAll = async (client: MongoClient, queue: Part[]): Promise<void> => {
       for (let part = queue[0]; part !== undefined; part = queue[0]) {
@@ -89,7 +95,7 @@ export class Staging {
         );
         queue.shift();
         done++;
-        this.#options.advance();
+        advance();
       }
     };
     const begun = collections.filter(({ from }) => this.#copies.has(from));

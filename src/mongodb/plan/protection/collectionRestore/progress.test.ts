@@ -200,7 +200,7 @@ test.each<[Partial<MemberFacts>, CollectionSizes, RegExp]>([
   [
     SELECTS_FILES,
     { files: [{ bytes: 20 * MIB, found: ['shop.a'] }], replayBytes: 8 * MIB },
-    /about 20 MiB of the snapshot's 1 GiB and needs about 420 MiB.*up to 8 MiB more; a fallback.*1.4 GiB$/,
+    /about 20 MiB of the snapshot's 1 GiB and needs about 420 MiB.*copies need up to 20 MiB.*up to 8 MiB more; a fallback.*1.4 GiB$/,
   ],
   [
     { ...SELECTS_FILES, ...CRAMPED },

@@ -66,11 +66,11 @@ function estimateNote(
   const gone = namespaces.filter((namespace) => !found.has(namespace));
   if (gone.length > 0) {
     const names = gone.slice(0, MAX_NAMED).join(', ') + (gone.length > MAX_NAMED ? ', …' : '');
-    return `${unknown}, because ${names} cannot be found now; needs that size plus ${formatBytes(SPACE_MARGIN)} of disk space`;
+    return `${unknown}, because ${names} cannot be found now; needs that size plus ${formatBytes(SPACE_MARGIN)} of disk space, and that size again on each member that stores the copies`;
   }
   const sizes = files.map(({ bytes }) => Math.min(bytes, Math.max(...snapshot)));
   const download = formatBytes(Math.min(sum(sizes), sum(snapshot)));
-  return `downloads about ${download} of the snapshot's ${total} and needs about ${formatBytes(spaceFor(sizes))} of disk space, judging by the current sizes`;
+  return `downloads about ${download} of the snapshot's ${total} and needs about ${formatBytes(spaceFor(sizes))} of disk space, judging by the current sizes; the copies need up to ${download} more on each member that stores them`;
 }
 
 /** For the plan of a restore on this member. */
