@@ -1,18 +1,14 @@
 /** Restores a snapshot without the oplog's file if the saved oplog can replace it, and otherwise with all files. */
-import { createReadStream } from 'node:fs';
-import { createInterface } from 'node:readline';
 import { MongoServerError } from 'mongodb';
 import { Redactor } from '../../../backup/redact.ts';
 import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
-import { logPathOf, MongodExit } from '../../jobs/scratchMongod.ts';
+import { MongodExit } from '../../jobs/scratchMongod.ts';
 import { readCheckpoint, requireRestoreMode } from './checkpoint.ts';
 import { findHistory, type History } from './oplogHistory.ts';
+import { linesOfLog, removedViewsIn } from './partial/catalog.ts';
 import { type Contents, NeedsMoreFiles, sizeOf } from './snapshotFiles.ts';
-
-/** The id of mongod's log entry "Removing view on collection not restored". */
-const VIEW_REMOVED = /"id":6260803\b/;
 
 export interface WithoutOplogFile {
   readonly files: readonly string[];
@@ -21,11 +17,9 @@ export interface WithoutOplogFile {
 
 /** `--restore` deletes each view whose collection does not exist, even if the source never had that collection. */
 export async function requireAllViews(context: RecoveryContext): Promise<void> {
-  const removed: string[] = [];
-  for await (const line of createInterface({ input: createReadStream(logPathOf(context)) }))
-    if (VIEW_REMOVED.test(line)) removed.push(String(JSON.parse(line).attr?.view));
+  const removed = await removedViewsIn(linesOfLog(context));
   // MongoDB 7.0 has a view of the oplog, which each new primary creates again.
-  const view = removed.find((name) => !name.startsWith('local.system.'));
+  const view = removed.map((each) => each.view).find((name) => !name.startsWith('local.system.'));
   if (view !== undefined)
     throw new NeedsMoreFiles(`mongod would delete the view ${view}, whose collection does not exist`);
 }

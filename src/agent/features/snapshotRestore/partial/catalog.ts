@@ -2,10 +2,14 @@
  * Reads a snapshot's catalog from the log of a mongod that was started with `--restore`. MongoDB does not document these log
  * entries, so anything unexpected ends the selection.
  */
+import { createReadStream } from 'node:fs';
+import { createInterface } from 'node:readline';
 import { z } from 'zod';
 import { OPLOG_NAMESPACE } from '../../../../backup/replay/neededData.ts';
 import { attempt } from '../../../../base/attempt.ts';
+import type { RecoveryContext } from '../../../jobs/context.ts';
 import type { Mode } from '../../../jobs/scratchConfig.ts';
+import { logPathOf } from '../../../jobs/scratchMongod.ts';
 import { NeedsMoreFiles } from '../snapshotFiles.ts';
 
 export interface CatalogEntry {
@@ -48,6 +52,9 @@ const removedCollection = z.object({ namespace: z.string() });
 const removedView = z.object({ view: z.string(), resolvedNs: z.string() });
 
 type Lines = AsyncIterable<string> | Iterable<string>;
+
+export const linesOfLog = (context: RecoveryContext): AsyncIterable<string> =>
+  createInterface({ input: createReadStream(logPathOf(context)) });
 
 /** The attributes of a line; null if it has another id. */
 function attributesOf<T>(line: string, id: number, schema: z.ZodType<T>): T | null {

@@ -6,9 +6,9 @@ import type { WantedNamespaces } from '../../../../backup/replay/neededData.ts';
 import type { RecoveryContext } from '../../../jobs/context.ts';
 import { spaceToReplay, withRecoveredFiles } from '../replay.ts';
 import { NeedsMoreFiles, sizeOf } from '../snapshotFiles.ts';
-import { type RemovedView, removedViewsIn } from './catalog.ts';
+import { linesOfLog, type RemovedView, removedViewsIn } from './catalog.ts';
 import { entryFilter } from './entryFilter.ts';
-import { baseFiles, keepOnly, linesOfLog, type Snapshot, type Survey, survey } from './survey.ts';
+import { baseFiles, keepOnly, type Snapshot, type Survey, survey } from './survey.ts';
 
 /** `leftOut` gives the collections and views that a database had at the target, as far as the client may lack them. */
 type Work<T> = (client: MongoClient, leftOut: (db: string) => readonly string[]) => Promise<T>;

@@ -1,8 +1,6 @@
 /** Finds out which collections a snapshot has, and what the oplog does to them until the target. It downloads no collection. */
-import { createReadStream } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
-import { createInterface } from 'node:readline';
 import { type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../../../backup/oplog/cursor.ts';
 import { readEntries } from '../../../../backup/oplog/live.ts';
@@ -10,14 +8,14 @@ import type { RawDocument } from '../../../../backup/rawDocument.ts';
 import { METADATA_FILES } from '../../../../backup/replay/neededData.ts';
 import { oplogEdge } from '../../../../driver/oplog.ts';
 import { measuring, type RecoveryContext } from '../../../jobs/context.ts';
-import { dataPathOf, logPathOf, withMongod } from '../../../jobs/scratchMongod.ts';
+import { dataPathOf, withMongod } from '../../../jobs/scratchMongod.ts';
 import { withSpace } from '../../../jobs/space.ts';
 import type { Checkpoint } from '../checkpoint.ts';
 import type { History } from '../oplogHistory.ts';
 import { entriesFromCheckpoint, entriesUntilTarget, type Target } from '../replay.ts';
 import { blameMissingFiles } from '../skipOplogFile.ts';
 import { type Contents, missingBytes, NeedsMoreFiles, restoreFiles } from '../snapshotFiles.ts';
-import { type CatalogEntry, catalogIn, LOGS_CATALOG } from './catalog.ts';
+import { type CatalogEntry, catalogIn, LOGS_CATALOG, linesOfLog } from './catalog.ts';
 import { CatalogHistory } from './catalogHistory.ts';
 
 export interface Snapshot {
@@ -34,9 +32,6 @@ export interface Survey {
   /** The collections that entries in the oplog's file create. No filter can leave those entries out. */
   readonly createdInFile: readonly string[];
 }
-
-export const linesOfLog = (context: RecoveryContext): AsyncIterable<string> =>
-  createInterface({ input: createReadStream(logPathOf(context)) });
 
 /** The files that are needed besides the collections. The journal has only writes to `local`, so only the oplog's file needs it. */
 export function baseFiles({ contents, checkpoint, history }: Snapshot): readonly string[] {
