@@ -13,7 +13,7 @@ import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { words } from '../ui/format.ts';
 import { Card, Copyable, Notice, Pill, Table } from '../ui/parts.tsx';
 
-const UNFINISHED = 'Your applications keep using the source. To abort, delete this database.';
+const UNFINISHED = 'This database refuses writes until the cutover. To abort, delete it.';
 const STAGES: Readonly<Record<MigrationStage, string>> = {
   Preparing: UNFINISHED,
   Copying: UNFINISHED,
