@@ -142,7 +142,7 @@ export function migrationSpecProblems(spec: Loose): readonly Problem[] {
     .filter((field) => spec[field] !== undefined)
     .map((field) => ({
       path: 'spec.migration',
-      message: `cannot be combined with spec.${field}: a migration copies into an empty database`,
+      message: `cannot be combined with spec.${field}: a migration copies into an empty database; remove one of them`,
     }));
   if (migration['includeDatabases'] !== undefined && migration['excludeDatabases'] !== undefined)
     problems.push({
@@ -177,7 +177,7 @@ export function migrationChange(
     return old['migration'] === undefined && next['migration'] !== undefined
       ? refuse(
           'migration',
-          'cannot be added to an existing database, whose data it would replace; migrate under a new name',
+          'cannot be added to an existing database, whose data it would replace. If this database was already migrated, remove spec.migration from your file; otherwise migrate under a new name',
         )
       : { problems: [], warnings: [] };
   const namespace = textAt(before, 'metadata', 'namespace') ?? DEFAULT_NAMESPACE;

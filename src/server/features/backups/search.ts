@@ -125,7 +125,7 @@ export async function findDestructiveWrites(
   if (ranges.length === 0)
     throw (database === null ? notFound : refused)(
       `${name} has no snapshot with a saved oplog`,
-      `spec.backup.recoveryWindow saves both; list the backups with: ${belay(namespace, 'backup', 'list', '-o', 'wide')}`,
+      `set spec.backup.recoveryWindow, which saves both; if you have just set it, search again in a minute. List the backups with: ${belay(namespace, 'backup', 'list', '-o', 'wide')}`,
     );
   const period = periodIn(ranges, wanted);
   const uncertain = uncertainPeriodsIn(ranges, period.since, period.until);

@@ -46,14 +46,15 @@ export function estimateOf(survey: SourceSurvey): Estimate {
       downtimeBasis: 'without a change feed, writes must stop for the whole copy',
     };
   const recopied = recopiedAtCutover(survey);
-  const recopy =
+  const comparison = `compares ${formatCount(collections, 'collection')}`;
+  const lastSteps =
     recopied.length === 0
-      ? ''
-      : `, and copies ${formatCount(recopied.length, 'time series collection')} again`;
+      ? `and ${comparison}`
+      : `${comparison}, and copies ${formatCount(recopied.length, 'time series collection')} again`;
   return {
     durationMillis,
     durationBasis,
     downtimeMillis: cutoverTime + (recopied.length === 0 ? 0 : copyTime(survey.timeseriesBytes)),
-    downtimeBasis: `the cutover applies the last writes, compares ${formatCount(collections, 'collection')}${recopy}; add your applications' restart`,
+    downtimeBasis: `the cutover applies the last writes, ${lastSteps}; add your applications' restart`,
   };
 }
