@@ -10,8 +10,6 @@ import { isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../schema/pa
 import type { Warning } from '../schema/problems.ts';
 import { parseBytes } from '../schema/quantity.ts';
 
-/** The user that copies into the database, in `admin`. */
-export const COPY_USER = 'belay-migration';
 /** Ends the name of the Secret that `belay migrate` stores. */
 export const SOURCE_SECRET_SUFFIX = '-migration';
 

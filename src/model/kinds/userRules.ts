@@ -1,7 +1,6 @@
 import type { Problem } from '../../base/error.ts';
 import { type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
 import { MCP_READER, MCP_WRITER } from './dataAccess.ts';
-import { COPY_USER } from './migration.ts';
 import { checkRestrictions, isDatabaseName } from './roleRules.ts';
 import { EXTERNAL_DB, SYSTEM_USERNAMES } from './user.ts';
 
@@ -12,7 +11,7 @@ export function userRules(document: Loose): { problems: Problem[]; warnings: Pro
   const spec = mapAt(document, 'spec');
   const username = textAt(spec, 'username') ?? '';
   const db = textAt(spec, 'db') ?? 'admin';
-  const reserved: readonly string[] = [...SYSTEM_USERNAMES, MCP_READER, MCP_WRITER, COPY_USER];
+  const reserved: readonly string[] = [...SYSTEM_USERNAMES, MCP_READER, MCP_WRITER];
   if ((db === 'admin' && reserved.includes(username)) || username === '__system') {
     problems.push({
       path: 'spec.username',

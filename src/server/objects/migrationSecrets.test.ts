@@ -82,11 +82,6 @@ test('the password of a user may be in a Secret with a similar name', async () =
     expect((await apply(document, team)).status).toBeLessThan(300);
 });
 
-test('the name of the user that copies is reserved', async () => {
-  const { status, text } = await apply(userWith({ username: 'belay-migration' }));
-  expect([status, text]).toEqual([422, expect.stringContaining('reserved')]);
-});
-
 test('an unsafe connection string is refused with the Secret or with the database, and not repeated', async () => {
   await apply(secretOf('unsafe', UNSAFE));
   for (const document of [

@@ -31,8 +31,8 @@ beforeAll(async () => {
 
 afterAll(() => Promise.all([stack?.stop(), source?.stop()]));
 
-const asAdmin = <T>(work: (client: MongoClient) => Promise<T>): Promise<T> =>
-  shop.withClient(work, 'databaseAdmin');
+/** The only user that passes the write block. */
+const asAdmin = <T>(work: (client: MongoClient) => Promise<T>): Promise<T> => shop.withClient(work, 'backup');
 const readOrders = (): Promise<unknown> =>
   asAdmin((client) => ordersOf(client).find().sort({ _id: 1 }).toArray());
 
@@ -47,6 +47,7 @@ test(
     await shop.caughtUp();
     await stack.untilPhase('shop-app', 'Ready', 'default', 'mongodbusers');
     await shop.withClient(expectWritesRefused);
+    await shop.withClient(expectWritesRefused, 'databaseAdmin');
     await shop.apply({ shardCount: 2 });
     await shop.untilStatus(
       'has two shards',
@@ -117,6 +118,10 @@ test(
         expect.objectContaining({ expireAfterSeconds: 3_600 }),
       );
     });
+    const { users } = await asAdmin((client) => client.db('admin').command({ usersInfo: 'databaseAdmin' }));
+    expect(users[0].roles.map(({ role }: { role: string }) => role)).toEqual(
+      expect.arrayContaining(['restore', 'backup']),
+    );
     await shop.untilStatus(
       'warns that it cannot see late writes',
       ({ phase, problems = [] }) =>

@@ -18,6 +18,8 @@ import { MAJORITY, type Target } from './target.ts';
 const DUPLICATE_KEY = 11000;
 const GATE = { _id: 'gate' } as const;
 const UNSEALED = { ...GATE, seal: { $exists: false } } as const;
+/** People connect as `databaseAdmin`, and these of its roles pass the write block. */
+const ADMIN = { user: 'databaseAdmin', roles: ['restore', 'backup'] } as const;
 const WRITE = { writeConcern: { w: 'majority', wtimeoutMS: MINUTE } } as const;
 
 export interface Seal {
@@ -76,7 +78,7 @@ export async function confirmWriteBlock(client: MongoClient): Promise<void> {
   throw new BelayError(
     'WritesUnblocked',
     'the write block was lifted before the cutover, so applications may have written; nothing more is copied',
-    { fix: 'if none has, run db.adminCommand({setUserWriteBlockMode: 1, global: true}) as databaseAdmin' },
+    { fix: 'if none has, run db.adminCommand({setUserWriteBlockMode: 1, global: true}) as the user backup' },
   );
 }
 
@@ -117,6 +119,7 @@ export async function prepareTarget(
   const { blocked, selection: previous, restarts = [] } = (await readGate(client)) ?? {};
   if (blocked) await confirmWriteBlock(client);
   else await blockEmptyTarget(claim);
+  await client.db('admin').command({ revokeRolesFromUser: ADMIN.user, roles: ADMIN.roles, ...MAJORITY });
   const selection = JSON.stringify(selectionOf({ includeDatabases: include, excludeDatabases: exclude }));
   const newRestarts = restart === undefined || restarts.includes(restart) ? [] : [restart];
   if (selection === previous && newRestarts.length === 0) return;
@@ -157,6 +160,7 @@ export async function openTarget(target: Target): Promise<void> {
   if (gate?.seal === undefined) throw superseded();
   if (gate.opened) return;
   await target.revoke();
+  await target.grantRoles(ADMIN.user, ADMIN.roles);
   if (gate.blocked) await setWriteBlock(client, false);
   await removeCheckpoint(client);
   await gates(client).updateOne(GATE, { $set: { opened: true } }, WRITE);

@@ -4,13 +4,13 @@ import { randomBytes } from 'node:crypto';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { Secret } from '../../../base/secret.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
-import { COPY_USER } from '../../../model/kinds/migration.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { MigrationJob } from '../../../protocol/migration.ts';
 import { unless } from '../../core/database/commandContext.ts';
 import { dropClient, memberEndpoint, openClient } from '../../core/database/mongo.ts';
 
 const USER_NOT_FOUND = 11;
+const COPY_USER = '__belay_migration';
 /** `restore` passes the write block, and `clusterManager` shards collections. */
 const COPY_ROLES = [
   'readWriteAnyDatabase',
@@ -76,6 +76,11 @@ export class Target {
   /** Ends every run's access. */
   async revoke(): Promise<void> {
     await this.#dropUser();
+    await this.#refreshRouters();
+  }
+
+  async grantRoles(user: string, roles: readonly string[]): Promise<void> {
+    await this.#changeUsers({ grantRolesToUser: user, roles });
     await this.#refreshRouters();
   }
 
