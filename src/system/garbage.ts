@@ -1,7 +1,7 @@
 /**
  * Keeps garbage collection cheap while much data passes through short-lived buffers. V8 counts buffers against the limit of
- * the old generation, but not when it schedules a collection of the young one. So it marked the whole heap for every 10 MiB of
- * oplog, which took more CPU time than the rest of the archive's work.
+ * the old generation, but not when it schedules a collection of the young one. So it would mark the whole heap for every 10 MiB of
+ * oplog, which takes more CPU time than the rest of the archive's work.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -13,10 +13,10 @@ const STEP: Bytes = 6 * MIB;
 const GROWTH_PERCENT = 100;
 /** A larger heap has enough room for buffers, and must not double. */
 const SMALL_HEAP: Bytes = 256 * MIB;
-const CALM_AFTER: Millis = 30 * SECOND;
+const RESET_AFTER: Millis = 30 * SECOND;
 
 let sinceCollection: Bytes = 0;
-let busy: NodeJS.Timeout | undefined;
+let resetTimer: NodeJS.Timeout | undefined;
 let collect: NodeJS.GCFunction | undefined = globalThis.gc;
 
 /** Only the agent starts with `--expose-gc`. The flag takes effect in new contexts. */
@@ -27,19 +27,19 @@ function exposeCollector(): NodeJS.GCFunction {
   return exposed;
 }
 
-function calmDown(): void {
-  busy = undefined;
+function resetHeapGrowth(): void {
+  resetTimer = undefined;
   setFlagsFromString('--heap-growing-percent=0');
 }
 
-/** Tells that buffers of this size have become garbage. */
+/** Counts buffers that have become garbage, and collects the young generation after each `STEP`. */
 export function discardedBuffers(bytes: Bytes): void {
   sinceCollection += bytes;
   if (sinceCollection < STEP) return;
   sinceCollection = 0;
-  if (busy === undefined && getHeapStatistics().used_heap_size < SMALL_HEAP)
+  if (resetTimer === undefined && getHeapStatistics().used_heap_size < SMALL_HEAP)
     setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
-  busy = busy?.refresh() ?? setTimeout(calmDown, CALM_AFTER).unref();
+  resetTimer = resetTimer?.refresh() ?? setTimeout(resetHeapGrowth, RESET_AFTER).unref();
   collect ??= exposeCollector();
   collect({ type: 'minor' });
 }

@@ -58,7 +58,7 @@ export class ListedOplog {
     return this.#listed.findLast(({ start }) => start <= ts)?.start ?? 0n;
   }
 
-  /** Skips what cannot be read. A batch may begin with entries that an earlier one had, or that are not after the timestamp. */
+  /** Skips the parts that cannot be read. A batch may begin with entries that an earlier one had, or that are not after the timestamp. */
   async *batchesAfter(ts: bigint): AsyncGenerator<Buffer, undefined> {
     let last = ts;
     let failed = '';

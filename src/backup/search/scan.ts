@@ -22,7 +22,7 @@ import { type Gap, ListedOplog, type Part, readParts } from './reader.ts';
 /** The oplog before the period shows what is usual, including several passes of the TTL monitor. */
 const WARM_UP: Millis = 5 * MINUTE;
 const [SHORTEST_WINDOW, LONGEST_WINDOW] = [2 * WARM_UP, HOUR];
-/** They take about 20 MiB. The oplog before them is read forward. */
+/** This many events take about 20 MiB. The oplog before them is read forward. */
 const MAX_KEPT_EVENTS = 100_000;
 const EVENTS_PER_TURN = 1_000;
 

@@ -1,13 +1,12 @@
 /** The application collections and indexes that a member has now. */
 import type { Db, Document, MongoClient } from 'mongodb';
 import { MINUTE } from '../../base/units.ts';
-import { codeOf } from '../../driver/command.ts';
+import { codeOf, NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
 import { isApplicationDatabase, isDumped } from '../oplog/operation.ts';
 import { type Fields, RawDocument } from '../rawDocument.ts';
 import { indexesByName } from './indexes.ts';
 
 const BOUNDED = { timeoutMS: MINUTE };
-const NAMESPACE_NOT_FOUND = 26;
 
 /** The documents of a command's first batch, undecoded. */
 export async function rawBatch(db: Db, command: Document, options = {}): Promise<readonly RawDocument[]> {

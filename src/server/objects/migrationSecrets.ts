@@ -25,8 +25,8 @@ async function migrationUsing(
   return databases.find(({ spec }) => spec.migration?.secretRef.name === name);
 }
 
-/** Also true for a Secret that `belay migrate` has stored, and that no database names yet, or any longer. */
-async function namesSource(deps: ApiDeps, namespace: string, name: string): Promise<boolean> {
+/** Whether a migration uses the Secret, or `belay migrate` has stored it, even if no database names it at present. */
+async function isSourceSecret(deps: ApiDeps, namespace: string, name: string): Promise<boolean> {
   const uri = namedSecret(namespace, name, WATCH_KEYS.uri);
   if (name.endsWith(SOURCE_SECRET_SUFFIX) && (await deps.secrets.get(uri))) return true;
   return (await migrationUsing(deps.store, namespace, name)) !== undefined;
@@ -60,7 +60,7 @@ export async function authorizeMigrationSecrets(
   const keyed = isSecret ? [] : sourceKeyReferences(admitted.object, current);
   for (const name of new Set([...names, ...keyed])) {
     const isReserved = keyed.includes(name) && name.endsWith(SOURCE_SECRET_SUFFIX);
-    if (isReserved || (await namesSource(deps, namespace, name)))
+    if (isReserved || (await isSourceSecret(deps, namespace, name)))
       requireRole(by, role, null, `Secret ${name} is for the source of a migration`);
   }
 }

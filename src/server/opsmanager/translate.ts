@@ -100,7 +100,7 @@ function adoptionOf({ belay: { spec } }: Config, owner: Owner): Loose | undefine
     : { ...spec.adoption, keyFileSecretRef: { name: adoptedKeySecret(owner) } };
 }
 
-/** The same holds for the source of a migration. */
+/** Refers to the Secret in which the control plane stores the published source. */
 function migrationOf({ config: { belay }, problems }: Context, owner: Owner): Loose | undefined {
   if (belay.spec.migration === undefined) return undefined;
   const uri = belay.migrationSource?.connectionString;

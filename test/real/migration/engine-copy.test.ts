@@ -18,8 +18,8 @@ import { documentSequence } from '../../../src/backup/documentSequence.ts';
 import { finishWithoutSource } from '../../../src/migration/finish.ts';
 import { removeCheckpoint } from '../../../src/migration/target/checkpoint.ts';
 import { largest } from '../../support/comparison/busy.ts';
+import { type EngineRun, type Item, Pair } from '../../support/migration/engine.ts';
 import { Source } from '../../support/migration/source.ts';
-import { type EngineRun, type Item, Pair } from '../../support/migrationEngine.ts';
 import { MONGODB_5, MONGODB_7 } from '../../support/mongodb.ts';
 
 const range = (length: number): number[] => Array.from({ length }, (_, n) => n);

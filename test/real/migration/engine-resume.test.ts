@@ -2,8 +2,8 @@
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { makeRng } from '../../../src/base/rng.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
+import { type EngineRun, type Item, Pair } from '../../support/migration/engine.ts';
 import { Source } from '../../support/migration/source.ts';
-import { type EngineRun, type Item, Pair } from '../../support/migrationEngine.ts';
 
 const SEED = Number(process.env['BELAY_SEED'] ?? 1);
 const STOPS = 24;

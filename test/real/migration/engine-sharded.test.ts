@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { type Db, MongoClient } from 'mongodb';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { type EngineRun, type Item, Pair } from '../../support/migration/engine.ts';
 import { Source } from '../../support/migration/source.ts';
-import { type EngineRun, type Item, Pair } from '../../support/migrationEngine.ts';
 import { MONGODB_5 } from '../../support/mongodb.ts';
 
 const range = (length: number): number[] => Array.from({ length }, (_, n) => n);

@@ -1,7 +1,7 @@
 /** Recovery without the oplog's file, on a snapshot whose checkpoint is held behind its last write, inside a prepared transaction. */
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { Readable } from 'node:stream';
-import { type Document, Long, MongoClient, type Timestamp, UUID } from 'mongodb';
+import { type Document, Long, MongoClient, UUID } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
   compareSnapshot,
@@ -16,42 +16,26 @@ import { findHistory, historyEntries } from '../../../src/agent/features/snapsho
 import { withRecoveredData, withRecoveredFiles } from '../../../src/agent/features/snapshotRestore/replay.ts';
 import { skippingOplogFile } from '../../../src/agent/features/snapshotRestore/skipOplogFile.ts';
 import { inspect, restoreFiles } from '../../../src/agent/features/snapshotRestore/snapshotFiles.ts';
-import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
 import { OWN_ADDRESS } from '../../../src/agent/jobs/scratchConfig.ts';
 import { dataPathOf } from '../../../src/agent/jobs/scratchMongod.ts';
-import { frameOf, positionOf } from '../../../src/backup/archive/frames.ts';
-import { ArchiveKeys } from '../../../src/backup/archive/keys.ts';
-import { segmentKey } from '../../../src/backup/archive/layout.ts';
-import { readEntries } from '../../../src/backup/oplog/live.ts';
-import { timeOf } from '../../../src/backup/oplog/space.ts';
 import { RawDocument } from '../../../src/backup/rawDocument.ts';
-import { runRestic } from '../../../src/backup/snapshots/cli.ts';
-import { writeSnapshotMetadata } from '../../../src/backup/snapshots/metadata.ts';
-import { directoryFiles } from '../../../src/backup/storage/files.ts';
-import { secret } from '../../../src/base/secret.ts';
 import { GIB } from '../../../src/base/units.ts';
 import { oplogEdge } from '../../../src/driver/oplog.ts';
-import type { ResticBuild } from '../../../src/install/restic.ts';
 import type { RecoverySource } from '../../../src/protocol/recovery.ts';
-import { ExternalSet, ROOT } from '../../support/external/replicaSet.ts';
-import { MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../../support/mongodb.ts';
+import type { ExternalSet } from '../../support/external/replicaSet.ts';
+import { MONGODB_7, MONGODB_8, MONGODB_8_3 } from '../../support/mongodb.ts';
 import { expectSkipped } from '../../support/oplogFile.ts';
-import { resticBuild } from '../../support/restic.ts';
+import { SnapshotSource } from '../../support/snapshotSource.ts';
 
 const PATIENT = { timeout: 120_000, interval: 200 };
-const ARGS = ['enableTestCommands=1', 'maxNumberOfTransactionOperationsInSingleOplogEntry=2'].flatMap(
-  (parameter) => ['--setParameter', parameter],
-);
-const { signal } = new AbortController();
-const password = secret('password');
 
 const hashes = async (client: MongoClient): Promise<Document> =>
   (await client.db('shop').command({ dbHash: 1 }))['collections'];
 
 describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
+  let origin: SnapshotSource;
   let set: ExternalSet;
   let client: MongoClient;
-  let build: ResticBuild;
   let source: RecoverySource;
   let withAbsentCollection: RecoverySource;
   let oplog: readonly RawDocument[];
@@ -60,90 +44,11 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
   /** The position after the last write that `expected` has. */
   let target: { readonly time: number; readonly increment: number };
 
-  const dataPath = (index = 0): string => `${set.member(index).directory}/data`;
-  const storagePath = (): string => `${set.dir}/storage`;
-  const admin = (command: Document): Promise<Document> => client.db('admin').command(command);
-  const lastWrite = async (): Promise<{ ts: Timestamp; t: number }> =>
-    (await admin({ hello: 1 }))['lastWrite'].opTime;
-
-  const contextOf = (): RecoveryContext => ({
-    directory: mkdtempSync(`${set.dir}/job-`),
-    restic: build,
-    mongod: `${MONGODB_DIR}/${version}/bin/mongod`,
-    version,
-    environment: {},
-    options: {},
-    memory: () => GIB,
-    measures: new Set(),
-    retrying() {},
-    signal,
-    progress() {},
-    warn() {},
-  });
-
-  async function takeSnapshot(name: string, isFirst = false): Promise<RecoverySource> {
-    const repository = { storage: { type: 'filesystem', path: storagePath() } as const, password };
-    const restic = { ...repository, build, workDirectory: `${set.dir}/work` };
-    if (isFirst) await runRestic(restic, ['init'], { signal });
-    await admin({ fsync: 1, lock: true });
-    const { ts, t: term } = await lastWrite();
-    const excluded = ['diagnostic.data', 'mongod.lock', '*Preplog*', '*Tmplog*'].map(
-      (each) => `--exclude=${each}`,
-    );
-    const messages = await runRestic(restic, ['backup', dataPath(), ...excluded], { signal });
-    await admin({ fsyncUnlock: 1 });
-    const id = String(messages.at(-1)?.['snapshot_id']);
-    await writeSnapshotMetadata(directoryFiles(storagePath(), signal), {
-      name,
-      id,
-      path: dataPath(),
-      lastWrite: { seconds: ts.t, increment: ts.i, term },
-      mongodbVersion: version,
-      fcv: '',
-      replicaSet: set.setName,
-      member: 'member',
-      source: { uid: '', name: '', type: 'ReplicaSet', fileLayout: {} },
-      restoredBytes: 0,
-      addedBytes: 0,
-      lockedMillis: 0,
-      startedAt: 0,
-      finishedAt: 0,
-    });
-    return {
-      ...repository,
-      name,
-      snapshot: id,
-      replicaSet: set.setName,
-      restoreTo: ts.t * 1000,
-      continuous: true,
-    };
-  }
-
-  /** Replaces the archive. Each list becomes a segment, which continues the list's first entry. */
-  async function archive(...segments: readonly (readonly RawDocument[])[]): Promise<void> {
-    rmSync(`${storagePath()}/oplog`, { recursive: true, force: true });
-    const files = directoryFiles(storagePath(), signal);
-    const keys = new ArchiveKeys(set.setName, password);
-    const keyId = await keys.create(files);
-    for (const list of segments) {
-      const [start, end] = [positionOf(list[0]!), positionOf(list.at(-1)!)];
-      const frame = await frameOf({
-        start,
-        end,
-        entries: Buffer.concat(list.slice(1).map(({ bytes }) => bytes)),
-      });
-      const { data, size } = await keys.encrypt(files, keyId, [frame], frame.length);
-      const key = segmentKey(set.setName, { timeline: 1, start, end, plainBytes: frame.length }, keyId, size);
-      await files.write(key, data, size);
-    }
-  }
-
   const indexOf = (ts: bigint): number => oplog.findIndex((entry) => entry.uint64('ts') === ts);
 
   beforeAll(async () => {
-    build = await resticBuild();
-    set = await ExternalSet.start({ version, members: [{}], auth: false, args: ARGS });
-    client = await set.connect(ROOT, { w: 1 });
+    origin = await SnapshotSource.start(version);
+    ({ set, client } = origin);
     const shop = client.db('shop');
     const [orders, audited] = [shop.collection('orders'), shop.collection('audited')];
     await shop.createCollection('audited', { changeStreamPreAndPostImages: { enabled: true } });
@@ -154,7 +59,7 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
       withMember: (_, work) => work(client),
       systemUserPrefix: '',
     });
-    await writeRecordFile(dataPath(), record);
+    await writeRecordFile(origin.dataPath, record);
     await shop.createCollection('afterRecord');
 
     const session = client.startSession();
@@ -166,41 +71,34 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
     const prepare = { prepareTransaction: 1, writeConcern: { w: 'majority' } };
     const { prepareTimestamp } = await client.db('admin').command(prepare, { session });
     await orders.insertOne({ n: 6 }, { writeConcern: { w: 'majority' } });
-    const { ts: held } = await lastWrite();
-    const hold = { configureFailPoint: 'holdStableTimestampAtSpecificTimestamp' };
-    await admin({ ...hold, mode: 'alwaysOn', data: { timestamp: held } });
-    checkpoint = held.toBigInt();
+    checkpoint = await origin.holdCheckpoint();
     await client
       .db('admin')
       .command({ commitTransaction: 1, commitTimestamp: prepareTimestamp }, { session });
     await orders.findOneAndUpdate({ n: 0 }, { $set: { paid: true } });
     await audited.updateOne({}, { $inc: { n: 1 } });
     await shop.collection('late').insertOne({ id: new UUID() });
-    source = await takeSnapshot('snapshot-held', true);
-    await admin({ ...hold, mode: 'off' });
+    source = await origin.takeSnapshot('snapshot-held');
+    await origin.releaseCheckpoint();
 
     await audited.updateOne({}, { $inc: { n: 1 } });
     await orders.createIndex({ n: 1 });
     await orders.deleteOne({ n: 6 });
     expected = await hashes(client);
-    const { ts } = await lastWrite();
-    target = { time: timeOf(ts.toBigInt()), increment: ts.i + 1 };
+    target = await origin.position();
     await shop.createCollection('onAbsent', {
       viewOn: 'absent',
       pipeline: [],
       writeConcern: { w: 'majority' },
     });
-    withAbsentCollection = await takeSnapshot('snapshot-view');
-    oplog = await Readable.from(readEntries(client, { t: { $gt: 0 } }, {})).toArray();
+    withAbsentCollection = await origin.takeSnapshot('snapshot-view');
+    oplog = await origin.oplog();
   });
-  afterAll(async () => {
-    await client?.close();
-    await set?.stop();
-  });
+  afterAll(() => origin?.stop());
 
   test('a restore skips the file, and a member becomes primary on the result', async () => {
-    await archive(oplog);
-    const context = contextOf();
+    await origin.archive(oplog);
+    const context = origin.context();
     expect((await readCheckpoint(context, source, await inspect(context, source))).timestamp).toBe(
       checkpoint,
     );
@@ -234,8 +132,8 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
   });
 
   test('without the file, the data is still compared with the settings record', async () => {
-    await archive(oplog);
-    const context = contextOf();
+    await origin.archive(oplog);
+    const context = origin.context();
     await withRecoveredData(context, { source }, async (copy, { oplogFile }) => {
       expectSkipped(oplogFile);
       expect(await compareSnapshot(copy, dataPathOf(context))).toBeNull();
@@ -246,24 +144,28 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
 
   test('an archive that begins inside the open transaction leads to the file', async () => {
     const prepared = oplog.findIndex((entry) => entry.document('o').has('prepare'));
-    await archive(oplog.slice(prepared - 1));
-    await withRecoveredData(contextOf(), { source, ...target }, async (copy, { oplogFile }) => {
+    await origin.archive(oplog.slice(prepared - 1));
+    await withRecoveredData(origin.context(), { source, ...target }, async (copy, { oplogFile }) => {
       expect(oplogFile).toEqual({ skippedBytes: 0, reason: expect.stringContaining('the saved oplog') });
       expect(await hashes(copy)).toEqual(expected);
     });
   });
 
   test('a view on an absent collection leads to all files, and is kept', async () => {
-    await archive(oplog);
-    await withRecoveredData(contextOf(), { source: withAbsentCollection }, async (copy, { oplogFile }) => {
-      expect(oplogFile.reason).toContain('shop.onAbsent');
-      expect(await copy.db('shop').listCollections({ name: 'onAbsent' }).hasNext()).toBe(true);
-    });
+    await origin.archive(oplog);
+    await withRecoveredData(
+      origin.context(),
+      { source: withAbsentCollection },
+      async (copy, { oplogFile }) => {
+        expect(oplogFile.reason).toContain('shop.onAbsent');
+        expect(await copy.db('shop').listCollections({ name: 'onAbsent' }).hasNext()).toBe(true);
+      },
+    );
   });
 
   test('a gap, a missing entry at the checkpoint and another history are refused, although mongod would accept them', async () => {
-    const context = contextOf();
-    await archive(oplog);
+    const context = origin.context();
+    await origin.archive(oplog);
     const history = await findHistory(context, source, async () => checkpoint);
     const [first, last] = [indexOf(checkpoint), indexOf(history.lastWrite.ts)];
     const read = (): Promise<unknown[]> => Readable.from(historyEntries(context, source, history)).toArray();
@@ -277,13 +179,13 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
       [oplog.slice(0, last)],
       [oplog.map((entry, index) => (index < last ? entry : inLaterTerm(entry)))],
     ]) {
-      await archive(...segments);
+      await origin.archive(...segments);
       await expect(read()).rejects.toMatchObject({ needs: 'oplogFile' });
     }
   });
 
   test('a file that restic does not find is reported', async () => {
-    const context = contextOf();
+    const context = origin.context();
     const contents = await inspect(context, source);
     const files = new Map([...contents.files, ['absent.wt', 4096]]);
     await expect(
@@ -292,8 +194,8 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
   });
 
   test('writes with pre-images are replayed without the file of the pre-images', async () => {
-    await archive(oplog);
-    const context = contextOf();
+    await origin.archive(oplog);
+    const context = origin.context();
     const contents = await inspect(context, source);
     const { wiredTiger } = await client.db('config').command({ collStats: 'system.preimages' });
     const preImages = `${wiredTiger.uri.replace('statistics:table:', '')}.wt`;
@@ -308,8 +210,8 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
   });
 
   test('a member joins on the files, and keeps an acknowledged write through a crash', async () => {
-    await archive(oplog);
-    const context = contextOf();
+    await origin.archive(oplog);
+    const context = origin.context();
     const contents = await inspect(context, source);
     const member = await set.startSpare();
     await set.kill(member);
@@ -320,8 +222,9 @@ describe.each([MONGODB_7, MONGODB_8, MONGODB_8_3])('MongoDB %s', (version) => {
         adoptFiles(files, client, member.host),
       );
     });
-    rmSync(dataPath(1), { recursive: true });
-    cpSync(`${context.directory}/data`, dataPath(1), { recursive: true });
+    const memberData = `${set.member(1).directory}/data`;
+    rmSync(memberData, { recursive: true });
+    cpSync(`${context.directory}/data`, memberData, { recursive: true });
     await set.startMember(member);
     const row = { _id: 1, host: member.host, votes: 0, priority: 0 };
     await set.reconfigure((config) => ({ ...config, members: [...config['members'], row] }));

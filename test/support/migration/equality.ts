@@ -5,17 +5,21 @@ import { documentHashes, type RecordedState, recordData } from '../../../src/sel
 import { unexplained } from '../comparison/compare.ts';
 import type { Database } from '../database.ts';
 
-/** A collation's version differs by build, and the index option `background` has no effect. */
-const NOT_COPIED = /,\[\\"version\\",\\"[\d.]+\\"\]|\["background",true\],/g;
+const COLLATION_VERSION = /,\[\\"version\\",\\"[\d.]+\\"\]/g;
 /** The target accepts 5.0's buckets with mixed types only with this flag, which the server lists among the options. */
-const MIXED_BUCKETS =
-  '["storageEngine",{"wiredTiger":{"configString":"app_metadata=(timeseriesBucketsMayHaveMixedSchemaData=true)"}}],';
+const MIXED_BUCKETS = /\["storageEngine",[^\]]*MixedSchemaData[^\]]*\],/;
+/** This index option has no effect. */
+const BACKGROUND = '["background",true],';
+
+/** Removes the options that each server sets itself from a recorded value. */
+export const withoutServerDetails = (value: string): string =>
+  value.replace(MIXED_BUCKETS, '').replace(COLLATION_VERSION, '');
 
 /** Adds the bytes of the buckets to the record of the data. */
 async function recordExactly(client: MongoClient): Promise<RecordedState> {
   const state: Record<string, string> = {};
   for (const [key, value] of Object.entries(await recordData(client))) {
-    state[key] = value.replace(NOT_COPIED, '').replace(MIXED_BUCKETS, '');
+    state[key] = withoutServerDetails(value).replaceAll(BACKGROUND, '');
     const [, db = '', name] = /^([^.]*)\.(.*) options$/.exec(key) ?? [];
     if (!value.startsWith('timeseries ')) continue;
     const buckets = await documentHashes(client.db(db).collection(`system.buckets.${name}`));

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Db, Document } from 'mongodb';
 import { publicName, splitNamespace } from '../../../backup/oplog/operation.ts';
 import { formatCount, type Millis, SECOND } from '../../../base/units.ts';
+import { NAMESPACE_NOT_FOUND } from '../../../driver/command.ts';
 import { STILL_DROPPING } from '../../../protocol/dataDirectory.ts';
 import type { CommandOf, CommandOutcome, Login } from '../../../protocol/goalConfig.ts';
 import {
@@ -18,7 +19,7 @@ import { internalLogin } from '../../core/database/mongo.ts';
 import { refusedHere } from './localRefusals.ts';
 import { reconcileUsers } from './users.ts';
 
-const [NAMESPACE_NOT_FOUND, INDEX_NOT_FOUND, DATABASE_DROP_PENDING] = [26, 27, 215];
+const [INDEX_NOT_FOUND, DATABASE_DROP_PENDING] = [27, 215];
 /** Below the time limit of a command. The server continues a drop that it has begun. */
 const REPLY_WITHIN: Millis = 8 * SECOND;
 const MAJORITY = { writeConcern: { w: 'majority' } } as const;

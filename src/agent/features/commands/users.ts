@@ -3,6 +3,7 @@ import { createHash, createHmac, pbkdf2, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import type { Db, Document } from 'mongodb';
 import type { Secret } from '../../../base/secret.ts';
+import { USER_NOT_FOUND } from '../../../driver/command.ts';
 import { parseUserCredentials, SCRAM, type ScramCredentials } from '../../../model/mongodb/scram.ts';
 import type {
   CommandOf,
@@ -26,7 +27,6 @@ const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
 const USER_EXISTS = 51003;
 const ROLE_EXISTS = 51002;
-const USER_NOT_FOUND = 11;
 const ROLE_NOT_FOUND = 31;
 const INVALID_NAMESPACE = 73;
 

@@ -6,7 +6,7 @@ import { readCollations } from '../../../backup/settings/collations.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { readClients, readConnected, type SeenClients } from '../../../driver/clients.ts';
-import { codeOf } from '../../../driver/command.ts';
+import { codeOf, isRouterReply, USER_NOT_FOUND } from '../../../driver/command.ts';
 import { readDataSize } from '../../../driver/dataSize.ts';
 import { readExternalMember, servesClients } from '../../../driver/member.ts';
 import { ReplicationMonitor } from '../../../driver/replication.ts';
@@ -34,7 +34,6 @@ const MEMBER_TIMEOUT: Millis = 6 * SECOND;
 /** Listing the connections of a busy member is expensive. */
 const CLIENTS_KEPT: Millis = 10 * SECOND;
 /** For a certificate that does not pass as a member's. */
-const USER_NOT_FOUND = 11;
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
 
@@ -205,7 +204,7 @@ function dispatch(connection: Connection, command: ExternalCommand['command']): 
 }
 
 function wrongTopology(hello: Document): Report | null {
-  if (hello['msg'] === 'isdbgrid' || hello['configsvr'] !== undefined)
+  if (isRouterReply(hello) || hello['configsvr'] !== undefined)
     return unreachable('it belongs to a sharded cluster', 'sharded');
   return readHello(hello).initiated === null ? unreachable('it is a standalone server', 'standalone') : null;
 }

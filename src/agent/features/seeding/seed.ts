@@ -106,8 +106,8 @@ export async function adoptFiles(files: MongoClient, primary: MongoClient, self:
 }
 
 /**
- * Gives files that lack the oplog's one with the entries from their checkpoint on. It is then as short as after an initial sync.
- * Its last entry is majority-committed, so no rollback needs an earlier one.
+ * Opens files that lack the oplog's file, and creates an oplog with the entries from their checkpoint on. It is as short as after
+ * an initial sync. Its last entry is majority-committed, so no rollback needs an earlier one.
  */
 export async function openWithNewOplog(
   context: RecoveryContext,

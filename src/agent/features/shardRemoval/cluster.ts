@@ -5,7 +5,6 @@ import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { dropClient, internalLogin, memberEndpoint, openClient } from '../../core/database/mongo.ts';
 
 export const BOUNDED = { timeoutMS: MINUTE };
-export const NAMESPACE_NOT_FOUND = 26;
 
 export const readConfig = (
   client: MongoClient,

@@ -1,9 +1,10 @@
 /** Compares the indexes of sharded collections between shards, as a chunk migration does before it copies anything. */
 import type { Document, MongoClient } from 'mongodb';
 import { publicNamespace, splitNamespace } from '../../../backup/oplog/operation.ts';
+import { NAMESPACE_NOT_FOUND } from '../../../driver/command.ts';
 import { type IndexDifference, MAX_LISTED } from '../../../protocol/shardRemoval.ts';
 import { unless } from '../../core/database/commandContext.ts';
-import { BOUNDED, type ClusterReader, NAMESPACE_NOT_FOUND } from './cluster.ts';
+import { BOUNDED, type ClusterReader } from './cluster.ts';
 
 /** The index specifications of each collection, by namespace. */
 type Catalog = ReadonlyMap<string, readonly Document[]>;

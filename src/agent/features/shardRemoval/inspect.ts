@@ -7,10 +7,11 @@ import {
   publicNamespace,
   splitNamespace,
 } from '../../../backup/oplog/operation.ts';
+import { NAMESPACE_NOT_FOUND } from '../../../driver/command.ts';
 import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../protocol/shardRemoval.ts';
 import { unless } from '../../core/database/commandContext.ts';
 import { blockingOrphans, chunkBytes, collectionsOn, lastMigration, strandedZones } from './chunks.ts';
-import { BOUNDED, type ClusterReader, NAMESPACE_NOT_FOUND, readConfig } from './cluster.ts';
+import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
 import { compareIndexes } from './indexes.ts';
 import type { Measurements } from './measurements.ts';
 

@@ -31,8 +31,8 @@ export interface History {
   readonly lastWrite: Readonly<Cursor>;
 }
 
-const notSaved = (ts: bigint, what: string): NeedsMoreFiles =>
-  new NeedsMoreFiles(`the saved oplog lacks ${what}, at ${formatMoment(timeOf(ts))}`, 'oplogFile');
+const notSaved = (ts: bigint, entry: string): NeedsMoreFiles =>
+  new NeedsMoreFiles(`the saved oplog lacks ${entry}, at ${formatMoment(timeOf(ts))}`, 'oplogFile');
 
 /** The oplog's file has the same entries, so no error of the saved oplog fails the job. */
 function unreadable({ signal }: RecoveryContext, error: unknown): NeedsMoreFiles {

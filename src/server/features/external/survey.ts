@@ -3,6 +3,7 @@ import type { Document, MongoClient } from 'mongodb';
 import { readEffectiveSettings } from '../../../backup/effectiveSettings.ts';
 import { type Bytes, SECOND } from '../../../base/units.ts';
 import { readConnected } from '../../../driver/clients.ts';
+import { isRouterReply } from '../../../driver/command.ts';
 import type { Access, Credentials } from '../../../driver/connectionString.ts';
 import { describeFailure } from '../../../driver/failures.ts';
 import { plainConfig, readHello, readStatus } from '../../../driver/replies.ts';
@@ -93,7 +94,7 @@ async function surveyServer(
 
 function kindOf(hello: Document): SurveyedServer['kind'] {
   const { initiated, state } = readHello(hello);
-  if (hello['msg'] === 'isdbgrid') return 'router';
+  if (isRouterReply(hello)) return 'router';
   if (initiated !== true) return initiated === null ? 'standalone' : 'uninitiated';
   return state === 'ARBITER' ? 'arbiter' : 'member';
 }

@@ -8,6 +8,7 @@ import type { Collection, Db, Document, MongoClient } from 'mongodb';
 import { foreignPbmAgents, readExistingPbm } from '../../../../backup/pbm/existing.ts';
 import { isStale } from '../../../../backup/pbm/metadata.ts';
 import { SECOND } from '../../../../base/units.ts';
+import { NAMESPACE_NOT_FOUND } from '../../../../driver/command.ts';
 import type { BackupDatabaseCommand } from '../../../../protocol/backups.ts';
 import type { CommandOf, CommandOutcome } from '../../../../protocol/goalConfig.ts';
 import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../protocol/pbm/commands.ts';
@@ -36,7 +37,6 @@ const MAJORITY = { writeConcern: { w: 'majority', wtimeoutMS: 10 * SECOND } } as
 const UNTIL_MAJORITY = { writeConcern: { w: 'majority' } } as const;
 const LOCAL = { readConcern: { level: 'local' } } as const;
 const BATCH = 1000;
-const NAMESPACE_NOT_FOUND = 26;
 
 /** Written after the copies, so they are complete while it exists. */
 interface Claim {

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { type ClientSession, type Db, type Document, Long, MongoServerError } from 'mongodb';
 import { type Bytes, MIB, type Millis } from '../../../../base/units.ts';
+import { DUPLICATE_KEY } from '../../../../driver/command.ts';
 import { planOf } from '../../monitor/slowEntries.ts';
 import { PROFILE } from '../../profiler/profiler.ts';
 import { ResultDigest } from './digest.ts';
@@ -14,7 +15,6 @@ const ATTEMPTS = 3;
 const READ_OPTIONS = { bsonRegExp: true, enableUtf8Validation: false } as const;
 
 export const MAX_TIME_EXPIRED = { code: 50, codeName: 'MaxTimeMSExpired' } as const;
-const DUPLICATE_KEY = 11000;
 const NOT_IN_TRANSACTION = 263;
 /** LockTimeout, WriteConflict, SnapshotUnavailable, TemporarilyUnavailable and TransactionTooLargeForCache. */
 const NO_ROOM = new Set([24, 112, 246, 365, 388]);

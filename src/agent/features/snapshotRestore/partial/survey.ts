@@ -79,7 +79,10 @@ async function followFile(
   return { ts: top.ts.toBigInt(), term: BigInt(top.t) };
 }
 
-/** A list that was made during the snapshot would describe its last write, whereas the files are those of its checkpoint. */
+/**
+ * Reads the catalog from the snapshot's own metadata files, and follows it to the target. A list that was made during the
+ * snapshot would describe its last write, whereas the files are those of its checkpoint.
+ */
 export async function survey(context: RecoveryContext, snapshot: Snapshot): Promise<Survey> {
   const { target, contents, checkpoint, history } = snapshot;
   const files = baseFiles(snapshot);

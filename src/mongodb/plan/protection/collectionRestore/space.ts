@@ -1,6 +1,6 @@
 /** How much of a snapshot a collection restore downloads, and the disk space that it needs. */
 
-import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
+import { type Bytes, formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { partialSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import type { CollectionFiles } from '../../../../protocol/diskUsage.ts';
 import { lacks } from '../../../../protocol/features.ts';
@@ -13,7 +13,6 @@ import type { RestoreSource } from '../restore/types.ts';
 
 /** The temporary mongod's journal, and what the member needs in the meantime. */
 const SPACE_MARGIN: Bytes = 400 * MIB;
-const MAX_NAMED = 3;
 
 /** What the control plane has measured for a plan. Each part is absent if no agent could tell. */
 export interface CollectionSizes {
@@ -64,10 +63,8 @@ function estimateNote(
   if (files === undefined) return `${unknown}, because a member could not measure the collections`;
   const found = new Set(files.flatMap((answer) => answer.found));
   const gone = namespaces.filter((namespace) => !found.has(namespace));
-  if (gone.length > 0) {
-    const names = gone.slice(0, MAX_NAMED).join(', ') + (gone.length > MAX_NAMED ? ', …' : '');
-    return `${unknown}, because ${names} cannot be found now; needs that size plus ${formatBytes(SPACE_MARGIN)} of disk space, and that size again on each member that stores the copies`;
-  }
+  if (gone.length > 0)
+    return `${unknown}, because ${formatList(gone)} cannot be found now; needs that size plus ${formatBytes(SPACE_MARGIN)} of disk space, and that size again on each member that stores the copies`;
   const sizes = files.map(({ bytes }) => Math.min(bytes, Math.max(...snapshot)));
   const download = formatBytes(Math.min(sum(sizes), sum(snapshot)));
   return `downloads about ${download} of the snapshot's ${total} and needs about ${formatBytes(spaceFor(sizes))} of disk space, judging by the current sizes; the copies need up to ${download} more on each member that stores them`;

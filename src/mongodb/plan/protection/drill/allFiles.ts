@@ -5,7 +5,7 @@ import type { Candidate } from '../backup/catalog/selection.ts';
 /** At least one of this many consecutive drills reads all files. */
 const FULL_DRILL_PERIOD = 4;
 
-/** Only a restore that has read every file may clear such a mark. */
+/** Whether the snapshot is marked as damaged or suspect. Only a restore that has read every file may clear the mark. */
 export const isDoubted = ({ problem, suspect }: Candidate['status']): boolean =>
   problem !== undefined || suspect !== undefined;
 

@@ -34,7 +34,7 @@ export function versionOf({ version }: Target, survey: SourceSurvey): string {
 export const shardsOf = ({ shards }: Target, { topology, sharding }: SourceSurvey): number =>
   shards ?? (topology === 'ShardedCluster' ? (sharding?.shards ?? 1) : 0);
 
-/** What one member stores. The unsharded databases may all end up on one shard. */
+/** The sizes that one member of the target stores. The unsharded databases may all end up on one shard. */
 export function memberShare(
   target: Target,
   survey: SourceSurvey,

@@ -1,4 +1,4 @@
-/** What stands in the way of a migration, and what may go wrong. */
+/** The blockers and the warnings of a source's inspection. */
 import type { Finding } from '../../../../api/external.ts';
 import { formatBytes, formatCount, formatDuration, formatList, HOUR } from '../../../../base/units.ts';
 import { grantCommand, type Role } from '../../../../migration/source/privileges.ts';
@@ -20,7 +20,7 @@ const READ_OPLOG: Role = { role: 'read', db: 'local' };
 export const grant = ({ user }: SourceSurvey, roles: readonly Role[]): string =>
   `on the source, run ${grantCommand(user ?? { user: 'USER', db: 'admin' }, roles)}`;
 
-/** These hide the source's contents, so the other findings would be wrong. */
+/** The missing login or privileges. They hide the source's contents, so the other findings would be wrong. */
 export function accessBlockers(survey: SourceSurvey): readonly Finding[] {
   const { user, allDatabases } = survey;
   if (user === null)

@@ -1,4 +1,4 @@
-/** What a migration leaves behind on its source. */
+/** Lists the data and settings of a source that a migration does not copy. */
 import type { Finding, InspectionReport } from '../../../../api/external.ts';
 import { isApplicationDatabase } from '../../../../backup/oplog/operation.ts';
 import { formatCount, formatList } from '../../../../base/units.ts';

@@ -1,4 +1,4 @@
-/** From a survey to the report of `belay migrate NAME`. */
+/** Turns a survey into the report of `belay migrate NAME`. */
 import type { Finding, InspectionReport } from '../../../../api/external.ts';
 import type { SourceSurvey } from '../../../../migration/source/survey.ts';
 import { validate } from '../../../../model/index.ts';

@@ -3,16 +3,15 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BSON, Document, MongoClient } from 'mongodb';
 import { expect } from 'vitest';
-import { MigrationFailure } from '../../src/migration/failure.ts';
-import { runMigration } from '../../src/migration/run.ts';
-import type { MigrationGoal, MigrationInput, MigrationResult } from '../../src/migration/types.ts';
-import type { MigrationFailureReport, MigrationProgress } from '../../src/protocol/migrationProgress.ts';
-import { differences, type RecordedState, recordData } from '../../src/selftest/state.ts';
-import { type Login, READER, type Source } from './migration/source.ts';
+import { MigrationFailure } from '../../../src/migration/failure.ts';
+import { runMigration } from '../../../src/migration/run.ts';
+import type { MigrationGoal, MigrationInput, MigrationResult } from '../../../src/migration/types.ts';
+import type { MigrationFailureReport, MigrationProgress } from '../../../src/protocol/migrationProgress.ts';
+import { differences, type RecordedState, recordData } from '../../../src/selftest/state.ts';
+import { withoutServerDetails } from './equality.ts';
+import { type Login, READER, type Source } from './source.ts';
 
 const PATIENCE = 150_000;
-/** MongoDB 7.0 lists this option once it has accepted buckets with mixed types. */
-const BUCKET_FLAG = /\["storageEngine",[^\]]*MixedSchemaData[^\]]*\],/;
 
 /** The roles that the engine needs on the target. */
 const COPIER: Login = {
@@ -136,10 +135,7 @@ export class Pair {
       Object.fromEntries(
         Object.entries(await recordData(client))
           .filter(([key]) => databases.some((name) => key.startsWith(`${name}.`)))
-          .map(([key, value]) => [
-            key,
-            value.replace(BUCKET_FLAG, '').replace(/,\[\\"version\\",\\"[\d.]+\\"\]/g, ''),
-          ]),
+          .map(([key, value]) => [key, withoutServerDetails(value)]),
       );
     const [expected, actual] = await Promise.all([stateOf(this.source), stateOf(this.target)]);
     expect(Object.keys(expected)).not.toEqual([]);
