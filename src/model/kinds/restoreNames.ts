@@ -37,6 +37,9 @@ export const isSystemNamespace = (namespace: string): boolean =>
 export const nameBytes = (name: string): number =>
   encodeURIComponent(name.toWellFormed()).replace(/%../g, '.').length;
 
+/** The new name that keeps the old names in a database. A `*` in the database's own name would be replaced. */
+export const sameDatabase = (database: string): string => (database.includes('*') ? '*.*' : `${database}.*`);
+
 /** A name for the copy of a whole database that ends in `suffix` and is not too long. */
 export function suffixedDatabase(database: string, suffix: string): string {
   const characters = [...database.replaceAll('*', '_')];

@@ -4,7 +4,7 @@ import { type ReactNode, useState } from 'react';
 import { Link, useSearchParams } from 'wouter';
 import { navigate } from 'wouter/use-browser-location';
 import { formatList } from '../../base/units.ts';
-import { databaseOf, suffixedDatabase } from '../../model/kinds/restoreNames.ts';
+import { databaseOf, sameDatabase, suffixedDatabase } from '../../model/kinds/restoreNames.ts';
 import { hasOplog, reachOf } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { documentOf, useRelated } from '../api/client.ts';
@@ -56,6 +56,13 @@ function restoredName(form: Form): string {
   if (form.what === 'collection') return `${form.collection || 'shop.orders'}_restored`;
   const [first, ...others] = new Set(namespacesOf(form).map(databaseOf));
   return others.length > 0 ? '*_restored.*' : suffixedDatabase(first || 'shop', '_restored');
+}
+
+function restoredNameHelp(form: Form, name: string): string {
+  if (form.what === 'collection') return `A new collection in ${name}. No existing collection is changed.`;
+  const [first, ...others] = new Set(namespacesOf(form).map(databaseOf));
+  const oldNames = others.length > 0 ? '*.*' : sameDatabase(first || 'shop');
+  return `New collections in ${name}; * stands for the old name. No existing collection is changed. MongoDB cannot rename a database, so enter ${oldNames} to get the old names back while they are free.`;
 }
 
 const cloneName = (form: Form, source: string): string => form.cloneName || `${source}-clone`;
@@ -288,7 +295,7 @@ function Where({ database, form, set }: StepProps): ReactNode {
       <Card title="3. Where?">
         <TextInput
           label="Restore as"
-          description={`${form.what === 'several' ? `New collections in ${name}; * stands for the old name` : `A new collection in ${name}`}. No existing collection is changed.`}
+          description={restoredNameHelp(form, name)}
           placeholder={restoredName(form)}
           maw={420}
           value={form.restoreAs}

@@ -340,6 +340,24 @@ test('restore find shows each result once while it reads, and lists the newest f
 });
 
 test.each([
+  ['acme', 'acme_5_1.*', 'acme.*'],
+  ['a*', 'a__5_1.*', '*.*'],
+])(
+  'restore find offers the dropped database %s under a new name and its own',
+  async (namespace, ...names) => {
+    const time = '2026-11-29T10:00:00Z';
+    const items = [{ kind: 'dropDatabase', namespace, count: 1, position: '5:1', backup: 'base', time }];
+    const report = { since: time, until: time, done: true, percent: 100, items, omitted: 0, warnings: [] };
+    const { out } = await run('restore find orders', {
+      fetch: async (url, init) =>
+        String(url).includes('destructive-writes') ? Response.json(report) : fetch(url, init),
+    });
+    expect(out.match(/(?<=--as ')[^']+/g)).toEqual(names);
+    expect(out).toContain('The second command keeps its name');
+  },
+);
+
+test.each([
   ['orders', true],
   ['orders --until 1h', false],
   ['deleted', false],

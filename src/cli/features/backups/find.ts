@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { DestructiveWrites } from '../../../api/oplogSearch.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import { suffixedDatabase } from '../../../model/kinds/restoreNames.ts';
+import { sameDatabase, suffixedDatabase } from '../../../model/kinds/restoreNames.ts';
 import { type Context, inform, printData, structured } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { inLine, table } from '../../core/output.ts';
@@ -11,6 +11,9 @@ import { timeOf } from '../../core/time.ts';
 import { findDatabase } from './restorePoint.ts';
 
 type Write = DestructiveWrites['items'][number];
+
+const OWN_NAME_HINT =
+  'MongoDB cannot rename a database. The second command keeps its name, and works unless one of its collections exists again.';
 
 async function search(context: Context, name: string, options: Options): Promise<DestructiveWrites> {
   const given = (option: string): Millis | undefined => {
@@ -60,7 +63,8 @@ function commandsFor(
   if (write.copyable) return [copy(write.namespace, write.namespace + suffix), rewind];
   if (write.kind !== 'dropDatabase') return [rewind];
   if (wanted.includes('.')) return [copy(wanted, wanted + suffix), rewind];
-  return [copy(`${write.namespace}.*`, suffixedDatabase(write.namespace, suffix)), rewind];
+  const newNames = [suffixedDatabase(write.namespace, suffix), sameDatabase(write.namespace)];
+  return [...newNames.map((to) => copy(`${write.namespace}.*`, to)), rewind];
 }
 
 export async function find(context: Context, options: Options, name: string): Promise<void> {
@@ -101,5 +105,7 @@ export async function find(context: Context, options: Options, name: string): Pr
     terminal.out(`\nBefore the ${kind} of ${inLine(target)} at ${time}:`);
     for (const line of commands.length > 0 ? commands : ['no usable snapshot precedes it'])
       terminal.out(`  ${inLine(line)}`);
+    const offersOwnName = kind === 'dropDatabase' && commands.length > 2;
+    if (offersOwnName) terminal.out(`  ${OWN_NAME_HINT}`);
   }
 }
