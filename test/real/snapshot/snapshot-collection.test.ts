@@ -46,6 +46,7 @@ beforeAll(async () => {
   ]);
   await shop.createCollection('series', { timeseries: { timeField: 'at', metaField: 'n' } });
   await shop.collection('series').insertMany(range(10).map((n) => ({ n, at: new Date() })));
+  await shop.createCollection('view', { viewOn: 'orders' });
   ({ time, state: before } = await new Workload(client, 1).moment());
   await shop.collection('orders').deleteMany({ n: { $gt: 9 } });
   await shop.dropCollection('series');
@@ -96,6 +97,8 @@ test('a dropped time series collection returns under its own name', async () => 
 
 test.each([
   ['shop.orders', 'shop.orders', 'shop.orders already exists'],
+  // Only the check before the download omits the view.
+  ['shop.*', 'shop.*', 'shop.orders and shop.series already exist'],
   ['shop.order', 'shop.new', 'shop.order did not exist at that time; shop had orders, series'],
   ['shop.*', 'shop.new', 'needs a * for the name of each collection'],
   ['shop.orders', 'admin.new', 'must not be a system namespace'],

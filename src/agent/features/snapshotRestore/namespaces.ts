@@ -9,7 +9,7 @@ import { partialSnapshotProblem } from '../../../model/kinds/snapshotRules.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
 import { readCheckpoint } from './checkpoint.ts';
 import { findHistory } from './oplogHistory.ts';
-import { withSelectedFiles } from './partial/recover.ts';
+import { type CatalogCheck, withSelectedFiles } from './partial/recover.ts';
 import { type Target, withRecoveredFiles } from './replay.ts';
 import { inspect, NeedsMoreFiles } from './snapshotFiles.ts';
 
@@ -22,12 +22,14 @@ export interface RecoveredNamespaces {
 /**
  * Runs `work` on a standalone mongod with the data of `target.source`. It has `admin`, `config` and each of the `namespaces` that
  * existed, and may have others. A namespace is `db.*`, or the literal name of a collection, a time series collection or a view.
+ * `check` is not called if the whole snapshot is needed from the start.
  */
 export async function withNamespaces<T>(
   context: RecoveryContext,
   target: Target,
   namespaces: readonly string[],
   work: (recovered: RecoveredNamespaces) => Promise<T>,
+  check?: CatalogCheck,
 ): Promise<T> {
   const { source } = target;
   const run = (client: MongoClient, leftOut?: (db: string) => readonly string[]): Promise<T> => {
@@ -49,12 +51,18 @@ export async function withNamespaces<T>(
     const checkpoint = await readCheckpoint(context, source, contents);
     try {
       const history = await findHistory(context, source, async () => checkpoint.timestamp);
-      return await withSelectedFiles(context, { target, contents, checkpoint, history }, wanted, run);
+      return await withSelectedFiles(context, { target, contents, checkpoint, history }, wanted, run, check);
     } catch (error) {
       if (!(error instanceof NeedsMoreFiles && error.needs === 'oplogFile')) throw error;
       reportFallback("the oplog's file", error);
     }
-    return await withSelectedFiles(context, { target, contents, checkpoint, history: null }, wanted, run);
+    return await withSelectedFiles(
+      context,
+      { target, contents, checkpoint, history: null },
+      wanted,
+      run,
+      check,
+    );
   } catch (error) {
     if (!(error instanceof NeedsMoreFiles)) throw error;
     reportFallback('the whole snapshot', error);

@@ -138,6 +138,7 @@ async function copyAndCommit(run: Run, attempt: Attempt): Promise<Result> {
       { ...job, source: share.source },
       namespacesOf(share),
       (recovered) => staging.add(share, recovered),
+      (namespaces) => staging.checkNames(share, namespaces),
     );
   }
   const { steps, result: staged } = staging.finish();

@@ -18,7 +18,7 @@ import type { Result, Step } from './journal.ts';
 import { creationFailure, type Live, permanentFailure, retried } from './live.ts';
 import { requireRoomForCopies } from './room.ts';
 import { ownedBy, type Share } from './routing.ts';
-import { checkNewName, checkUnused, expand, readOriginal } from './selection.ts';
+import { checkNewName, checkUnused, expand, isSelected, readOriginal } from './selection.ts';
 import { redirectView } from './views.ts';
 
 const MAX_NOTES = 5;
@@ -64,6 +64,15 @@ export class Staging {
       if ((await recovered.namesIn(db)).includes('system.js'))
         this.#omissions.push(`the stored functions in ${db}.system.js are not restored`);
     return parts;
+  }
+
+  /** Fails if the new name of a selected collection exists. `namespaces` are those of the share's replica set. */
+  checkNames({ selected }: Share, namespaces: readonly string[]): Promise<void> {
+    const { context, live, names } = this.#options;
+    const newNames = namespaces
+      .filter((from) => isSelected(selected, from))
+      .map((from) => newNameOf(names, from));
+    return retried(live, context.signal, (client) => checkUnused(client, newNames.toSorted()));
   }
 
   async add(share: Share, recovered: RecoveredNamespaces): Promise<void> {

@@ -1,6 +1,6 @@
 /** Recovers some namespaces from their own files, and checks the result. Every doubt ends in `NeedsMoreFiles`. */
 import type { MongoClient } from 'mongodb';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
+import { publicNamespace, splitNamespace } from '../../../../backup/oplog/operation.ts';
 import { replaySpace } from '../../../../backup/oplog/space.ts';
 import type { WantedNamespaces } from '../../../../backup/replay/neededData.ts';
 import type { RecoveryContext } from '../../../jobs/context.ts';
@@ -12,6 +12,9 @@ import { baseFiles, keepOnly, type Snapshot, type Survey, survey } from './surve
 
 /** `leftOut` gives the collections and views that a database had at the target, as far as the client may lack them. */
 type Work<T> = (client: MongoClient, leftOut: (db: string) => readonly string[]) => Promise<T>;
+
+/** Gets the collections at the target, without views, before any is downloaded. It can end the restore by throwing. */
+export type CatalogCheck = (namespaces: readonly string[]) => Promise<void>;
 
 /** mongod has deleted wanted views, because their collections were not selected. */
 class ViewsRemoved extends NeedsMoreFiles {
@@ -108,8 +111,10 @@ export async function withSelectedFiles<T>(
   snapshot: Snapshot,
   wanted: WantedNamespaces,
   work: Work<T>,
+  check?: CatalogCheck,
 ): Promise<T> {
   const surveyed = await survey(context, snapshot);
+  await check?.([...surveyed.changes.names.values()].map(publicNamespace));
   try {
     return await recoverSelected(context, snapshot, surveyed, { wanted, underViews: [] }, work);
   } catch (error) {
