@@ -77,9 +77,21 @@ test('too few matches fail the drill and leave the last proof', () => {
   const summary = withResult(withResult({}, 'good', good), 'bad', bad);
   expect(summary).toMatchObject({
     lastProven: { name: 'good' },
-    lastFailed: { message: 'the query matched 1 document in a.b, expected at least 2' },
+    lastFailed: { message: 'the query matched 1 document in a.b, expected at least 2; the drill restored b' },
   });
   expect(withResult(summary, 'again', good).lastFailed).toBeUndefined();
+});
+
+test('too few matches are reported with the time of the restored data', () => {
+  const spec = { ...restoring.spec, query: { collection: 'a.b', filter: '{}', minCount: 1 } };
+  const { name: backup, status } = restoring.backups[0]!;
+  const later = '2026-11-29T10:05:00Z';
+  const [ofBackup, withOplog] = [undefined, later].map((pointInTime) => {
+    const input = drillInput({ spec, status: { stage: 'Querying', backup, pointInTime } });
+    return withCheck(input, { state: 'succeeded', message: '', collections: 0, documents: 0 }).failure;
+  });
+  expect(ofBackup).toContain(`restored ${backup} as of ${status.restoreTo}`);
+  expect(withOplog).toContain(`restored ${backup} as of ${later}`);
 });
 
 test('a new or changed schedule waits for its time, and missed runs become one', () => {

@@ -308,6 +308,12 @@ function check(input: DrillInput, scratch: Database): DrillAction {
   };
 }
 
+/** A query can fail on a good backup, if the documents did not exist at that time. */
+function restoredText({ status, backups }: DrillInput): string {
+  const time = status.pointInTime ?? backups.find(({ name }) => name === status.backup)?.status.restoreTo;
+  return `the drill restored ${status.backup}${time === undefined ? '' : ` as of ${time}`}`;
+}
+
 export function withCheck(
   input: DrillInput,
   { state, message, collections, documents, inconclusive, progress = 0 }: DataCheck,
@@ -334,7 +340,7 @@ export function withCheck(
       checkProgress: undefined,
       message: `querying ${query.collection}`,
     };
-  const failure = `the query matched ${formatCount(documents, 'document')} in ${query.collection}, expected at least ${query.minCount}`;
+  const failure = `the query matched ${formatCount(documents, 'document')} in ${query.collection}, expected at least ${query.minCount}; ${restoredText(input)}`;
   return concluded(input, { matched: documents, ...(documents < query.minCount ? { failure } : {}) });
 }
 
