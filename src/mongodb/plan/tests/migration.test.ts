@@ -246,6 +246,12 @@ describe('before the cutover', () => {
     expect([migration.perform(), migration.status.blocks]).toEqual([['runMigration orders-0'], undefined]);
   });
 
+  test('the remedy for a rejected login names the Secret', () => {
+    const migration = Migration.caughtUp();
+    migration.report(failure('SourceLoginFailed', true));
+    expect(JSON.stringify(migration.status)).toContain('the connection string in Secret source');
+  });
+
   test('a copy that was found to differ cannot be forced', () => {
     const migration = Migration.caughtUp();
     migration.report(failure('VerificationFailed', false));

@@ -38,11 +38,18 @@ const STOP_WATCHING = editSpec(
 );
 
 /** The failure of the job, or of the step that starts it. */
-function failureOf({ state }: PlannerInput): MigrationJobFailure | undefined {
+function failureOf({ state, desired }: PlannerInput): MigrationJobFailure | undefined {
   const { job, failure } = state.migration ?? {};
   const retry = job && retryOf(state, 'runMigration', job.member);
-  if (retry?.code !== 'SecretMissing') return failure;
-  return { code: retry.code, message: retry.message, fix: 'apply the Secret', resumable: true };
+  if (retry?.code === 'SecretMissing')
+    return { code: retry.code, message: retry.message, fix: 'apply the Secret', resumable: true };
+  if (failure?.code !== 'SourceLoginFailed' || desired.migration === undefined) return failure;
+  // The agent gets the connection string without the name of its Secret.
+  const { name } = desired.migration.secretRef;
+  return {
+    ...failure,
+    fix: `correct the user, the password or authSource in the connection string in Secret ${name}`,
+  };
 }
 
 function failureBlock(input: PlannerInput, { code, message, fix, resumable }: MigrationJobFailure): Block {
