@@ -100,8 +100,7 @@ test('another member takes over from one that fails or disconnects', () => {
   const f = new Fixture();
   f.next();
   f.report(1, { fault: 'member' });
-  expect(f.next()).toEqual(['removeCollectionJob 1', 'restoreCollection 2']);
-  f.facts([1], { recoveries: [] });
+  expect(f.next()).toEqual(['restoreCollection 2']);
   f.facts([2], null);
   expect(f.next()).toEqual([]);
   f.now += MINUTE;
@@ -115,7 +114,24 @@ test('a job that is interrupted because its member is down moves at once', () =>
   f.next();
   f.report(1, { fault: 'transient' });
   f.facts([1], { database: { kind: 'unreachable', message: 'timed out' } });
-  expect(f.next()).toEqual(['removeCollectionJob 1', 'restoreCollection 2']);
+  expect(f.next()).toEqual(['restoreCollection 2']);
+});
+
+test('the previous member stops a running job at once, and keeps a failed one until the restore has ended', () => {
+  const f = new Fixture();
+  f.next();
+  f.facts([1], null);
+  f.next();
+  f.now += MINUTE;
+  expect(f.next()).toEqual(['restoreCollection 2']);
+  f.report(2, { state: 'running' });
+  f.report(1, { fault: 'transient' });
+  expect(f.next()).toEqual([]);
+  f.report(1, { state: 'running' });
+  expect(f.next()).toEqual(['removeCollectionJob 1']);
+  f.report(1, { fault: 'transient' });
+  f.report(2, { state: 'succeeded' });
+  expect(f.next()).toEqual(['removeCollectionJob 1', 'removeCollectionJob 2']);
 });
 
 test('an interrupted job is sent a limited number of times, and a bad source only once', () => {

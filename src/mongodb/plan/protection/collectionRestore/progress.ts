@@ -171,10 +171,13 @@ function stepsOf(input: PlannerInput): readonly CollectionRestoreStep[] {
   const { state, observed, all } = input;
   const active = state.collectionRestore?.active;
   const request = observed.collectionRestores?.find(({ uid }) => uid === active?.uid);
+  // Removing a failed job gives its committed copies their names, which the next member would then find taken.
+  const mayBeResumed = ({ requestId, state }: RecoveryReport): boolean =>
+    state === 'failed' && active !== undefined && requestId === requestIdOf(active.uid);
   return all.flatMap((view): readonly CollectionRestoreStep[] => {
     const { name: member } = view.member;
     const stale = view.facts?.recoveries?.find(
-      ({ kind, requestId }) => kind === 'collection' && !isWanted(state, member, requestId),
+      (job) => job.kind === 'collection' && !isWanted(state, member, job.requestId) && !mayBeResumed(job),
     );
     const starts = request && active?.member === member && jobOf(input, active, view).kind === 'due';
     if (starts && hasPrimaries(input)) return [{ kind: 'restoreCollection', member, request }];
