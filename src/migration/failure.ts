@@ -19,6 +19,10 @@ const FAILURES: Readonly<Record<Code, { readonly resumable: boolean; readonly fi
     fix: 'check the connection string, and give its user the roles readAnyDatabase and clusterMonitor',
   },
   UnsupportedCollection: { resumable: true, fix: 'exclude its database, or drop it on the source' },
+  TooManyCollections: {
+    resumable: true,
+    fix: `make the source a replica set whose oplog its user can read, and ${START_AGAIN}`,
+  },
   DuplicateId: { resumable: true, fix: 'give one of these documents another _id on the source' },
   TargetNotEmpty: { resumable: true, fix: 'drop it on the target, or exclude its database' },
   TargetRefused: { resumable: true, fix: 'change the collection on the source, or exclude its database' },

@@ -70,6 +70,7 @@ export const migrationFailureSchema = object({
     'SourceReplaced',
     'SourceRefused',
     'UnsupportedCollection',
+    'TooManyCollections',
     'DuplicateId',
     'TargetNotEmpty',
     'TargetRefused',

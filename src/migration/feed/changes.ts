@@ -84,7 +84,7 @@ export class Changes {
   }
 
   /** `end` is the timestamp that the read set out to reach. */
-  batch(position: FeedPosition, end: bigint, hasUnnamedExpiry = false): ChangeBatch {
+  batch(position: FeedPosition, end: bigint): ChangeBatch {
     const reached = timestampOf(position);
     return {
       position,
@@ -94,7 +94,6 @@ export class Changes {
       replaced: this.#replaced,
       replacedDatabases: this.#replacedDatabases,
       altered: this.#altered,
-      hasUnnamedExpiry,
       writes: this.#writes,
       userDigests: this.#userDigests,
     };

@@ -2,21 +2,35 @@
  * Stands in for a feed on a server that has none. It tells which collections were written, but not which documents. A position
  * has each collection's UUID and the number of write locks that clients took on it.
  */
-import type { Document } from 'mongodb';
+import type { Document, MongoClient } from 'mongodb';
 import { isDumped, publicNamespace } from '../../backup/oplog/operation.ts';
+import { codeOf } from '../../driver/command.ts';
 import { rawDocuments } from '../cursor.ts';
+import { MigrationFailure } from '../failure.ts';
 import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES } from '../limits.ts';
 import { Changes } from './changes.ts';
 import { hello, migratedDatabases, run } from './commands.ts';
 import type { ChangeBatch, Feed, FeedPosition, FeedSource } from './types.ts';
 
-/** No namespace lacks a dot, so this key cannot be taken for one. */
-const EXPIRED = 'expired';
+const BSON_OBJECT_TOO_LARGE = 10_334;
+
+/** The counters by namespace. The server sends those of all databases in one document, which holds about 40,000. */
+export async function readCounters(client: MongoClient): Promise<Document> {
+  try {
+    return (await run(client, { top: 1 }))['totals'];
+  } catch (error) {
+    if (codeOf(error) !== BSON_OBJECT_TOO_LARGE) throw error;
+    throw new MigrationFailure(
+      'TooManyCollections',
+      'the source has no change feed, and too many collections to report which of them are written',
+    );
+  }
+}
 
 async function currentPosition(source: FeedSource): Promise<FeedPosition> {
   const { client } = source;
-  const { totals } = await run(client, { top: 1 });
+  const totals = await readCounters(client);
   const locksOf = (namespace: string): number => Number(totals[namespace]?.writeLock.count ?? 0);
   const counters: Record<string, string> = {};
   await inLanes(await migratedDatabases(source), CATALOG_LANES, async (db) => {
@@ -29,7 +43,6 @@ async function currentPosition(source: FeedSource): Promise<FeedPosition> {
     }
   });
   const status: Document = await run(client, { serverStatus: 1 });
-  counters[EXPIRED] = String(status['metrics'].ttl.deletedDocuments);
   // The counters start again with each process. A transaction's writes are counted before they become visible.
   const history = `${(await hello(client))['topologyVersion'].processId} ${status['transactions']?.totalCommitted ?? 0}`;
   return { kind: 'none', history, counters };
@@ -37,11 +50,10 @@ async function currentPosition(source: FeedSource): Promise<FeedPosition> {
 
 /** After a restart, every collection counts as written: nothing tells what happened before the shutdown. */
 function changesBetween(from: FeedPosition, to: FeedPosition, changes: Changes): ChangeBatch {
-  const { [EXPIRED]: expiredBefore, ...before } = from.counters ?? {};
-  const { [EXPIRED]: expiredAfter, ...after } = to.counters ?? {};
+  const [before, after] = [from.counters ?? {}, to.counters ?? {}];
   for (const namespace of Object.keys({ ...before, ...after }))
     if (from.history !== to.history || before[namespace] !== after[namespace]) changes.replace(namespace);
-  return changes.batch(to, 0n, expiredBefore !== expiredAfter);
+  return changes.batch(to, 0n);
 }
 
 export const counterFeed = (source: FeedSource): Feed => ({

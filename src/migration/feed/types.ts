@@ -49,8 +49,6 @@ export interface ChangeBatch {
   readonly replacedDatabases: ReadonlySet<string>;
   /** Collections and views whose options or indexes changed. Before MongoDB 6.0, a change stream omits these, and creations. */
   readonly altered: ReadonlySet<string>;
-  /** Without a feed: the source has deleted expired documents, which the batch does not name. */
-  readonly hasUnnamedExpiry: boolean;
   /** The writes by namespace, for `activitySince`. */
   readonly writes: ReadonlyMap<string, WriteCount>;
   /** The SHA-256 digests, in hex, of the users whose sessions wrote. */

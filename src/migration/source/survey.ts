@@ -1,8 +1,10 @@
 /** Reads what a user should know about a source before migrating it. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
+import { hasCode } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { abortable } from '../../system/clock.ts';
 import { type DatabaseSelection, isSelected } from '../catalog/read.ts';
+import { readCounters } from '../feed/counters.ts';
 import { chooseFeed, openFeed } from '../feed/feed.ts';
 import type { FeedChoice } from '../feed/types.ts';
 import { type Contents, readContents } from './contents.ts';
@@ -38,6 +40,8 @@ export interface SourceSurvey extends Contents {
   /** Those that would be copied. */
   readonly databases: readonly string[];
   readonly feed: FeedChoice | null;
+  /** It has no feed, and cannot report the write counters that replace one. */
+  readonly hasTooManyCollections: boolean | null;
   readonly oplogWindow: Millis | null;
   readonly sharding: Sharding | null;
   /** The applications' collections in `admin`, such as a key vault. */
@@ -74,15 +78,18 @@ export async function surveySource(
     return admin.collection(collection).find<T>({}, { projection, limit: MAX_ACCOUNTS }).toArray();
   };
 
-  const [contents, feed, oplogWindow, sharding, inAdmin, accounts, roles] = await Promise.all([
-    readContents(client, databases, deadline),
-    optional(chooseFeed(client)),
-    optional(readOplogWindow(client, includes)),
-    isRouter ? optional(readSharding(client, includes)) : null,
-    optional(admin.listCollections({}, { nameOnly: true }).toArray()),
-    optional(readAll<Account>('system.users', ['user', 'db', 'roles', 'authenticationRestrictions'])),
-    optional(readAll('system.roles', ['role', 'db', 'roles', 'privileges', 'authenticationRestrictions'])),
-  ]);
+  const choice = chooseFeed(client);
+  const [contents, feed, hasTooManyCollections, oplogWindow, sharding, inAdmin, accounts, roles] =
+    await Promise.all([
+      readContents(client, databases, deadline),
+      optional(choice),
+      optional(choice.then(({ kind }) => kind === 'none' && exceedsCounters(client))),
+      optional(readOplogWindow(client, includes)),
+      isRouter ? optional(readSharding(client, includes)) : null,
+      optional(admin.listCollections({}, { nameOnly: true }).toArray()),
+      optional(readAll<Account>('system.users', ['user', 'db', 'roles', 'authenticationRestrictions'])),
+      optional(readAll('system.roles', ['role', 'db', 'roles', 'privileges', 'authenticationRestrictions'])),
+    ]);
   return {
     ...contents,
     topology: isRouter ? 'ShardedCluster' : hello['setName'] === undefined ? 'Standalone' : 'ReplicaSet',
@@ -91,6 +98,7 @@ export async function surveySource(
     allDatabases,
     databases,
     feed,
+    hasTooManyCollections,
     oplogWindow,
     sharding,
     adminCollections: (inAdmin ?? []).flatMap(({ name }) =>
@@ -100,6 +108,12 @@ export async function surveySource(
     roles,
   };
 }
+
+const exceedsCounters = (client: MongoClient): Promise<boolean> =>
+  readCounters(client).then(
+    () => false,
+    (error: unknown) => hasCode(error, 'TooManyCollections') || Promise.reject(error),
+  );
 
 /** How long the source will keep a change that is made now. */
 async function readOplogWindow(

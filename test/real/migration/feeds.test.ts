@@ -6,7 +6,9 @@ import { RawDocument } from '../../../src/backup/rawDocument.ts';
 import { activitySince, addWrites, markWrites } from '../../../src/migration/feed/activity.ts';
 import { chooseFeed, openFeed, readConcernAt } from '../../../src/migration/feed/feed.ts';
 import type { ChangeBatch, Feed, FeedPosition } from '../../../src/migration/feed/types.ts';
+import { inLanes } from '../../../src/migration/lanes.ts';
 import { SOURCE_APP_NAME } from '../../../src/migration/source/connect.ts';
+import { surveySource } from '../../../src/migration/source/survey.ts';
 import {
   type Login,
   READER,
@@ -16,6 +18,7 @@ import {
   WRITER,
 } from '../../support/migration/source.ts';
 import { MONGODB_5, MONGODB_7 } from '../../support/mongodb.ts';
+import { range } from '../../support/restores.ts';
 
 const WITHOUT_OPLOG: Login = {
   user: 'streamer',
@@ -489,7 +492,7 @@ describe.each([MONGODB_5, MONGODB_7])('a standalone server of MongoDB %s', (vers
       await app.db('excluded').collection('orders').insertOne({});
       await expect.poll(() => orders().countDocuments(), LONG_POLL).toBe(1);
     });
-    expect(batch).toMatchObject({ replaced: new Set(), hasUnnamedExpiry: true });
+    expect(batch.replaced).toEqual(new Set());
   });
 
   const merge = [{ $set: { merged: true } }, { $merge: 'orders' }];
@@ -528,4 +531,19 @@ describe.each([MONGODB_5, MONGODB_7])('a standalone server of MongoDB %s', (vers
     });
     expect([...batch.replaced].sort()).toEqual(['shop.orders', 'shop.system.buckets.visits']);
   });
+
+  test.runIf(version === MONGODB_7)(
+    'counters that exceed one reply end the feed, and the survey reports them',
+    async () => {
+      const client = await connect(READER);
+      const survey = () => surveySource(client, { include: [], exclude: [] });
+      expect((await survey()).hasTooManyCollections).toBe(false);
+      // A query gives a name its counters even if the collection does not exist.
+      await inLanes(range(31_000), 16, async (n) => {
+        await app.db('excluded').command({ find: String(n).padEnd(240, 'x') });
+      });
+      await expect((await feedOf(READER)).position()).rejects.toMatchObject({ code: 'TooManyCollections' });
+      expect((await survey()).hasTooManyCollections).toBe(true);
+    },
+  );
 });

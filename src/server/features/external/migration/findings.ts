@@ -144,15 +144,18 @@ export function feedFindings(survey: SourceSurvey, { durationMillis }: Estimate)
       ),
     ];
   if (!hasFeed(survey)) {
-    const fix = {
-      Standalone: 'for a short downtime, restart it as a replica set with one member, and run rs.initiate()',
-      NoMajorityReads:
-        'for a short downtime, restart its members with replication.enableMajorityReadConcern: true',
+    const restart = {
+      Standalone: 'restart it as a replica set with one member, and run rs.initiate()',
+      NoMajorityReads: 'restart its members with replication.enableMajorityReadConcern: true',
     }[feed.reason as string];
     const roles = survey.topology === 'ReplicaSet' ? [READ_OPLOG] : [READ_ALL];
-    const message =
-      'Belay can read neither an oplog nor a change stream of the source, so writes must stop for the whole copy';
-    return [warning('NoChangeFeed', message, fix ?? grant(survey, roles))];
+    const cause = 'Belay can read neither an oplog nor a change stream of the source';
+    if (survey.hasTooManyCollections) {
+      const message = `${cause}, and it has too many collections to report which of them are written`;
+      return [blocker('TooManyCollections', message, restart ?? grant(survey, roles))];
+    }
+    const fix = restart === undefined ? grant(survey, roles) : `for a short downtime, ${restart}`;
+    return [warning('NoChangeFeed', `${cause}, so writes must stop for the whole copy`, fix)];
   }
   const recopied = recopiedAtCutover(survey);
   const duration = formatDuration(durationMillis);

@@ -42,6 +42,7 @@ const SURVEY: SourceSurvey = {
   timeseriesBytes: 0,
   searchable: [],
   feed: { kind: 'oplog', reason: null, coversSystemCollections: true },
+  hasTooManyCollections: false,
   oplogWindow: 48 * HOUR,
   sharding: null,
   adminCollections: [],
@@ -81,6 +82,15 @@ test.each([
   const result = report({ version: source }, { version: option });
   expect(specOf(result)).toMatchObject({ version });
   expect(codes(result.findings)).toEqual(findings);
+});
+
+test('a source without a feed is refused if it cannot report its write counters', () => {
+  const feed = { kind: 'none', reason: 'Standalone', coversSystemCollections: true } as const;
+  expect(report({ feed }).findings).toMatchObject([{ level: 'warning', code: 'NoChangeFeed' }]);
+  expect(report({ feed, hasTooManyCollections: true })).toMatchObject({
+    findings: [{ level: 'blocker', code: 'TooManyCollections' }],
+    documents: [],
+  });
 });
 
 test('the downtime depends on the feed, and a short oplog is a warning', () => {
