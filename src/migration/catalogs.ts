@@ -2,8 +2,8 @@
 import { splitNamespace } from '../backup/oplog/operation.ts';
 import { formatList } from '../base/units.ts';
 import { codeOf } from '../driver/command.ts';
-import type { MigrationDifference } from '../protocol/migrationProgress.ts';
 import { beforeCutover, isCapped } from './catalog/changes.ts';
+import { selectedDatabases } from './catalog/databases.ts';
 import { definitionDifferences } from './catalog/definition.ts';
 import {
   type Catalog,
@@ -11,13 +11,12 @@ import {
   dataSizeOf,
   partsOf,
   readCatalogParts,
-  selectedDatabases,
   storedNamespace,
 } from './catalog/read.ts';
 import { Collection, type Described, describe } from './collection.ts';
 import type { Context, Side } from './context.ts';
 import type { Definer } from './definer.ts';
-import { differenceFailure, MigrationFailure } from './failure.ts';
+import { differenceFailure, type MigrationDifference, MigrationFailure } from './failure.ts';
 import { inLanes } from './lanes.ts';
 import { CATALOG_LANES } from './limits.ts';
 import type { CollectionState } from './target/checkpoint.ts';

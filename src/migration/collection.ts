@@ -5,7 +5,7 @@ import type { CatalogEntry } from './catalog/read.ts';
 import { FETCH_IDS } from './limits.ts';
 import type { CollectionState } from './target/checkpoint.ts';
 
-/** What the source's catalog says about a collection. */
+/** A collection's entry in the source's catalog, and the values derived from it. */
 export interface Described {
   readonly source: CatalogEntry;
   /** The target's definition after the cutover. */

@@ -1,12 +1,13 @@
-/** What the parts of one attempt share. After an error, the next attempt starts from the checkpoint with a new context. */
+/** The state that the parts of one attempt share. After an error, the next attempt starts from the checkpoint with a new context. */
 import { type Document, MaxKey, type MongoClient } from 'mongodb';
 import { splitNamespace } from '../backup/oplog/operation.ts';
+import type { DatabaseSelection } from './catalog/databases.ts';
 import type { Definition } from './catalog/definition.ts';
-import { type DatabaseSelection, storedNamespace } from './catalog/read.ts';
+import { storedNamespace } from './catalog/read.ts';
 import type { Collection } from './collection.ts';
 import { rawBatches } from './cursor.ts';
 import { type IdRange, idOf, isMaxKey, rangeQuery } from './documents/ids.ts';
-import { readConcernAt } from './feed/feed.ts';
+import { readConcernAt } from './feed/position.ts';
 import type { Feed, FeedPosition } from './feed/types.ts';
 import type { Tracker } from './progress.ts';
 import type { Checkpoint, CollectionState } from './target/checkpoint.ts';

@@ -2,8 +2,8 @@
 import type { Db, Document, RunCommandCursor } from 'mongodb';
 import { RawDocument } from '../backup/rawDocument.ts';
 import type { Bytes } from '../base/units.ts';
-import { bounded, systemClock } from '../system/clock.ts';
-import { BATCH_BYTES, BATCH_DOCUMENTS, COMMAND_TIMEOUT } from './limits.ts';
+import { inTime } from './commands.ts';
+import { BATCH_BYTES, BATCH_DOCUMENTS } from './limits.ts';
 
 export const sizeOf = (documents: readonly Buffer[]): Bytes =>
   documents.reduce((sum, document) => sum + document.length, 0);
@@ -51,7 +51,7 @@ export async function* rawBatches(
   // Unlike `find`, this sends the read concern as it is.
   const cursor = db.runCursorCommand(command, { raw: true });
   const nextBatch = async (): Promise<Buffer[]> =>
-    (await bounded(systemClock, cursor.hasNext(), COMMAND_TIMEOUT)) ? takeBatch(cursor) : [];
+    (await inTime(cursor.hasNext())) ? takeBatch(cursor) : [];
   let pending = nextBatch();
   try {
     for (let batch = await pending; batch.length > 0; batch = await pending) {

@@ -3,6 +3,7 @@ import { BSON, type Document, type MongoClient } from 'mongodb';
 import { splitNamespace } from '../backup/oplog/operation.ts';
 import { pause } from '../base/clock.ts';
 import { SECOND } from '../base/units.ts';
+import { DUPLICATE_KEY } from '../driver/command.ts';
 import { systemClock } from '../system/clock.ts';
 import { beforeCutover, changeCommands, cutoverCommands } from './catalog/changes.ts';
 import { definitionDifferences } from './catalog/definition.ts';
@@ -10,7 +11,6 @@ import { type CatalogEntry, partsOf, readCatalogParts } from './catalog/read.ts'
 import type { Collection } from './collection.ts';
 import { type Context, type Deployment, saveState } from './context.ts';
 import { rawDocuments } from './cursor.ts';
-import { DUPLICATE_KEY } from './errors.ts';
 import { differenceFailure } from './failure.ts';
 import { COLLECTION_LANES } from './limits.ts';
 import { refusalCodeOf } from './target/command.ts';

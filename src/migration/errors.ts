@@ -2,9 +2,6 @@
 import { Redactor } from '../backup/redact.ts';
 import { codeOf } from '../driver/command.ts';
 
-export const NAMESPACE_NOT_FOUND = 26;
-export const DUPLICATE_KEY = 11_000;
-
 const UNREACHABLE = [6, 7, 89, 133, 202, 317, 384, 9001];
 const ELECTION_OR_SHUTDOWN = [91, 134, 189, 358, 10_107, 11_600, 11_602, 13_435, 13_436];
 const TIMEOUT_OR_KILL = [24, 50, 64, 79, 262, 276, 11_601];

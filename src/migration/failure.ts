@@ -1,17 +1,28 @@
 /** The failures that end a migration's run. After any other error, the run tries again. */
 import { BelayError } from '../base/error.ts';
 import { formatList } from '../base/units.ts';
-import {
-  LISTED_NAMES,
-  type MigrationDifference,
-  type MigrationFailureReport,
-} from '../protocol/migrationProgress.ts';
+import { LISTED_NAMES } from '../protocol/migrationProgress.ts';
 
-type Code = MigrationFailureReport['code'];
+export interface MigrationDifference {
+  readonly namespace: string;
+  /** `missing` and `extra` describe the target. */
+  readonly kind: 'missing' | 'extra' | 'document' | 'order' | 'options' | 'index' | 'view';
+  /** An `_id` as Extended JSON, or the name of an option or index. Absent for a whole collection. */
+  readonly subject?: string;
+}
+
+export interface MigrationFailureReport {
+  readonly code: Code;
+  readonly message: string;
+  readonly fix: string;
+  /** Whether another run can continue from the checkpoint once the cause is removed. */
+  readonly resumable: boolean;
+  readonly differences: readonly MigrationDifference[];
+}
 
 const START_AGAIN = 'start the migration again';
 
-const FAILURES: Readonly<Record<Code, { readonly resumable: boolean; readonly fix: string }>> = {
+const FAILURES = {
   SourceHistoryLost: { resumable: false, fix: `enlarge the source's oplog, and ${START_AGAIN}` },
   SourceReplaced: { resumable: false, fix: `restore the earlier connection string, or ${START_AGAIN}` },
   SourceRefused: {
@@ -32,7 +43,9 @@ const FAILURES: Readonly<Record<Code, { readonly resumable: boolean; readonly fi
     fix: 'check that the source and the target are reachable and healthy',
   },
   MigrationSuperseded: { resumable: true, fix: 'follow the later run' },
-};
+} as const;
+
+type Code = keyof typeof FAILURES;
 
 export class MigrationFailure extends BelayError {
   readonly report: MigrationFailureReport;

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
 import { RawDocument } from '../backup/rawDocument.ts';
 import { digestOf } from './catalog/definition.ts';
-import { isRouter } from './catalog/read.ts';
+import { isRouter } from './commands.ts';
 import type { Deployment } from './context.ts';
 import { readEntry } from './definer.ts';
 import { MigrationFailure } from './failure.ts';
@@ -15,7 +15,7 @@ import { TargetWriter } from './target/writer.ts';
 
 const hasSettings = ({ cutoverCommands = [] }: CollectionState): boolean => cutoverCommands.length > 0;
 
-/** Reads the settings back. It may be repeated. */
+/** Sets the TTLs and caps, and reads them back. It may be repeated. */
 export async function applyCutoverSettings(
   target: Deployment,
   writer: TargetWriter,
@@ -43,7 +43,7 @@ export async function applyCutoverSettings(
   );
 }
 
-/** After a cutover was given up, has its settings removed, and the collections that they could have changed verified again. */
+/** After a cutover was given up, marks the collections with TTLs or caps, so that they lose them and are verified again. */
 export async function undoCutoverSettings(checkpoint: Checkpoint): Promise<void> {
   await checkpoint.save({ result: undefined });
   const changed = (await checkpoint.loadCollections()).filter(hasSettings);

@@ -2,7 +2,7 @@
 import type { MongoClient } from 'mongodb';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { MigrationProgress } from '../protocol/migrationProgress.ts';
-import type { DatabaseSelection } from './catalog/read.ts';
+import type { DatabaseSelection } from './catalog/databases.ts';
 import type { WriteMark } from './feed/types.ts';
 
 export interface MigrationGoal {

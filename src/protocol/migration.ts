@@ -1,7 +1,12 @@
 /** The job of a migration, which one member's agent runs. The agent keeps it only in memory. */
 import { z } from 'zod';
 import { login } from './login.ts';
-import { type MigrationProgress, migrationProgressSchema, sourceWritesSchema } from './migrationProgress.ts';
+import {
+  type MigrationProgress,
+  migrationProgressSchema,
+  namespaceWrites,
+  sourceWritesSchema,
+} from './migrationProgress.ts';
 import { flag, list, number, object, secretText, text, time, type UnionOf } from './schema.ts';
 
 const migrationJob = object({
@@ -23,7 +28,7 @@ const migrationJob = object({
 });
 export type MigrationJob = z.output<typeof migrationJob>;
 
-/** What can change while a job runs. */
+/** The settings that can change while a job runs. */
 const migrationControls = object({
   bytesPerSecond: number.exactOptional(),
   /** The agent gives up by itself, so that no cutover happens hours later while the control plane is down. */
@@ -59,9 +64,9 @@ const cutoverRecord = object({
   at: time,
   /** The source was not asked for its last writes. */
   forced: flag,
-  /** Some of the collections that were being copied again when the cutover was forced. */
+  /** After a forced cutover, some of the collections that may lack documents or indexes. */
   incomplete: list(text),
-  lateWrites: list(object({ namespace: text, count: number, ids: list(text) })),
+  lateWrites: list(namespaceWrites),
   /** The source discarded a part of its history before it was read, so there may be more late writes. */
   hasGap: flag,
 });

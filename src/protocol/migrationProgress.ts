@@ -7,9 +7,12 @@ export const LISTED_NAMES = 20;
 
 const amounts = object({ total: number, copied: number, verified: number });
 
+/** The number of writes to one namespace, and the first few `_id`s. */
+export const namespaceWrites = object({ namespace: text, count: number, ids: list(text) });
+
 /** The writes that reach the source, and the clients that may make them. */
 export const sourceWritesSchema = object({
-  writes: list(object({ namespace: text, count: number, ids: list(text) })),
+  writes: list(namespaceWrites),
   /** Open transactions and running writes; null if the source's user may not list them. */
   inProgress: number.nullable(),
   clients: list(
@@ -54,35 +57,3 @@ export const migrationProgressSchema = object({
   sourceWrites: sourceWritesSchema.exactOptional(),
 });
 export type MigrationProgress = z.output<typeof migrationProgressSchema>;
-
-export const migrationDifferenceSchema = object({
-  namespace: text,
-  /** `missing` and `extra` describe the target. */
-  kind: z.enum(['missing', 'extra', 'document', 'order', 'options', 'index', 'view']),
-  /** An `_id` as Extended JSON, or the name of an option or index. Absent for a whole collection. */
-  subject: text.exactOptional(),
-});
-export type MigrationDifference = z.output<typeof migrationDifferenceSchema>;
-
-export const migrationFailureSchema = object({
-  code: z.enum([
-    'SourceHistoryLost',
-    'SourceReplaced',
-    'SourceRefused',
-    'UnsupportedCollection',
-    'TooManyCollections',
-    'DuplicateId',
-    'TargetNotEmpty',
-    'TargetRefused',
-    'VerificationFailed',
-    'MigrationStalled',
-    /** A later run has taken over. */
-    'MigrationSuperseded',
-  ]),
-  message: text,
-  fix: text,
-  /** Whether another run can continue from the checkpoint once the cause is removed. */
-  resumable: flag,
-  differences: list(migrationDifferenceSchema, LISTED_NAMES),
-});
-export type MigrationFailureReport = z.output<typeof migrationFailureSchema>;

@@ -41,7 +41,9 @@ export const operationsOf = (entry: RawDocument): readonly RawDocument[] =>
     : [entry];
 
 export const isApplicationDatabase = (db: string): boolean => !['', 'admin', 'config', 'local'].includes(db);
-export const isBuckets = (collection: string): boolean => collection.startsWith('system.buckets.');
+/** Begins the name of the collection that stores the documents of a time series collection. */
+export const BUCKETS = 'system.buckets.';
+export const isBuckets = (collection: string): boolean => collection.startsWith(BUCKETS);
 /** The name by which clients know a collection, which differs for time series. */
 export const publicName = (collection: string): string => collection.replace(/^system\.buckets\./, '');
 export const publicNamespace = (namespace: string): string =>

@@ -1,4 +1,4 @@
-/** Compares the definitions of indexes. */
+/** Compares and converts the definitions of indexes. */
 import { canonical, type Fields, type RawDocument } from '../rawDocument.ts';
 
 const ID_KEY = canonical(new Map([['_id', 1]]));
@@ -20,3 +20,12 @@ export const indexDefinition = (spec: Fields | undefined, ignored: readonly stri
     .map(canonical)
     .sort()
     .join();
+
+/** Converts the stored shard key of a time series collection, which names the fields of its buckets, for `shardCollection`. */
+export function measurementKey(key: Fields, timeseries: Fields): Fields {
+  const fieldOf = (field: string): string =>
+    field.startsWith('control.')
+      ? String(timeseries.get('timeField'))
+      : String(timeseries.get('metaField')) + field.slice('meta'.length);
+  return new Map([...key].map(([field, kind]) => [fieldOf(field), kind]));
+}

@@ -14,6 +14,11 @@ export async function rawBatch(db: Db, command: Document, options = {}): Promise
   return (cursor.firstBatch as Uint8Array[]).map((bytes) => new RawDocument(Buffer.from(bytes)));
 }
 
+export async function namesIn(db: Db): Promise<readonly string[]> {
+  const entries = await db.listCollections({}, { nameOnly: true }).toArray();
+  return entries.map(({ name }) => name);
+}
+
 export async function* liveCollections(
   client: MongoClient,
 ): AsyncGenerator<{ readonly db: string; readonly name: string; readonly uuid: string }> {

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { BSON } from 'mongodb';
 import { canonical, type Fields } from '../../backup/rawDocument.ts';
-import type { MigrationDifference } from '../../protocol/migrationProgress.ts';
+import type { MigrationDifference } from '../failure.ts';
 
 export interface Definition {
   /** By the name that clients use, also for a time series collection. */

@@ -1,35 +1,26 @@
 /** Reads the collections and views of a source or a target, with the privileges of `readAnyDatabase` and `clusterMonitor`. */
 import type { Db, Document, MongoClient } from 'mongodb';
 import {
-  isApplicationDatabase,
+  BUCKETS,
   isBuckets,
   publicName,
   publicNamespace,
   splitNamespace,
 } from '../../backup/oplog/operation.ts';
 import type { Fields, RawDocument } from '../../backup/rawDocument.ts';
+import { measurementKey } from '../../backup/settings/indexes.ts';
 import type { Bytes } from '../../base/units.ts';
-import { codeOf } from '../../driver/command.ts';
-import { bounded, systemClock } from '../../system/clock.ts';
+import { codeOf, NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
+import { STORAGE_STATS } from '../../driver/oplog.ts';
 import { rawDocuments } from '../cursor.ts';
-import { NAMESPACE_NOT_FOUND } from '../errors.ts';
 import { inLanes } from '../lanes.ts';
-import { CATALOG_LANES, COMMAND_TIMEOUT } from '../limits.ts';
+import { CATALOG_LANES } from '../limits.ts';
 import { type Definition, nestedFields, portableIndex, portableOptions, TTL } from './definition.ts';
 
 /** A collection that was replaced by a view since it was listed. */
 const NOT_SUPPORTED_ON_VIEW = 166;
 const LONGEST_TTL = 2 ** 31 - 1;
 const NAMES_PER_FILTER = 100;
-
-export interface DatabaseSelection {
-  /** All databases if absent or empty. */
-  readonly include?: readonly string[] | undefined;
-  readonly exclude?: readonly string[] | undefined;
-}
-
-export const isSelected = ({ include = [], exclude = [] }: DatabaseSelection, db: string): boolean =>
-  isApplicationDatabase(db) && (include.length === 0 || include.includes(db)) && !exclude.includes(db);
 
 export interface CatalogEntry extends Definition {
   /** Of the collection that stores the documents, in hex; empty for a view. */
@@ -54,33 +45,14 @@ export interface Catalog {
 
 /** The collection that stores the documents. */
 export function storedNamespace({ namespace, kind }: Pick<Definition, 'namespace' | 'kind'>): string {
-  return kind === 'timeseries' ? namespace.replace('.', '.system.buckets.') : namespace;
-}
-
-const command = (db: Db, request: Document): Promise<Document> =>
-  bounded(systemClock, db.command(request), COMMAND_TIMEOUT);
-
-export const isRouter = async (client: MongoClient): Promise<boolean> =>
-  (await command(client.db('admin'), { isMaster: 1 }))['msg'] === 'isdbgrid';
-
-export async function selectedDatabases(
-  client: MongoClient,
-  selection: DatabaseSelection,
-): Promise<string[]> {
-  const selected = (names: readonly string[]): string[] =>
-    [...new Set(names)].filter((db) => isSelected(selection, db));
-  if (selection.include?.length) return selected(selection.include);
-  // By default, a user who may not list all databases gets a part of them without an error.
-  const list = { listDatabases: 1, nameOnly: true, authorizedDatabases: false };
-  const { databases } = await command(client.db('admin'), list);
-  return selected((databases as Document[]).map(({ name }) => String(name)));
+  return kind === 'timeseries' ? namespace.replace('.', `.${BUCKETS}`) : namespace;
 }
 
 /** The uncompressed size of the documents; 0 if the collection no longer exists. */
 export async function dataSizeOf(client: MongoClient, entry: Definition): Promise<Bytes> {
   if (entry.kind === 'view') return 0;
   const [db, name] = splitNamespace(storedNamespace(entry));
-  const pipeline = [{ $collStats: { storageStats: {} } }, { $project: { size: '$storageStats.size' } }];
+  const pipeline = [STORAGE_STATS, { $project: { size: '$storageStats.size' } }];
   const shards = await rawDocuments(client.db(db), { aggregate: name, pipeline, cursor: {} }).catch(
     unlessGone,
   );
@@ -109,7 +81,7 @@ function obstacleOf(listed: RawDocument, all: ReadonlyMap<string, RawDocument>):
   if (name.startsWith('system.') && name !== 'system.js') return 'is an unknown system collection';
   if (type === 'view') return null;
   if (type === 'timeseries')
-    return all.has(`system.buckets.${name}`) ? null : 'is a time series collection without separate buckets';
+    return all.has(BUCKETS + name) ? null : 'is a time series collection without separate buckets';
   if (type !== 'collection') return `has the unknown type "${type}"`;
   if (options.has('encryptedFields')) return 'uses Queryable Encryption';
   return options.fields().get('autoIndexId') === false ? 'has no _id index' : null;
@@ -122,15 +94,6 @@ function hasInvalidTtl(index: Fields): boolean {
   return (
     !Number.isInteger(seconds) || seconds < 0 || seconds > LONGEST_TTL || nestedFields(index, 'key').size > 1
   );
-}
-
-/** `config.collections` names a time series collection's key by the fields of its buckets. */
-function measurementKey(key: Fields, timeseries: Fields): Fields {
-  const fieldOf = (path: string): string =>
-    path.startsWith('control.min.')
-      ? String(timeseries.get('timeField'))
-      : String(timeseries.get('metaField')) + path.slice('meta'.length);
-  return new Map([...key].map(([path, order]) => [fieldOf(path), order]));
 }
 
 /** By public namespace. */
@@ -203,7 +166,7 @@ export async function readCatalogParts(
 ): Promise<Catalog> {
   const entries = new Map<string, CatalogEntry>();
   const unsupported: UnsupportedCollection[] = [];
-  const storedNames = (name: string): string[] => [name, `system.buckets.${name}`];
+  const storedNames = (name: string): string[] => [name, BUCKETS + name];
   const ids = parts.every(({ names }) => names !== undefined && names.length <= NAMES_PER_FILTER)
     ? {
         $in: parts.flatMap(({ db, names = [] }) => names.flatMap(storedNames).map((name) => `${db}.${name}`)),
@@ -221,7 +184,7 @@ export async function readCatalogParts(
       const reason = obstacleOf(listed, all);
       if (reason !== null) return void unsupported.push({ namespace, reason });
       if (isBuckets(name)) return;
-      const uuid = (all.get(`system.buckets.${name}`) ?? listed).document('info').uuid('uuid');
+      const uuid = (all.get(BUCKETS + name) ?? listed).document('info').uuid('uuid');
       const entry = await readEntry(client.db(db), listed, uuid, shardKeys.get(namespace));
       if ([...entry.indexes.values()].some(hasInvalidTtl))
         unsupported.push({ namespace, reason: `has an index with an invalid ${TTL}` });
@@ -231,11 +194,6 @@ export async function readCatalogParts(
   };
   await inLanes(parts, CATALOG_LANES / 2, readPart);
   return { entries, unsupported };
-}
-
-export async function readCatalog(client: MongoClient, selection: DatabaseSelection): Promise<Catalog> {
-  const parts = (await selectedDatabases(client, selection)).map((db) => ({ db }));
-  return readCatalogParts(client, parts, { shardKeys: await isRouter(client) });
 }
 
 /** The parts that cover these databases and namespaces. */

@@ -1,11 +1,11 @@
 /** Creates a collection on the target, and copies its documents in slices that each end with a checkpoint. */
 import type { Document } from 'mongodb';
 import type { Millis } from '../../base/units.ts';
+import { DUPLICATE_KEY } from '../../driver/command.ts';
 import { beforeCutover, creationCommands, isCapped } from '../catalog/changes.ts';
 import type { Collection } from '../collection.ts';
 import { type Context, find, findRange, saveState } from '../context.ts';
 import { sizeOf } from '../cursor.ts';
-import { DUPLICATE_KEY } from '../errors.ts';
 import { MigrationFailure } from '../failure.ts';
 import { BATCH_DOCUMENTS } from '../limits.ts';
 import { TargetRefusal } from '../target/command.ts';

@@ -2,16 +2,16 @@
 import { BSON } from 'mongodb';
 import { isDumped, publicNamespace, splitNamespace } from '../../backup/oplog/operation.ts';
 import { RawDocument, type RawField } from '../../backup/rawDocument.ts';
-import { codeOf } from '../../driver/command.ts';
+import { codeOf, NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
 import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
 import { expires } from '../catalog/changes.ts';
 import { readCatalogParts, storedNamespace } from '../catalog/read.ts';
+import { inTime } from '../commands.ts';
 import { rawDocuments } from '../cursor.ts';
-import { NAMESPACE_NOT_FOUND } from '../errors.ts';
 import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES } from '../limits.ts';
 import { sourceClients, writesInProgress } from './clients.ts';
-import { inTime, migratedDatabases } from './commands.ts';
+import { migratedDatabases } from './commands.ts';
 import { timestampOf } from './position.ts';
 import type { Feed, FeedPosition, NamespaceWrites, SourceActivity, WriteMark } from './types.ts';
 
@@ -56,7 +56,7 @@ async function expiryCounters(feed: Feed, databases: Iterable<string>): Promise<
   return writeCounters(feed, [...entries.values()].filter(expires).map(storedNamespace));
 }
 
-/** Such a feed also omits creations, so the collections are listed each time. */
+/** The counters of the collections that the feed omits. It omits their creation too, so they are listed each time. */
 async function uncoveredCounters(feed: Feed): Promise<Counters> {
   const databases = (await migratedDatabases(feed)).filter((db) => !feed.covers(`${db}.system.js`));
   const namespaces: string[] = [];
@@ -161,7 +161,7 @@ const withPublicName = (writes: NamespaceWrites): NamespaceWrites => ({
 
 /** The writes since a mark. It throws while a write that the source has acknowledged cannot reach a majority. */
 export async function activitySince(feed: Feed, mark: WriteMark): Promise<SourceActivity> {
-  // What ends after this call is in the changes that are read below.
+  // A write that ends after this call is among the changes that are read below.
   const inProgress = await writesInProgress(feed);
   const expiring = await writeCounters(feed, Object.keys(mark.expiring));
   const uncovered = await uncoveredCounters(feed);

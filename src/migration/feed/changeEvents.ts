@@ -4,8 +4,9 @@ import { RawDocument } from '../../backup/rawDocument.ts';
 import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
+import { hello, inTime, run } from '../commands.ts';
 import type { Changes, WriteKind } from './changes.ts';
-import { hello, inTime, nullIfRefused, run } from './commands.ts';
+import { nullIfRefused } from './commands.ts';
 import { historyLost } from './position.ts';
 
 const CHANGE_STREAM_HISTORY_LOST = 286;

@@ -4,6 +4,8 @@ import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { timeOf, timestampAt } from '../../backup/oplog/space.ts';
 import { hasCode } from '../../base/error.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../../base/units.ts';
+import { isRouterReply } from '../../driver/command.ts';
+import { hello, run } from '../commands.ts';
 import { MigrationFailure } from '../failure.ts';
 import {
   addEvent,
@@ -14,7 +16,7 @@ import {
   eventsBetween,
 } from './changeEvents.ts';
 import { Changes } from './changes.ts';
-import { afterLastWrite, hello, nullIfRefused, run } from './commands.ts';
+import { afterLastWrite, nullIfRefused } from './commands.ts';
 import { sourceReplaced, timestampOf } from './position.ts';
 import type { ChangeBatch, Feed, FeedPosition, FeedSource } from './types.ts';
 
@@ -125,7 +127,7 @@ async function windowLeft(source: EventSource, position: FeedPosition): Promise<
 export function changeStreamFeed(feedSource: FeedSource, greeting: Document, coversEvictions: boolean): Feed {
   const source: EventSource = {
     client: feedSource.client,
-    isRouter: greeting['msg'] === 'isdbgrid',
+    isRouter: isRouterReply(greeting),
     isExpanded: greeting['maxWireVersion'] >= WIRE_VERSION_6_0,
   };
   const position = async (level: 'majority' | 'latest'): Promise<FeedPosition> => ({

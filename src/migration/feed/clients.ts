@@ -4,7 +4,8 @@ import type { Document } from 'mongodb';
 import { isApplicationDatabase, splitNamespace } from '../../backup/oplog/operation.ts';
 import { clientOf } from '../../driver/clients.ts';
 import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
-import { hello, inTime, nullIfRefused } from './commands.ts';
+import { inTime, isRouter } from '../commands.ts';
+import { nullIfRefused } from './commands.ts';
 import type { FeedSource, SourceClient } from './types.ts';
 
 const WRITE_COMMANDS = ['insert', 'update', 'delete', 'findAndModify', 'findandmodify', 'mapReduce'];
@@ -28,12 +29,12 @@ async function currentOps(
   idleConnections: boolean,
   match: Document,
 ): Promise<Document[]> {
-  const isRouter = (await hello(client))['msg'] === 'isdbgrid';
+  const isOnRouter = await isRouter(client);
   const options = {
     allUsers: true,
     idleSessions: true,
     idleConnections,
-    localOps: isRouter && idleConnections,
+    localOps: isOnRouter && idleConnections,
   };
   const fields = ['op', 'ns', 'client', 'effectiveUsers', 'lsid.uid', 'transaction.parameters'];
   const metadata = ['driver.name', 'application', 'mongos.client'].map((field) => `clientMetadata.${field}`);

@@ -4,22 +4,13 @@ import { isApplicationDatabase } from '../../backup/oplog/operation.ts';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
-import { bounded, systemClock } from '../../system/clock.ts';
-import { COMMAND_TIMEOUT } from '../limits.ts';
+import { hello, run } from '../commands.ts';
 import type { FeedSource } from './types.ts';
 
 /** Unauthorized, CommandNotFound, CommandNotSupported, and the code with which Atlas refuses a command. */
 const REFUSALS: readonly (number | null)[] = [13, 59, 115, 8000];
 const TIME_LIMIT_EXPIRED = 50;
 const MAJORITY_WAIT: Millis = 15 * SECOND;
-
-export const inTime = <T>(answer: Promise<T>): Promise<T> => bounded(systemClock, answer, COMMAND_TIMEOUT);
-
-export const run = (client: MongoClient, command: Document, database = 'admin'): Promise<Document> =>
-  inTime(client.db(database).command(command));
-
-/** The first releases of MongoDB 4.4 lack the command `hello`. */
-export const hello = (client: MongoClient): Promise<Document> => run(client, { isMaster: 1 });
 
 /** A rejection handler for a command that the user may not run, or that the service does not offer. */
 export function nullIfRefused(error: unknown): null {

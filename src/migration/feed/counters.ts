@@ -1,16 +1,17 @@
 /**
- * Stands in for a feed on a server that has none. It tells which collections were written, but not which documents. A position
+ * Replaces the feed on a server that has none. It tells which collections were written, but not which documents. A position
  * has each collection's UUID and the number of write locks that clients took on it.
  */
 import type { Document, MongoClient } from 'mongodb';
 import { isDumped, publicNamespace } from '../../backup/oplog/operation.ts';
 import { codeOf } from '../../driver/command.ts';
+import { hello, run } from '../commands.ts';
 import { rawDocuments } from '../cursor.ts';
 import { MigrationFailure } from '../failure.ts';
 import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES } from '../limits.ts';
 import { Changes } from './changes.ts';
-import { hello, migratedDatabases, run } from './commands.ts';
+import { migratedDatabases } from './commands.ts';
 import type { ChangeBatch, Feed, FeedPosition, FeedSource } from './types.ts';
 
 const BSON_OBJECT_TOO_LARGE = 10_334;
@@ -42,7 +43,7 @@ async function currentPosition(source: FeedSource): Promise<FeedPosition> {
       if (uuid !== '' && isDumped(name)) counters[namespace] = [uuid, ...locks].join(' ');
     }
   });
-  const status: Document = await run(client, { serverStatus: 1 });
+  const status = await run(client, { serverStatus: 1 });
   // The counters start again with each process. A transaction's writes are counted before they become visible.
   const history = `${(await hello(client))['topologyVersion'].processId} ${status['transactions']?.totalCommitted ?? 0}`;
   return { kind: 'none', history, counters };

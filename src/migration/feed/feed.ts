@@ -1,16 +1,15 @@
 /** Chooses the best feed that a source and its user allow. */
 import type { Document, MongoClient } from 'mongodb';
-import { codeOf } from '../../driver/command.ts';
+import { codeOf, isRouterReply } from '../../driver/command.ts';
 import { OPLOG } from '../../driver/oplog.ts';
+import { hello, run } from '../commands.ts';
 import { MigrationFailure } from '../failure.ts';
 import { contactShards } from './changeEvents.ts';
 import { changeStreamFeed, showsSystemCollections } from './changeStream.ts';
-import { hello, nullIfRefused, run } from './commands.ts';
+import { nullIfRefused } from './commands.ts';
 import { counterFeed } from './counters.ts';
 import { oplogFeed } from './oplog.ts';
 import type { Feed, FeedChoice, FeedKind, FeedSource } from './types.ts';
-
-export { readConcernAt } from './position.ts';
 
 const MAJORITY_READS_NOT_ENABLED = 148;
 const WIRE_VERSION_5_0 = 13;
@@ -26,7 +25,7 @@ async function canReadOplog(client: MongoClient): Promise<boolean> {
 /** Throws `SourceRefused` for a router that refuses a change stream, because nothing else tells whether it is written. */
 export async function chooseFeed(client: MongoClient): Promise<FeedChoice> {
   const greeting = await hello(client);
-  const isRouter = greeting['msg'] === 'isdbgrid';
+  const isRouter = isRouterReply(greeting);
   const none = (reason: FeedChoice['reason']): FeedChoice => ({
     kind: 'none',
     reason,
@@ -51,9 +50,11 @@ export async function chooseFeed(client: MongoClient): Promise<FeedChoice> {
   return none('ChangeStreamRefused');
 }
 
-/** Before the feature compatibility version 5.0, each member evicts by itself. A router does not tell that version. */
-async function logsEvictions(client: MongoClient, { maxWireVersion, msg }: Document): Promise<boolean> {
-  if (maxWireVersion !== WIRE_VERSION_5_0 || msg === 'isdbgrid') return maxWireVersion > WIRE_VERSION_5_0;
+/** Whether the oplog has the evictions of capped collections, as it does from FCV 5.0. A router does not report its FCV. */
+async function logsEvictions(client: MongoClient, greeting: Document): Promise<boolean> {
+  const { maxWireVersion } = greeting;
+  if (maxWireVersion !== WIRE_VERSION_5_0 || isRouterReply(greeting))
+    return maxWireVersion > WIRE_VERSION_5_0;
   const reply = await run(client, { getParameter: 1, featureCompatibilityVersion: 1 }).catch(nullIfRefused);
   return reply?.['featureCompatibilityVersion']?.version === '5.0';
 }

@@ -1,4 +1,4 @@
-/** What an oplog entry changes. Updates are not interpreted, because the documents are fetched again. */
+/** Finds the documents and collections that an oplog entry changes. Updates are not interpreted, because the documents are fetched again. */
 import { INDEX_COMMANDS, operationOf, operationsOf } from '../../backup/oplog/operation.ts';
 import type { RawDocument } from '../../backup/rawDocument.ts';
 import type { Changes, WriteKind } from './changes.ts';

@@ -1,4 +1,4 @@
-/** What all feeds do with positions. */
+/** The timestamp and the read concern of a position, and the failures of one that cannot be continued. */
 import { type Document, Timestamp } from 'mongodb';
 import { timeOf } from '../../backup/oplog/space.ts';
 import { formatMoment } from '../../base/units.ts';

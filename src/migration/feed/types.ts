@@ -100,7 +100,7 @@ export interface WriteMark {
   readonly position: FeedPosition;
   /** For each collection with expiry, the number of clients' writes. */
   readonly expiring: Readonly<Record<string, string>>;
-  /** For each collection that the feed does not cover, its size and the number of clients' writes. */
+  /** For each collection that the feed does not cover, the number of clients' writes. */
   readonly uncovered: Readonly<Record<string, string>>;
 }
 

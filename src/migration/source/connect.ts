@@ -46,7 +46,7 @@ export async function connectSource(
   checkCertificates(secrets);
   const { uri, directConnection, compresses } = checked.value;
   const parsed = await parseAccess({ ...secrets, uri }, dns);
-  // What can still fail depends on DNS, which may recover.
+  // The remaining errors come from DNS, which may recover.
   if (!parsed.ok) throw new BelayError('SourceUnreachable', `the connection string ${parsed.error}`);
   const access = parsed.value;
   const txtProblem = txtRecordProblem(access.txtOptions ?? []);

@@ -1,9 +1,11 @@
-/** Reads what a user should know about a source before migrating it. Every command only reads. */
+/** Reads the facts about a source that its inspection reports. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
+import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { hasCode } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { isRouterReply } from '../../driver/command.ts';
 import { abortable } from '../../system/clock.ts';
-import { type DatabaseSelection, isSelected } from '../catalog/read.ts';
+import { type DatabaseSelection, isSelected } from '../catalog/databases.ts';
 import { readCounters } from '../feed/counters.ts';
 import { chooseFeed, openFeed } from '../feed/feed.ts';
 import type { FeedChoice } from '../feed/types.ts';
@@ -68,7 +70,7 @@ export async function surveySource(
     optional(ask({ connectionStatus: 1, showPrivileges: true })),
     optional(ask({ listDatabases: 1, nameOnly: true })),
   ]);
-  const isRouter = hello['msg'] === 'isdbgrid';
+  const isRouter = isRouterReply(hello);
   const allDatabases =
     (listing?.['databases'] as Document[] | undefined)?.map(({ name }) => String(name)) ?? null;
   const includes = (db: string): boolean => isSelected(selection, db);
@@ -139,6 +141,6 @@ async function readSharding(client: MongoClient, includes: (db: string) => boole
   return {
     shards,
     databases: databases.map(({ _id }) => String(_id)).filter(includes),
-    zoned: zoned.filter((namespace) => includes(namespace.slice(0, namespace.indexOf('.')))),
+    zoned: zoned.filter((namespace) => includes(splitNamespace(namespace)[0])),
   };
 }

@@ -1,7 +1,7 @@
 /** Sends writes to the target. Each waits for a majority, so that no election can undo it. */
 import { type Db, type Document, MongoServerError } from 'mongodb';
 import { codeOf } from '../../driver/command.ts';
-import { bounded, systemClock } from '../../system/clock.ts';
+import { inTime } from '../commands.ts';
 import { isTransientCode, messageOf } from '../errors.ts';
 import { MigrationFailure } from '../failure.ts';
 import { COMMAND_TIMEOUT } from '../limits.ts';
@@ -33,12 +33,10 @@ export async function majorityWrite(db: Db, command: Document, options: WriteOpt
   signal?.throwIfAborted();
   const writeConcern = { w: 'majority', wtimeout: COMMAND_TIMEOUT / 2 };
   const sent = db.command({ ...command, writeConcern }, signal && { signal });
-  const reply = await (isLong ? sent : bounded(systemClock, sent, COMMAND_TIMEOUT)).catch(
-    (error: unknown) => {
-      const code = codeOf(error);
-      throw code === null || isTransientCode(code) ? error : new TargetRefusal(subject, error);
-    },
-  );
+  const reply = await (isLong ? sent : inTime(sent)).catch((error: unknown) => {
+    const code = codeOf(error);
+    throw code === null || isTransientCode(code) ? error : new TargetRefusal(subject, error);
+  });
   const writeErrors: readonly Document[] = reply['writeErrors'] ?? [];
   const transient = reply['writeConcernError'] ?? writeErrors.find(({ code }) => isTransientCode(code));
   if (transient) throw new MongoServerError(transient);

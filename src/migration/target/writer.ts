@@ -2,10 +2,10 @@
 import { type Document, type MongoClient, MongoServerError } from 'mongodb';
 import { documentSequence } from '../../backup/documentSequence.ts';
 import { splitNamespace } from '../../backup/oplog/operation.ts';
+import { NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
 import type { Definition } from '../catalog/definition.ts';
 import { storedNamespace } from '../catalog/read.ts';
 import { type Id, idOf } from '../documents/ids.ts';
-import { NAMESPACE_NOT_FOUND } from '../errors.ts';
 import { BATCH_DOCUMENTS } from '../limits.ts';
 import type { Checkpoint } from './checkpoint.ts';
 import { majorityWrite, refusalCodeOf, TargetRefusal } from './command.ts';
@@ -72,7 +72,7 @@ export class TargetWriter {
   }
 
   /** The options with which the server stores a document unchanged. */
-  async #exactly({ namespace, kind }: Definition): Promise<Document> {
+  async #unchangedOptions({ namespace, kind }: Definition): Promise<Document> {
     // Older patch releases lack the option, and replace an empty timestamp with the time. The comparisons then find that.
     const probe = { insert: splitNamespace(namespace)[1], documents: [], bypassEmptyTsReplacement: true };
     this.#keepsEmptyTimestamps ??= this.#send(namespace, probe).then(
@@ -99,7 +99,10 @@ export class TargetWriter {
     const send = async (batch: readonly Buffer[]): Promise<WriteError[]> => {
       if (batch.length === 0) return [];
       const command = commandFor(splitNamespace(storedNamespace(definition))[1], batch);
-      const reply = await this.#send(namespace, { ...command, ...(await this.#exactly(definition)) });
+      const reply = await this.#send(namespace, {
+        ...command,
+        ...(await this.#unchangedOptions(definition)),
+      });
       const errors: readonly Document[] = reply['writeErrors'] ?? [];
       return errors.map((error) => ({
         document: batch[error['index']]!,

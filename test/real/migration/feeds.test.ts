@@ -4,7 +4,8 @@ import { BSON, Code, type Document, Double, Long, type MongoClient, ObjectId } f
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RawDocument } from '../../../src/backup/rawDocument.ts';
 import { activitySince, addWrites, markWrites } from '../../../src/migration/feed/activity.ts';
-import { chooseFeed, openFeed, readConcernAt } from '../../../src/migration/feed/feed.ts';
+import { chooseFeed, openFeed } from '../../../src/migration/feed/feed.ts';
+import { readConcernAt } from '../../../src/migration/feed/position.ts';
 import type { ChangeBatch, Feed, FeedPosition } from '../../../src/migration/feed/types.ts';
 import { inLanes } from '../../../src/migration/lanes.ts';
 import { SOURCE_APP_NAME } from '../../../src/migration/source/connect.ts';

@@ -13,9 +13,10 @@ import {
   endAttempt,
   restoreCollections,
 } from '../../../src/agent/features/snapshotRestore/collections/job.ts';
-import { type Live, namesIn } from '../../../src/agent/features/snapshotRestore/collections/live.ts';
+import type { Live } from '../../../src/agent/features/snapshotRestore/collections/live.ts';
 import type { withNamespaces } from '../../../src/agent/features/snapshotRestore/namespaces.ts';
 import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
+import { namesIn } from '../../../src/backup/settings/liveCatalog.ts';
 import { GIB } from '../../../src/base/units.ts';
 import type { CollectionJob } from '../../../src/protocol/recovery.ts';
 import { OPERATIONS } from '../../../src/selftest/operations.ts';

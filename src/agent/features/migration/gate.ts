@@ -7,15 +7,14 @@ import { randomUUID } from 'node:crypto';
 import type { Collection, MongoClient } from 'mongodb';
 import { BelayError } from '../../../base/error.ts';
 import { formatList, MINUTE } from '../../../base/units.ts';
-import { codeOf } from '../../../driver/command.ts';
-import { selectedDatabases } from '../../../migration/catalog/read.ts';
+import { codeOf, DUPLICATE_KEY } from '../../../driver/command.ts';
+import { selectedDatabases } from '../../../migration/catalog/databases.ts';
 import type { WriteMark } from '../../../migration/feed/types.ts';
 import { removeCheckpoint } from '../../../migration/target/checkpoint.ts';
 import { selectionOf } from '../../../model/kinds/migration.ts';
 import type { CutoverRecord, MigrationJob } from '../../../protocol/migration.ts';
 import { MAJORITY, type Target } from './target.ts';
 
-const DUPLICATE_KEY = 11000;
 const GATE = { _id: 'gate' } as const;
 const UNSEALED = { ...GATE, seal: { $exists: false } } as const;
 /** People connect as `databaseAdmin`, and these of its roles pass the write block. */
@@ -54,7 +53,7 @@ export async function readSeal(client: MongoClient): Promise<Seal | null> {
   return seal === undefined ? null : JSON.parse(seal);
 }
 
-/** False for data that a restore has brought from another database. */
+/** Whether a migration has copied into this data. False after a restore from another database. */
 export const hasCopy = async (client: MongoClient): Promise<boolean> =>
   (await readGate(client))?.blocked === true;
 
@@ -130,7 +129,7 @@ export async function prepareTarget(
   await updateGate(claim, { selection, restarts: [...restarts, ...newRestarts] });
 }
 
-/** Looks first, so that a database in use is not blocked, and again, because it could be written until then. */
+/** Checks for data before the block, so that a database in use is not blocked, and after it, because it could be written until then. */
 async function blockEmptyTarget(claim: Claim): Promise<void> {
   await refuseData(claim.client);
   await setWriteBlock(claim.client, true);
@@ -145,7 +144,7 @@ async function refuseData(client: MongoClient): Promise<void> {
   throw new BelayError('TargetInUse', message, { fix: 'drop that data, or migrate into a new database' });
 }
 
-/** The point of no return. */
+/** Records the cutover. From then on, no run can copy into the target. */
 export const sealTarget = (claim: Claim, seal: Seal): Promise<void> =>
   updateGate(claim, { seal: JSON.stringify(seal) });
 

@@ -4,12 +4,12 @@ import { randomBytes } from 'node:crypto';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { Secret } from '../../../base/secret.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
+import { USER_NOT_FOUND } from '../../../driver/command.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { MigrationJob } from '../../../protocol/migration.ts';
 import { unless } from '../../core/database/commandContext.ts';
 import { dropClient, memberEndpoint, openClient } from '../../core/database/mongo.ts';
 
-const USER_NOT_FOUND = 11;
 const COPY_USER = '__belay_migration';
 /** `restore` passes the write block, and `clusterManager` shards collections. */
 const COPY_ROLES = [

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { BelayError, hasCode } from '../../../base/error.ts';
 import { type Bytes, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { isSelected } from '../../../migration/catalog/read.ts';
+import { isSelected } from '../../../migration/catalog/databases.ts';
 import { activitySince, addWrites, markWrites } from '../../../migration/feed/activity.ts';
 import { openFeed } from '../../../migration/feed/feed.ts';
 import type { Feed, WriteMark } from '../../../migration/feed/types.ts';

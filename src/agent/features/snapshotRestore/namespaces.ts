@@ -5,6 +5,7 @@
 import type { MongoClient } from 'mongodb';
 import { Redactor } from '../../../backup/redact.ts';
 import { WantedNamespaces } from '../../../backup/replay/neededData.ts';
+import { namesIn } from '../../../backup/settings/liveCatalog.ts';
 import { partialSnapshotProblem } from '../../../model/kinds/snapshotRules.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
 import { readCheckpoint } from './checkpoint.ts';
@@ -33,11 +34,10 @@ export async function withNamespaces<T>(
 ): Promise<T> {
   const { source } = target;
   const run = (client: MongoClient, leftOut?: (db: string) => readonly string[]): Promise<T> => {
-    const namesIn = async (db: string): Promise<readonly string[]> => {
-      const entries = await client.db(db).listCollections({}, { nameOnly: true }).toArray();
-      return [...new Set([...entries.map(({ name }) => name), ...(leftOut?.(db) ?? [])])];
-    };
-    return work({ client, namesIn });
+    const allNamesIn = async (db: string): Promise<readonly string[]> => [
+      ...new Set([...(await namesIn(client.db(db))), ...(leftOut?.(db) ?? [])]),
+    ];
+    return work({ client, namesIn: allNamesIn });
   };
   const reportFallback = (files: string, { message }: NeedsMoreFiles): void => {
     const reason = new Redactor().add(source).message(message);

@@ -1,6 +1,7 @@
 /** The commands that create a collection with its options, indexes and shard key. */
 import { type Db, type Document, UUID } from 'mongodb';
 import { canonical, type Fields } from '../../../../backup/rawDocument.ts';
+import { measurementKey } from '../../../../backup/settings/indexes.ts';
 import { liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
 import { formatList } from '../../../../base/units.ts';
 import type { Definition } from './journal.ts';
@@ -28,7 +29,7 @@ export async function createIndexes({ db, name, uuid }: Copy, indexes: readonly 
     await write(db, { createIndexes: name, indexes, collectionUUID, commitQuorum: 'majority' });
 }
 
-/** The server may normalize other options. */
+/** Compares only these fields, because the server may normalize the others. */
 const isSameIndex = (a: Fields, b: Fields | undefined): boolean =>
   ['name', 'key', 'partialFilterExpression'].every(
     (field) => canonical(a.get(field)) === canonical(b?.get(field)),
@@ -40,15 +41,6 @@ export async function missingIndexes({ db, name }: Copy, indexes: readonly Field
   return missing.length === 0
     ? null
     : `it lacks the index ${formatList(missing.map((index) => String(index.get('name'))))}`;
-}
-
-/** The stored shard key of a time series collection names the fields of its buckets, and the command those of its measurements. */
-function measurementKey(key: Fields, timeseries: Fields): Fields {
-  const fieldOf = (field: string): string =>
-    field.startsWith('control.')
-      ? String(timeseries.get('timeField'))
-      : String(timeseries.get('metaField')) + field.slice('meta'.length);
-  return new Map([...key].map(([field, kind]) => [fieldOf(field), kind]));
 }
 
 export function shard(

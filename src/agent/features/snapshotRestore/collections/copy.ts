@@ -1,5 +1,6 @@
 /** Copies one recovered collection into the running database under a temporary name, and reads it back. */
 import { type Db, type Document, type MongoClient, UUID } from 'mongodb';
+import { BUCKETS } from '../../../../backup/oplog/operation.ts';
 import { type Fields, RawDocument } from '../../../../backup/rawDocument.ts';
 import { liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
 import { formatCount } from '../../../../base/units.ts';
@@ -19,7 +20,7 @@ import {
 } from './checksum.ts';
 import { type Copy, create, createIndexes, insertCommand, missingIndexes, shard } from './commands.ts';
 import type { Definition, Step } from './journal.ts';
-import { BUCKETS, drop, find, permanentFailure } from './live.ts';
+import { drop, find, permanentFailure } from './live.ts';
 import type { Chunks } from './routing.ts';
 import type { Original } from './selection.ts';
 
@@ -97,7 +98,7 @@ function actionOf({ type }: Original, isCluster: boolean): Step['action'] {
   return isCluster ? 'refill' : 'renameBuckets';
 }
 
-/** Replaces what an interrupted run has left. The buckets for `refill` wait in a plain collection. */
+/** Creates the empty copy, in place of one that an interrupted run has left. The buckets for `refill` wait in a plain collection. */
 async function createCopy(
   db: Db,
   name: string,
@@ -155,7 +156,7 @@ async function copyDocuments(
   await insertRaw(db, insert, documents(), show);
 }
 
-/** The running database has progress as long as it answers, and lists an operation on the copy. */
+/** Builds the copy's indexes. The job has progress as long as the running database lists an operation on the copy. */
 function buildIndexes({ context, label }: Copying, copy: Copy, indexes: readonly Fields[]): Promise<void> {
   const activity = `building the indexes${label}`;
   let sightings = 0;

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import type { MongoClient } from 'mongodb';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
+import { BUCKETS, splitNamespace } from '../../../../backup/oplog/operation.ts';
 import { succeeds } from '../../../../base/attempt.ts';
 import { formatList } from '../../../../base/units.ts';
 import {
@@ -18,7 +18,7 @@ import { CLEANUP_TIMEOUT, MAX_WARNINGS } from '../../../jobs/limits.ts';
 import { dataPathOf } from '../../../jobs/scratchMongod.ts';
 import { withNamespaces } from '../namespaces.ts';
 import { type Attempt, earlierAttempts, Journal, type Result } from './journal.ts';
-import { BUCKETS, creationFailure, drop, find, type Live, permanentFailure, retried } from './live.ts';
+import { creationFailure, drop, find, type Live, permanentFailure, retried } from './live.ts';
 import { publish } from './publish.ts';
 import { namespacesOf, readShares, type Share } from './routing.ts';
 import { checkDatabaseCase, checkUnused } from './selection.ts';
@@ -143,12 +143,8 @@ async function copyAndCommit(run: Run, attempt: Attempt): Promise<Result> {
   }
   const { steps, result: staged } = staging.finish();
   const result = { ...staged, warnings: [...staged.warnings, ...warnings] };
-  await retried(live, context.signal, (client) =>
-    checkUnused(
-      client,
-      steps.map(({ to }) => to),
-    ),
-  );
+  const newNames = steps.map(({ to }) => to);
+  await retried(live, context.signal, (client) => checkUnused(client, newNames));
   if (!(await retried(live, context.signal, (client) => new Journal(client, attempt).commit(steps, result))))
     throw new RecoveryFailure('transient', 'another attempt has dropped the copies');
   return result;

@@ -1,15 +1,16 @@
 /**
  * The journal of one attempt to restore collections. It is a collection in the running database, so that any member can end
- * the attempt. The copies are built under names that begin with the journal's. One write then decides their fate: those of
- * a committed attempt all get their new names, and those of an abandoned attempt are all dropped. A collection that has
+ * the attempt. The copies are built under names that begin with the journal's. One write then commits the attempt, and all
+ * copies get their new names, or abandons it, and all copies are dropped. A collection that has
  * its new name is never dropped, because an application may have written to it.
  */
 import { Binary, BSON, type Collection, type Db, type Document, type MongoClient } from 'mongodb';
 import { publicName } from '../../../../backup/oplog/operation.ts';
 import { type Fields, RawDocument } from '../../../../backup/rawDocument.ts';
+import { namesIn } from '../../../../backup/settings/liveCatalog.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
 import type { Checksum } from './checksum.ts';
-import { drop, MAJORITY, namesIn } from './live.ts';
+import { drop, MAJORITY } from './live.ts';
 
 const ATTEMPT_NAME = /^belay\.restoring\.[0-9a-f]{16}\.[0-9a-f]{8}/;
 const HEAD = 'head';

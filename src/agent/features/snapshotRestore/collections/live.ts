@@ -1,10 +1,10 @@
 /** Access to the running database into which collections are restored. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Db, type Document, type MongoClient, MongoServerError } from 'mongodb';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
+import { BUCKETS, splitNamespace } from '../../../../backup/oplog/operation.ts';
 import type { Fields } from '../../../../backup/rawDocument.ts';
 import { rawBatch } from '../../../../backup/settings/liveCatalog.ts';
-import { codeOf } from '../../../../driver/command.ts';
+import { codeOf, NAMESPACE_NOT_FOUND } from '../../../../driver/command.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import type { RouterAccess } from '../../../../protocol/recovery.ts';
 import { UNRELATED } from '../../../../protocol/restoreCause.ts';
@@ -13,9 +13,7 @@ import { dropClient, endpointOf, internalLogin, openClient, refusal } from '../.
 import { RecoveryFailure } from '../../../jobs/context.ts';
 import { COPY_ATTEMPTS, COPY_RETRY, WRITE_TIMEOUT } from '../../../jobs/limits.ts';
 
-export const BUCKETS = 'system.buckets.';
 export const MAJORITY = { writeConcern: { w: 'majority', wtimeout: WRITE_TIMEOUT / 2 } } as const;
-const NAMESPACE_NOT_FOUND = 26;
 /** With IndexBuildAborted and CollectionUUIDMismatch: an attempt on another member dropped the temporary collection. */
 const REPLACED: readonly unknown[] = [NAMESPACE_NOT_FOUND, 276, 361];
 
@@ -110,11 +108,6 @@ export async function find(db: Db, name: string): Promise<Listed | null> {
 export async function findStored(client: MongoClient, namespace: string): Promise<Listed | null> {
   const [db, name] = splitNamespace(namespace);
   return (await find(client.db(db), BUCKETS + name)) ?? (await find(client.db(db), name));
-}
-
-export async function namesIn(db: Db): Promise<readonly string[]> {
-  const entries = await db.listCollections({}, { nameOnly: true }).toArray();
-  return entries.map(({ name }) => name);
 }
 
 export async function write(db: Db, command: Document): Promise<void> {

@@ -1,17 +1,15 @@
 /** Gives the copies of a committed attempt their new names. Every step can be repeated, also by another member. */
 import { Readable } from 'node:stream';
 import { type Db, type MongoClient, UUID } from 'mongodb';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
+import { BUCKETS, splitNamespace } from '../../../../backup/oplog/operation.ts';
 import { canonical, RawDocument } from '../../../../backup/rawDocument.ts';
-import { codeOf } from '../../../../driver/command.ts';
+import { codeOf, DUPLICATE_KEY } from '../../../../driver/command.ts';
 import { BATCH_BYTES, BATCH_DOCUMENTS } from '../../../jobs/limits.ts';
 import { insertRaw } from '../rawInsert.ts';
 import { batchSizeFor, describeDifference, readChecksum } from './checksum.ts';
 import { create, createIndexes, insertCommand, missingIndexes, shard } from './commands.ts';
 import type { Journal, Step } from './journal.ts';
-import { BUCKETS, find, findStored, isTransient, permanentFailure, write } from './live.ts';
-
-const DUPLICATE_KEY = 11_000;
+import { find, findStored, isTransient, permanentFailure, write } from './live.ts';
 
 export interface Publishing {
   readonly client: MongoClient;

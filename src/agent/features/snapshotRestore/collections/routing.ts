@@ -19,7 +19,7 @@ export interface Chunks {
   readonly shards: number;
 }
 
-/** What is copied from one replica set. */
+/** The collections and chunks that are copied from one replica set. */
 export interface Share {
   readonly source: RecoverySource;
   /** The names and patterns whose database has its catalog here. */
@@ -57,7 +57,7 @@ async function primaryShard(
 const missingShard = (name: string): Error =>
   permanentFailure(`at that time, ${name} was on a shard that the snapshot lacks; choose a later snapshot`);
 
-/** Omits the shards that have nothing to copy. Primary shards come first, because they show a wrong name. */
+/** Omits the shards that have nothing to copy. Primary shards come first, so that a wrong name fails the job early. */
 export async function readShares(
   config: MongoClient,
   from: readonly string[],

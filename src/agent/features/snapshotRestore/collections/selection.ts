@@ -1,7 +1,8 @@
 /** Lists the selected collections and views in the recovered data, and checks their new names. */
 import type { MongoClient } from 'mongodb';
-import { publicName, splitNamespace } from '../../../../backup/oplog/operation.ts';
+import { BUCKETS, publicName, splitNamespace } from '../../../../backup/oplog/operation.ts';
 import type { Fields } from '../../../../backup/rawDocument.ts';
+import { namesIn } from '../../../../backup/settings/liveCatalog.ts';
 import { formatList } from '../../../../base/units.ts';
 import {
   collectionOf,
@@ -12,7 +13,7 @@ import {
   nameBytes,
 } from '../../../../model/kinds/restoreNames.ts';
 import type { RecoveredNamespaces } from '../namespaces.ts';
-import { BUCKETS, find, namesIn, permanentFailure } from './live.ts';
+import { find, permanentFailure } from './live.ts';
 
 const MAX_SHARDED_NAMESPACE_BYTES = 235;
 const MAX_SUGGESTED = 20;

@@ -78,12 +78,8 @@ export class Staging {
   async add(share: Share, recovered: RecoveredNamespaces): Promise<void> {
     const { context, live, names, prefix, isCluster, advance } = this.#options;
     const parts = await this.#partsOf(share, recovered);
-    await retried(live, context.signal, (client) =>
-      checkUnused(
-        client,
-        parts.map(({ to }) => to),
-      ),
-    );
+    const newNames = parts.map(({ to }) => to);
+    await retried(live, context.signal, (client) => checkUnused(client, newNames));
     for (const { from, original } of parts)
       if (original.type === 'view') this.#views.set(from, original.options);
     const collections = parts.filter(({ original }) => original.type !== 'view');

@@ -1,4 +1,4 @@
-/** What the other features know about a migration. */
+/** The facts about a migration that other features depend on. */
 
 import { valueAt } from '../../../../model/schema/paths.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';

@@ -25,7 +25,7 @@ const ended = (state: 'Succeeded' | 'Failed', message: string): Progress => ({
   ended: { state, message },
 });
 
-/** Neither waits for a rollout, because applications may be stopped already. */
+/** Neither operation waits for a rollout, because applications may be stopped already. */
 const COMMON = { waitFor: () => null, isRepair: () => true } as const;
 
 function commonRefusal({ state, desired }: PlannerInput): string | null {

@@ -1,4 +1,4 @@
-/** What is wrong with a migration: the blocks that need the user, and the warnings. */
+/** The blocks and the warnings of a migration. */
 
 import { formatCount, formatList, MINUTE, type Millis } from '../../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
@@ -141,10 +141,10 @@ function lateWriteWarnings(input: PlannerInput): readonly ProblemDraft[] {
     ),
     STOP_WATCHING,
   );
-  const blindness =
+  const obstacle =
     interruptionOf(input) ?? (hasGap ? 'the source has discarded changes before they were read' : null);
-  const unknown = problem('LateWritesUnknown', `late writes may go unnoticed: ${blindness}`, STOP_WATCHING);
-  return [...(count > 0 ? [late] : []), ...(blindness === null ? [] : [unknown])];
+  const unknown = problem('LateWritesUnknown', `late writes may go unnoticed: ${obstacle}`, STOP_WATCHING);
+  return [...(count > 0 ? [late] : []), ...(obstacle === null ? [] : [unknown])];
 }
 
 export function migrationWarnings(input: PlannerInput): readonly ProblemDraft[] {
