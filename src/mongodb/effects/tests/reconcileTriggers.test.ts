@@ -89,6 +89,24 @@ test('after a restart, an idle database is planned once, and then every five min
   expect(plan).toHaveBeenCalledOnce();
 });
 
+test('after a restart, a storage keeps its last result until the agents have had time to reconnect', async () => {
+  await control.close();
+  const key = { kind: 'BackupStorage', namespace: 'default', name: 'disk' } as const;
+  await rig.store.create({ ...key, spec: { type: 'Filesystem', path: '/mnt/backups' } });
+  const lastChecked = async () => (await rig.store.get(key))?.status?.lastChecked;
+  for (const host of ['db1', 'db2', 'db3', 'spare']) rig.fleet.connect(host, false);
+  control = await rig.start('two');
+  await rig.clock.advance(SECOND);
+  const first = await lastChecked();
+  expect(first).toBeDefined();
+  await control.close();
+  control = await rig.start('three');
+  await rig.clock.advance(9 * SECOND);
+  expect(await lastChecked()).toBe(first);
+  await rig.clock.advance(5 * SECOND);
+  expect(await lastChecked()).not.toBe(first);
+});
+
 /** The store with a member that was replaced in its clusters' records, and whose volume is left on this host. */
 const withLeft = (host: string): Store => {
   const loadState = async (uid: string) => {

@@ -9,7 +9,7 @@ import type { StoredObject } from '../../../../engine/store.ts';
 import { summarize } from '../../../../model/display/summary.ts';
 import { DEFAULT_PORT } from '../../../../model/index.ts';
 import { problemInfo } from '../../../../model/kinds/problemTable.ts';
-import { reasonOf, type StatusProblem } from '../../../../model/kinds/statusProblem.ts';
+import type { StatusProblem } from '../../../../model/kinds/statusProblem.ts';
 import type { ControlPlane } from '../../../../server/controlplane.ts';
 import { findLogin } from '../../../../server/features/connections/service.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
@@ -47,8 +47,6 @@ function unavailability(database: Database): string | null {
 /** The problems that raise an alert although the application can write, such as failing backups. */
 export function warningsOf(database: Database | undefined): readonly StatusProblem[] {
   const problems = database?.status?.problems ?? [];
-  // For a moment after a start, they come from a check of the storage that ran before the agent had connected.
-  if (problems.some((problem) => reasonOf(problem) === 'AgentNotConnected')) return [];
   return problems.filter(({ code, message }, index) => {
     const info = problemInfo(code);
     const isFault = info?.alert !== undefined && info.source !== 'Health' && info.severity !== 'info';

@@ -19,6 +19,7 @@ import type {
 } from '../../../plan/protection/backup/types.ts';
 import { replicaSetKey } from '../../../plan/spec/nameClash.ts';
 import { CANCEL_ANNOTATION, VALIDATED_ANNOTATION } from '../../core/names.ts';
+import type { ReconnectGrace } from '../../core/reconnectGrace.ts';
 import {
   type BackupIndex,
   type BackupObject,
@@ -45,6 +46,7 @@ export interface ReconcilerDeps extends BackupDeps {
   readonly store: Store;
   readonly clock: Clock;
   readonly fenceOf: (uid: string) => Fence | null;
+  readonly returning: ReconnectGrace;
 }
 
 type Cluster = Subject<Desired, State, 'MongoDB'>;

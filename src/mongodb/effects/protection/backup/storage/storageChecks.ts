@@ -136,6 +136,10 @@ export class StorageChecks implements Reconciler {
       unreported = listings.flatMap((listing) => listing.unreported ?? []);
     } catch (failure) {
       const { code, message } = asBelayError(failure);
+      // After a start of the control plane, the last result stays while the agents reconnect.
+      const { until } = this.#deps.returning;
+      const hasResult = object.status?.observedGeneration === generation;
+      if (code === 'AgentNotConnected' && hasResult && now < until) return until;
       ready = { ...ready, status: 'False', reason: code, message };
       this.#forget(uid);
     }
