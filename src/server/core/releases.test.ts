@@ -141,7 +141,8 @@ test('a URL is read once an hour, and its secrets appear in no message', async (
 
 test('the time at which a version was first offered is written once, and survives a restart', async () => {
   const { clock, store, open, report } = setUp();
-  const start = clock.now();
+  const start = Date.parse(SHIPPED_CATALOG.date);
+  await clock.advance(start - clock.now());
   await store.initSetting('firstSeen/8.0.41', String(start + 1000 * DAY));
   const first = await open(undefined);
   report({ executables: {}, installable: ['8.0.39', '4.4.1', 'latest'] });
@@ -153,6 +154,18 @@ test('the time at which a version was first offered is written once, and survive
   report({ installable: ['8.0.39', '8.0.41'] });
   await expect.poll(() => second.known.firstSeen).toEqual({ '8.0.39': start, '8.0.41': start + HOUR });
   expect(store.writes).toBe(writes);
+});
+
+test('a clock that is behind the catalog records no time until it is corrected', async () => {
+  const { clock, store, open, report } = setUp();
+  const date = Date.parse(SHIPPED_CATALOG.date);
+  await clock.advance(date - DAY - MINUTE - clock.now());
+  const releases = await open(undefined);
+  report({ executables: {}, installable: ['8.0.39'] });
+  await clock.advance(30 * SECOND);
+  expect(await store.getSetting('firstSeen/8.0.39')).toBeNull();
+  await clock.advance(MINUTE);
+  await expect.poll(() => releases.known.firstSeen['8.0.39']).toBeGreaterThanOrEqual(date - DAY);
 });
 
 test('an agent is told once about the newest Percona releases that it does not know', async () => {

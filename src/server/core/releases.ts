@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { type Clock, repeat } from '../../base/clock.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
-import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Store } from '../../engine/store.ts';
 import { parseCatalog, SHIPPED_CATALOG } from '../../model/mongodb/advisories.ts';
@@ -190,7 +190,9 @@ export class Releases implements KnownReleases {
   /** The first control plane to see a version stores the time for all. */
   async #recordVersions(): Promise<void> {
     const { store, clock, changed } = this.#options;
-    const before = this.known.firstSeen;
+    const { catalog, firstSeen: before } = this.known;
+    // A clock that is behind both catalogs is wrong, and its time would cancel a patch's delay once it is corrected.
+    if ([catalog, SHIPPED_CATALOG].every(({ date }) => clock.now() + DAY < Date.parse(date))) return;
     const room = MAX_VERSIONS - Object.keys(before).length;
     const versions = [...this.#unrecorded];
     const added: Record<string, Millis> = {};
