@@ -127,9 +127,9 @@ test('the status asks for a restart if a clock was ahead, and the new database l
   await db.change({});
   await userIsReady();
   await expect(write(7, { session })).rejects.toMatchObject({ codeName: 'KeyNotFound' });
-  expect((await db.status()).warnings).toContainEqual(
-    expect.stringMatching(/^restart .* refuse their cluster time/),
-  );
+  await expect
+    .poll(async () => (await db.status()).warnings)
+    .toContainEqual(expect.stringMatching(/^restart .* refuse their cluster time/));
 });
 
 test('the status asks for a restart of the applications if the database has a new CA', async () => {
