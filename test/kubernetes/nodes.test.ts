@@ -126,6 +126,8 @@ async function drainInTurn(): Promise<void> {
 
 async function drainTwoAtOnce(): Promise<void> {
   const members = await Promise.all(ADDED.map(memberOn));
+  // Otherwise a pod from one node can be scheduled on the other just as that drain lists its pods.
+  await kubectl(['cordon', ...ADDED]);
   expect(await expectOneAtATime(() => Promise.all(ADDED.map((node) => drain(node))))).toEqual(
     new Set(members),
   );
