@@ -20,10 +20,13 @@ export function parseCatalog(json: string): BuildCatalog {
   throw new Error(`${path.join('.') || 'the document'} is invalid: ${message}`);
 }
 
+/** Allows one day, because the catalog's date has no time zone. */
+export const isClockBehind = ({ date }: BuildCatalog, now: Millis): boolean => now < Date.parse(date) - DAY;
+
 /** Why the catalog cannot show at this time that a build has no fault. Null while it is current. */
-export function catalogAgeWarning({ date, validUntil }: BuildCatalog, now: Millis): string | null {
-  // The dates have no time zone.
-  if (now < Date.parse(date) - DAY)
+export function catalogAgeWarning(catalog: BuildCatalog, now: Millis): string | null {
+  const { date, validUntil } = catalog;
+  if (isClockBehind(catalog, now))
     return `the catalog of advisories is dated ${date}, which is in the future, so the clock or the catalog is wrong`;
   return now > Date.parse(validUntil) + DAY
     ? `the catalog of advisories dates from ${date}, and lacks the faults that were published since`

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { type Clock, repeat } from '../../base/clock.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
-import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Store } from '../../engine/store.ts';
-import { parseCatalog, SHIPPED_CATALOG } from '../../model/mongodb/advisories.ts';
+import { isClockBehind, parseCatalog, SHIPPED_CATALOG } from '../../model/mongodb/advisories.ts';
 import type { BuildCatalog } from '../../model/mongodb/buildCatalog.ts';
 import { findBuild, resolveVersion } from '../../model/mongodb/catalog.ts';
 import { compareVersions, seriesOf } from '../../model/mongodb/series.ts';
@@ -192,7 +192,7 @@ export class Releases implements KnownReleases {
     const { store, clock, changed } = this.#options;
     const { catalog, firstSeen: before } = this.known;
     // A clock that is behind both catalogs is wrong, and its time would cancel a patch's delay once it is corrected.
-    if ([catalog, SHIPPED_CATALOG].every(({ date }) => clock.now() + DAY < Date.parse(date))) return;
+    if ([catalog, SHIPPED_CATALOG].every((one) => isClockBehind(one, clock.now()))) return;
     const room = MAX_VERSIONS - Object.keys(before).length;
     const versions = [...this.#unrecorded];
     const added: Record<string, Millis> = {};

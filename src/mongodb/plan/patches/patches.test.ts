@@ -189,6 +189,16 @@ test.for<[string, Partial<Patched>, string | null]>([
   expect(release?.dueAt === undefined ? (release?.version ?? null) : null).toBe(version);
 });
 
+test('a release without a date waits, and the status names a clock that is behind the catalog', () => {
+  const set = new Patched();
+  set.offers = { [NEW]: undefined as never };
+  expect(set.status?.state).toBe('Current');
+  set.catalog = { ...EMPTY_CATALOG, date: '2026-12-01' };
+  expect(set.run()).toEqual([]);
+  expect(set.status).toMatchObject({ state: 'Waiting', release: NEW });
+  expect(set.status?.message).toContain("control plane's clock");
+});
+
 test('nothing restarts outside a window, and the database is converged between two windows', () => {
   const set = new Patched({ windows: NOON });
   expect(set.run()).toEqual([]);

@@ -2,6 +2,7 @@
 import type { Millis } from '../../../base/units.ts';
 import { isPatchOf, patchedVersion } from '../../../model/kinds/patches.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
+import { isClockBehind } from '../../../model/mongodb/advisories.ts';
 import { alertedFaults } from '../../../model/mongodb/faults.ts';
 import { settledVersion } from '../core/activity/patch.ts';
 import { catalogOf, type PatchOffer, patchOffers, sourceOf } from '../core/patchOffers.ts';
@@ -9,8 +10,8 @@ import type { PlannerInput } from '../core/planner.ts';
 
 export interface Release {
   readonly version: string;
-  /** When its delay ends. Absent if it is due. */
-  readonly dueAt?: Millis;
+  /** When its delay ends. Absent if it is due, and null if a wrong clock keeps the delay from starting. */
+  readonly dueAt?: Millis | null;
 }
 
 /** The releases that may ever be applied, newest first. */
@@ -54,5 +55,9 @@ export function nextRelease(input: PlannerInput): Release | null {
   const [next] = best
     .flatMap(({ version, dueAt }) => (dueAt === null ? [] : { version, dueAt }))
     .sort((a, b) => a.dueAt - b.dueAt);
-  return next ?? null;
+  if (next !== undefined) return next;
+  const [undated] = best;
+  return undated !== undefined && isClockBehind(catalogOf(input.observed), now)
+    ? { version: undated.version, dueAt: null }
+    : null;
 }

@@ -33,6 +33,8 @@ const obstacleOf = (input: PlannerInput, { version }: Release): Obstacle | null 
 
 function waitingText(input: PlannerInput, release: Release): string {
   const { version, dueAt } = release;
+  if (dueAt === null)
+    return `${version} is a new release, and its delay starts when the control plane's clock is correct`;
   if (dueAt !== undefined) return `${version} is a new release, and waits until ${timeText(dueAt)}`;
   const obstacle = obstacleOf(input, release);
   if (obstacle !== null) return `${version} waits, because ${obstacle.message}`;
