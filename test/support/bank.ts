@@ -228,6 +228,24 @@ export const divideShards = (db: Database): Promise<string> =>
     );
   });
 
+/**
+ * The orphans that a shard deletes only after `orphanCleanupDelaySecs`. MongoDB applies that delay to a committed migration
+ * that it recovers, even to one with `_waitForDelete`.
+ */
+async function delayedOrphans({ primary }: ReplicaSet, name: string): Promise<number> {
+  const { orphanCleanupDelaySecs } = await admin(primary, { getParameter: 1, orphanCleanupDelaySecs: 1 });
+  if (orphanCleanupDelaySecs === 0) return 0;
+  const tasks = primary.db('config').collection('rangeDeletions');
+  let count = 0;
+  for await (const task of tasks.find({ nss: `bank.${name}`, pending: { $ne: true } }))
+    count += (
+      await collection(primary, name)
+        .find({}, { ...task['range'], hint: '_id_' })
+        .toArray()
+    ).length;
+  return count;
+}
+
 /** What must hold after any restore. It makes a transfer and a migration, so the books change. */
 export const inspectBank = (db: Database): Promise<Fields> =>
   withDeployment(db, async (deployment) => {
@@ -236,10 +254,11 @@ export const inspectBank = (db: Database): Promise<Fields> =>
     await transfer(client, 3, 103);
     for (const { name } of shards)
       await admin(client, { moveChunk: 'bank.moving', find: { _id: 50 }, to: name, _waitForDelete: true });
+    const sum = async (count: (shard: ReplicaSet) => Promise<number>): Promise<number> =>
+      (await Promise.all(shards.map(count))).reduce((a, b) => a + b);
+    const delayed = (name: string): Promise<number> => sum((shard) => delayedOrphans(shard, name));
     const stored = async (name: string): Promise<number> =>
-      (await Promise.all(shards.map(({ primary }) => collection(primary, name).countDocuments()))).reduce(
-        (a, b) => a + b,
-      );
+      (await sum(({ primary }) => collection(primary, name).countDocuments())) - (await delayed(name));
     await db.stack.until(
       async () => (await stored('accounts')) + (await stored('moving')) === 2 * ACCOUNTS,
       'no orphans are left',
@@ -253,7 +272,8 @@ export const inspectBank = (db: Database): Promise<Fields> =>
       indexes: await Promise.all(
         shards.map(async ({ primary }) => (await collection(primary, 'indexed').indexes()).length),
       ),
-      estimated: await collection(client, 'accounts').estimatedDocumentCount(),
+      estimated:
+        (await collection(client, 'accounts').estimatedDocumentCount()) - (await delayed('accounts')),
     };
   });
 
