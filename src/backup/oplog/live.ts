@@ -3,6 +3,9 @@ import { type Document, type FindOptions, type MongoClient, Timestamp } from 'mo
 import { oplogOf } from '../../driver/oplog.ts';
 import { RawDocument } from '../rawDocument.ts';
 
+/** The driver keeps an index of every document in a batch. For 16 MiB of small entries, that takes about 150 MiB. */
+const BATCH_ENTRIES = 2_000;
+
 const entryOf = (bytes: Uint8Array): RawDocument => new RawDocument(Buffer.from(bytes));
 
 export async function* readEntries(
@@ -10,8 +13,12 @@ export async function* readEntries(
   filter: Document,
   options: FindOptions,
 ): AsyncGenerator<RawDocument> {
-  for await (const bytes of oplogOf(client).find<Uint8Array>(filter, { ...options, raw: true }))
-    yield entryOf(bytes);
+  const cursor = oplogOf(client).find<Uint8Array>(filter, {
+    batchSize: BATCH_ENTRIES,
+    ...options,
+    raw: true,
+  });
+  for await (const bytes of cursor) yield entryOf(bytes);
 }
 
 /** The last `limit` entries at or before `end`, oldest first. */
