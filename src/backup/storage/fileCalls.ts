@@ -11,6 +11,7 @@ import {
   stat,
   statfs,
 } from 'node:fs/promises';
+import { discardedBuffers } from '../../system/garbage.ts';
 
 export interface FileInfo {
   readonly size: number;
@@ -98,4 +99,9 @@ export interface FileReply {
   readonly result?: unknown;
   readonly error?: { readonly message: string; readonly code: string | undefined };
   readonly hasOpenFiles: boolean;
+}
+
+/** Counts the buffers in a message and their serialized copies as garbage. Each process would otherwise keep about 60 MiB of them. */
+export function discardedMessage(values: readonly unknown[]): void {
+  for (const value of values) if (Buffer.isBuffer(value)) discardedBuffers(2 * value.length);
 }

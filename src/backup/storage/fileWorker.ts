@@ -1,5 +1,5 @@
 /** A process that makes the file system calls of one storage for its parent. See `mount.ts`. */
-import { FILE_CALLS, type FileReply, type FileRequest, hasOpenFiles } from './fileCalls.ts';
+import { discardedMessage, FILE_CALLS, type FileReply, type FileRequest, hasOpenFiles } from './fileCalls.ts';
 
 async function answer({ id, name, args }: FileRequest): Promise<void> {
   const call = FILE_CALLS[name] as (...args: readonly unknown[]) => Promise<unknown>;
@@ -8,6 +8,7 @@ async function answer({ id, name, args }: FileRequest): Promise<void> {
     ({ message, code }: NodeJS.ErrnoException) => ({ error: { message, code } }),
   );
   process.send?.({ id, ...outcome, hasOpenFiles: hasOpenFiles() } satisfies FileReply);
+  discardedMessage([...args, 'result' in outcome && outcome.result]);
 }
 
 process.on('message', answer);

@@ -12,7 +12,13 @@ import { bounded, systemClock } from '../../system/clock.ts';
 import { processEnvironment } from '../../system/environment.ts';
 import { innermostMount, isWithin, parseMounts } from '../../system/mounts.ts';
 import { readKernelFile } from '../../system/procfs.ts';
-import { FILE_CALLS, type FileCalls, type FileReply, type FileRequest } from './fileCalls.ts';
+import {
+  discardedMessage,
+  FILE_CALLS,
+  type FileCalls,
+  type FileReply,
+  type FileRequest,
+} from './fileCalls.ts';
 
 /** After a call has waited this long, a probe shows whether the call is slow or the whole mount hangs. */
 const PROBE_AFTER: Millis = 2 * SECOND;
@@ -74,8 +80,9 @@ class FileWorker {
     return new Promise((resolve, reject) => {
       this.#child.send({ id, name, args } satisfies FileRequest);
       this.#waiting.set(id, (reply) => {
-        if (reply instanceof Error) reject(reply);
-        else if (reply.error) reject(Object.assign(new Error(), reply.error));
+        if (reply instanceof Error) return reject(reply);
+        discardedMessage([...args, reply.result]);
+        if (reply.error) reject(Object.assign(new Error(), reply.error));
         else resolve(reply.result);
       });
     });
