@@ -12,6 +12,7 @@ import {
   type Convergence,
   converged,
   FakeAgents,
+  FLEET_STACK,
   fill,
   fleetSize,
   numbers,
@@ -83,7 +84,7 @@ interface FleetResults {
 
 export async function runFleet({ scale, seconds, changes, storeUrl }: FleetOptions): Promise<FleetResults> {
   const size = fleetSize(scale);
-  const stack = await Stack.start({ agents: [], ...(storeUrl === undefined ? {} : { storeUrl }) });
+  const stack = await Stack.start({ ...FLEET_STACK, ...(storeUrl === undefined ? {} : { storeUrl }) });
   let agents: FakeAgents | null = null;
   try {
     const fleet = await fill(stack, (dataDir, url) => fillStore(dataDir, size, [url], storeUrl));

@@ -2,13 +2,16 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import path from 'node:path';
 import { installRelease, type Release } from '../test/support/release.ts';
-import { ROOT, type Server, Stack } from '../test/support/stack.ts';
+import { ROOT, type Server, Stack, type StackOptions } from '../test/support/stack.ts';
 import { type FleetFile, type FleetSize, fillStore, MEMBERS, writeFleet } from './fleet.part.ts';
 import { type ControlPlaneMetrics, cpuMillis, metricsOf, say, until } from './lib.ts';
 import type { FromPlayer, ToPlayer } from './player.part.ts';
 
 /** The longest wait for the whole fleet. */
 export const PATIENCE = 600_000;
+
+/** Tests replace the catalog of advisories with an empty one. A fleet uses the shipped one, because advisories enlarge each status. */
+export const FLEET_STACK: StackOptions = { agents: [], env: { BELAY_CATALOG: '' } };
 
 export const fleetSize = (scale: number): FleetSize => ({
   hosts: Math.max(MEMBERS, Math.round(2_000 * scale)),
@@ -48,7 +51,7 @@ export async function withFleet<T>(
   size: FleetSize,
   measure: (fleet: RunningFleet) => Promise<T>,
 ): Promise<T> {
-  const stack = await Stack.start({ agents: [], executable: path.join(root, 'bin/belay') });
+  const stack = await Stack.start({ ...FLEET_STACK, executable: path.join(root, 'bin/belay') });
   let agents: FakeAgents | null = null;
   try {
     const fleet = await fill(stack, (dataDir, agentUrl) => fillStore(dataDir, size, agentUrl));
