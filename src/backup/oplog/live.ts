@@ -1,10 +1,8 @@
 /** Reads the entries of a running server's oplog, byte for byte. cursor.ts does the same for a saved oplog. */
 import { type Document, type FindOptions, type MongoClient, Timestamp } from 'mongodb';
+import { RAW_BATCHES } from '../../driver/command.ts';
 import { oplogOf } from '../../driver/oplog.ts';
 import { RawDocument } from '../rawDocument.ts';
-
-/** The driver keeps an index of every document in a batch. For 16 MiB of small entries, that takes about 150 MiB. */
-const BATCH_ENTRIES = 2_000;
 
 const entryOf = (bytes: Uint8Array): RawDocument => new RawDocument(Buffer.from(bytes));
 
@@ -13,12 +11,8 @@ export async function* readEntries(
   filter: Document,
   options: FindOptions,
 ): AsyncGenerator<RawDocument> {
-  const cursor = oplogOf(client).find<Uint8Array>(filter, {
-    batchSize: BATCH_ENTRIES,
-    ...options,
-    raw: true,
-  });
-  for await (const bytes of cursor) yield entryOf(bytes);
+  for await (const bytes of oplogOf(client).find<Uint8Array>(filter, { ...RAW_BATCHES, ...options }))
+    yield entryOf(bytes);
 }
 
 /** The last `limit` entries at or before `end`, oldest first. */

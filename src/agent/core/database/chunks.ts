@@ -6,6 +6,7 @@ import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { type Fields, RawDocument } from '../../../backup/rawDocument.ts';
 import { withoutSimpleCollation } from '../../../backup/settings/indexes.ts';
 import { rawBatch } from '../../../backup/settings/liveCatalog.ts';
+import { RAW_BATCHES } from '../../../driver/command.ts';
 
 /** Shard key values keep their types and the order of their fields. */
 export const fieldsOf = (raw: unknown): Fields => new RawDocument(Buffer.from(raw as Uint8Array)).fields();
@@ -26,7 +27,7 @@ export async function chunkRanges(
   const chunks = config.db('config').collection('chunks');
   for await (const raw of chunks.find(
     { uuid },
-    { readConcern: { level: 'local' }, raw: true, sort: { min: 1 } },
+    { ...RAW_BATCHES, readConcern: { level: 'local' }, sort: { min: 1 } },
   )) {
     const chunk = fieldsOf(raw);
     const selected = isSelected(chunk.get('shard'));

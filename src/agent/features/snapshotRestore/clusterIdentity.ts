@@ -6,6 +6,7 @@
 import type { Document, MongoClient } from 'mongodb';
 import { DDL_COORDINATORS, SHARD_LIST_CHANGES } from '../../../backup/oplog/operation.ts';
 import type { Fields } from '../../../backup/rawDocument.ts';
+import { RAW_BATCHES } from '../../../driver/command.ts';
 import type { ClusterSeed } from '../../../protocol/recovery.ts';
 import { fieldsOf } from '../../core/database/chunks.ts';
 import { RecoveryFailure } from '../../jobs/context.ts';
@@ -36,7 +37,7 @@ export function withShardNames(value: unknown, names: Names, field = ''): unknow
 }
 
 async function* documentsIn(client: MongoClient, name: string): AsyncGenerator<Fields> {
-  for await (const bytes of client.db('config').collection(name).find<Uint8Array>({}, { raw: true }))
+  for await (const bytes of client.db('config').collection(name).find<Uint8Array>({}, RAW_BATCHES))
     yield fieldsOf(bytes);
 }
 

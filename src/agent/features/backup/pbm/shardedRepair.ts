@@ -4,6 +4,7 @@ import type { Document, MongoClient } from 'mongodb';
 import { splitNamespace } from '../../../../backup/oplog/operation.ts';
 import type { Fields } from '../../../../backup/rawDocument.ts';
 import { rawBatch } from '../../../../backup/settings/liveCatalog.ts';
+import { RAW_BATCHES } from '../../../../driver/command.ts';
 import {
   type ChunkRange,
   chunkRanges,
@@ -50,7 +51,11 @@ async function deleteOrphans(
   includes: (namespace: string) => boolean,
 ): Promise<void> {
   const collections = config.db('config').collection('collections');
-  for (const collection of (await collections.find({}, { ...LOCAL, raw: true }).toArray()).map(fieldsOf)) {
+  const entries = await collections
+    .find({}, { ...LOCAL, ...RAW_BATCHES })
+    .map(fieldsOf)
+    .toArray();
+  for (const collection of entries) {
     const namespace = String(collection.get('_id'));
     if (namespace === SESSIONS || !includes(namespace)) continue;
     const index = await shardKeyIndex(shard, namespace, collection.get('key') as Fields);

@@ -4,7 +4,8 @@ import { crc32 } from 'node:zlib';
 import type { Db, Document } from 'mongodb';
 import type { Stored } from '../../../../backup/collectionKind.ts';
 import type { Bytes } from '../../../../base/units.ts';
-import { BATCH_BYTES, BATCH_DOCUMENTS } from '../../../jobs/limits.ts';
+import { RAW_BATCHES } from '../../../../driver/command.ts';
+import { BATCH_BYTES } from '../../../jobs/limits.ts';
 
 export interface Checksum {
   documents: number;
@@ -22,8 +23,11 @@ export function addDocument(checksum: Checksum, document: Uint8Array): void {
 }
 
 /** Keeps a cursor's batches near `BATCH_BYTES`. By default, they have 16 MiB. */
-export const batchSizeFor = (size: Bytes, count: number): number =>
-  Math.max(1, Math.min(BATCH_DOCUMENTS, Math.floor((BATCH_BYTES * count) / (size + 1)) || BATCH_DOCUMENTS));
+export function batchSizeFor(size: Bytes, count: number): number {
+  const fitting = Math.ceil((BATCH_BYTES * count) / size);
+  // The statistics are estimates, which can be missing or negative.
+  return fitting > 0 ? Math.min(fitting, RAW_BATCHES.batchSize) : RAW_BATCHES.batchSize;
+}
 
 /** `expected` gives the size of the batches. */
 export async function readChecksum(

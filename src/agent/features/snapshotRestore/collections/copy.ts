@@ -5,7 +5,6 @@ import { type Fields, RawDocument } from '../../../../backup/rawDocument.ts';
 import { liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
 import { formatCount } from '../../../../base/units.ts';
 import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
-import { isSmall } from '../../../../system/memoryBudget.ts';
 import { rangeQuery, shardKeyIndex } from '../../../core/database/chunks.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
 import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
@@ -156,7 +155,7 @@ async function copyDocuments(
   copied: (document: Uint8Array) => void,
 ): Promise<void> {
   const { size, count } = await source.db.command({ collStats: source.name });
-  const options = { raw: true, ...(isSmall(context.memory()) && { batchSize: batchSizeFor(size, count) }) };
+  const options = { raw: true, batchSize: batchSizeFor(size, count) };
   async function* documents(): AsyncGenerator<Uint8Array> {
     for (const query of queries)
       for await (const document of source.db

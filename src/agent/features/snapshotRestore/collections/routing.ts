@@ -2,6 +2,7 @@
 import type { MongoClient, UUID } from 'mongodb';
 import { publicNamespace } from '../../../../backup/collectionKind.ts';
 import type { Fields } from '../../../../backup/rawDocument.ts';
+import { RAW_BATCHES } from '../../../../driver/command.ts';
 import { databaseOf, isWholeDatabase } from '../../../../model/kinds/restoreNames.ts';
 import type { RecoverySource } from '../../../../protocol/recovery.ts';
 import { type ChunkRange, chunkRanges, fieldsOf } from '../../../core/database/chunks.ts';
@@ -33,7 +34,7 @@ async function trackedEntries(config: MongoClient, from: readonly string[]): Pro
   const collections = config.db('config').collection<{ _id: string }>('collections');
   for (const db of new Set(from.map(databaseOf))) {
     // The slash is the character after the dot.
-    for await (const bytes of collections.find({ _id: { $gt: `${db}.`, $lt: `${db}/` } }, { raw: true })) {
+    for await (const bytes of collections.find({ _id: { $gt: `${db}.`, $lt: `${db}/` } }, RAW_BATCHES)) {
       const entry = fieldsOf(bytes);
       const namespace = publicNamespace(String(entry.get('_id')));
       if (isSelected(from, namespace)) entries.set(namespace, entry);
