@@ -27,21 +27,36 @@ let db: Database;
 
 const builds = (): string => `${stack.dir}/builds`;
 
-/** The host gets the new build. A broken one answers checks, and exits when it is started as a member. */
-function offer(kind: 'broken' | 'working'): void {
+/** What a faulty build does when it is started as a member, before it runs the real one. */
+const FAULTS = {
+  broken: `echo 'this kernel is not supported' >&2; exit 1`,
+  crashing: '(sleep 10; kill -SEGV $$) &',
+  brokenOnSecondMember: `[ -f "$0.first" ] || echo "$*" > "$0.first"; [ "$(cat "$0.first")" = "$*" ] || exit 1`,
+};
+
+/** The host gets the new build. A faulty one passes the checks that precede a patch. */
+function offer(kind: keyof typeof FAULTS | 'working'): void {
   const real = `${MONGODB_DIR}/${NEW}`;
-  const broken = `${stack.dir}/broken`;
-  if (kind === 'broken') {
-    for (const folder of ['bin', 'conda-meta']) mkdirSync(`${broken}/${folder}`, { recursive: true });
+  const directory = kind === 'working' ? real : `${stack.dir}/${kind}`;
+  if (kind !== 'working') {
+    for (const folder of ['bin', 'conda-meta']) mkdirSync(`${directory}/${folder}`, { recursive: true });
     const script = `#!/bin/sh
-case "$*" in *--version* | *--outputConfig* | *--shutdown*) exec "${real}/bin/mongod" "$@" ;; esac
-echo 'this kernel is not supported' >&2
-exit 1
+case "$*" in *--version* | *--outputConfig* | *--shutdown*) ;; *)
+  ${FAULTS[kind]}
+esac
+exec "${real}/bin/mongod" "$@"
 `;
-    writeFileSync(`${broken}/bin/mongod`, script, { mode: 0o755 });
+    writeFileSync(`${directory}/bin/mongod`, script, { mode: 0o755 });
   }
-  symlinkSync(kind === 'broken' ? broken : real, `${builds()}/next`);
+  symlinkSync(directory, `${builds()}/next`);
   renameSync(`${builds()}/next`, `${builds()}/${NEW}`);
+}
+
+/** A new agent inspects the replaced build at once. */
+async function replaceBuild(kind: Parameters<typeof offer>[0]): Promise<void> {
+  await killChild(stack.agents.get('local'));
+  offer(kind);
+  await stack.startAgent('local', { binDir: builds() });
 }
 
 function automatic(opensAt?: number): Fields {
@@ -113,10 +128,7 @@ test('with a build that cannot start, one secondary returns, and the database en
 });
 
 test('a build that cannot open a collation is given up before any restart', { timeout: LIMIT }, async () => {
-  // A new agent inspects the replaced build at once.
-  await killChild(stack.agents.get('local'));
-  offer('working');
-  await stack.startAgent('local', { binDir: builds() });
+  await replaceBuild('working');
   // The two builds have different ICU versions.
   await db.withClient((client) =>
     client.db('live').createCollection('names', { collation: { locale: 'fr' } }),
@@ -176,8 +188,30 @@ test('a restore of a snapshot from before the patch keeps the build', { timeout:
   expect(await running()).toEqual([NEW, NEW, NEW]);
 });
 
+test.for([
+  { fault: 'crashing', patchObservation: '1m', message: 'crashed 3 times', patched: 1 },
+  { fault: 'brokenOnSecondMember', patchObservation: '5s', message: 'could not run it', patched: 2 },
+] as const)(
+  'the members return from the faulty build $fault without a failed write',
+  { timeout: LIMIT },
+  async ({ fault, patchObservation, message, patched }) => {
+    await db.delete();
+    await replaceBuild(fault);
+    const spec = { type: 'ReplicaSet', members: 3, version: OLD, timing: { ...TIMING, patchObservation } };
+    db = await Database.create(stack, 'carts', spec);
+    await withoutFailedWrite(async () => {
+      await db.apply(automatic());
+      await untilPatch('Failed');
+    });
+    expect(await running()).toEqual([OLD, OLD, OLD]);
+    expect(`${(await db.status()).warnings}`).toContain(message);
+    expect(new Set((await upgrades()).map(({ target }) => target)).size).toBe(patched);
+  },
+);
+
 test('a sharded cluster is patched in order, and its balancer runs again', { timeout: LIMIT }, async () => {
   await db.delete();
+  await replaceBuild('working');
   db = await Database.create(stack, 'events', {
     type: 'ShardedCluster',
     shardCount: 1,
