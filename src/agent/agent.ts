@@ -180,7 +180,7 @@ class Agent implements LocalAgent {
       log: this.#log,
       prepare: async (operation, progress) => {
         const member = operation.kind === 'deploy' && this.#members.get(operation.serviceId);
-        if (member) member.shutdownTimeoutMillis = operation.spec.shutdownTimeoutMillis;
+        if (member) member.process.shutdownTimeoutMillis = operation.spec.shutdownTimeoutMillis;
         if ('spec' in operation) await this.#install(operation.spec, progress);
       },
       runningPid: (serviceId) => this.#members.get(serviceId)?.pid ?? null,
@@ -303,7 +303,7 @@ class Agent implements LocalAgent {
         if (unlessPrimary) await member.refusePrimary();
         member.publish(config);
       },
-      run: async (serviceId, command, options) => this.#member(serviceId).run(command, options),
+      run: async (serviceId, command, options) => this.#member(serviceId).commands.run(command, options),
       startOperation: async (operation) => this.#operations.start(operation),
       operation: (id) => this.#operations.facts(id),
       observe: async (serviceId) => this.#member(serviceId).observe(),
@@ -328,7 +328,7 @@ class Agent implements LocalAgent {
   async stopMembers(): Promise<void> {
     await Promise.all(
       [...this.#members.values()].map((member) =>
-        member.redirectSecondaries().then(() => member.stop({ uncoordinated: true })),
+        member.process.redirectSecondaries().then(() => member.stop({ uncoordinated: true })),
       ),
     );
   }
@@ -363,9 +363,9 @@ class Agent implements LocalAgent {
       warningsChanged: () => this.#refreshHost(),
       clock: this.#clock,
       log: this.#log,
-      changed: (id) => {
-        this.#routes.processSeen(id, this.#members.get(id)?.pid ?? null);
-        this.#connection?.memberChanged(id);
+      changed: () => {
+        this.#routes.processSeen(serviceId, this.#members.get(serviceId)?.pid ?? null);
+        this.#connection?.memberChanged(serviceId);
       },
     });
     this.#members.set(serviceId, member);
@@ -493,7 +493,9 @@ class Agent implements LocalAgent {
       },
       this.#host,
     );
-    const startup = [...this.#members.values()].flatMap((member) => member.startupWarnings);
+    const startup = [...this.#members.values()].flatMap(
+      (member) => member.monitoring.resources.startupWarnings,
+    );
     const unusable = [...(installer?.unusable ?? [])];
     const preserved = listPreserved(this.#layout);
     const host: HostFacts = {

@@ -42,7 +42,7 @@ export class DiagnosedServer {
         connected: true,
         seenAt: 0,
       }),
-      monitor: (_, query) => answerMonitor(query, {} as never, [], () => this as never),
+      monitor: (_, query) => answerMonitor(query, {} as never, [], () => ({ monitoring: this }) as never),
     });
     // The agent's history is all that the reports know.
     this.reports = new QueryReports(monitor, systemClock, {

@@ -1,19 +1,16 @@
 /** Reports the certificate that a member's process presents, and rotates it without a restart. */
+
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { clientCertificate } from '../core/database/mongo.ts';
 import { servedCertificate } from '../core/database/served.ts';
-import type { ServicePaths } from '../core/layout.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
+import type { MemberContext } from './context.ts';
 import { certificateOf, writeCertificates } from './files.ts';
 
-interface Options {
-  readonly paths: ServicePaths;
-  readonly config: () => MemberGoalConfig | null;
-  readonly ownsPort: (config: MemberGoalConfig) => boolean;
+interface Options extends MemberContext {
   readonly beforeRotation: () => void;
   readonly rotated: () => void;
-  readonly changed: () => void;
 }
 
 const servedBy = (config: MemberGoalConfig): ReturnType<typeof servedCertificate> =>

@@ -1,6 +1,5 @@
 /** Passes each command for a member to the part that runs it. */
 
-import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import { isBackupCommand } from '../../protocol/backups.ts';
 import type { SetExpiryCommand } from '../../protocol/expiry.ts';
@@ -9,46 +8,25 @@ import type {
   CommandOutcome,
   DatabaseCommand,
   MemberCommand,
-  MemberGoalConfig,
   RepairCommand,
 } from '../../protocol/goalConfig.ts';
 import { isMigrationCommand } from '../../protocol/migration.ts';
 import { isRecoveryCommand } from '../../protocol/recovery.ts';
 import { done } from '../core/database/commandContext.ts';
-import type { ClientPool } from '../core/database/mongo.ts';
 import type { Observer } from '../core/database/observer.ts';
 import { signal } from '../core/process/launch.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
 import { isRepairCommand, runRepair } from '../features/commands/repair.ts';
-import type { MemberMigration } from '../features/migration/memberMigration.ts';
-import type { MemberExpiry } from '../features/settings/memberExpiry.ts';
-import type { MemberSettings } from '../features/settings/memberSettings.ts';
-import type { ShardDrain } from '../features/shardRemoval/drain.ts';
-import type { MemberBackups } from './backups.ts';
-import type { MemberCertificate } from './certificate.ts';
 import { CommandQueue } from './commandQueue.ts';
+import type { MemberContext } from './context.ts';
 import type { MemberData } from './data.ts';
 import { runCommand } from './databaseCommands.ts';
-import type { Recoveries } from './recoveries.ts';
+import type { MemberFeatures } from './features.ts';
 
-interface Parts {
-  readonly clock: Clock;
-  readonly clients: ClientPool;
+interface Parts extends MemberContext, MemberFeatures {
   readonly observer: Observer;
-  readonly backups: MemberBackups;
-  readonly recoveries: Recoveries;
-  readonly migration: MemberMigration;
   readonly data: MemberData;
-  readonly settings: MemberSettings;
-  readonly expiry: MemberExpiry;
-  readonly drain: ShardDrain;
-  readonly certificate: MemberCertificate;
-  readonly config: () => MemberGoalConfig | null;
   readonly facts: () => MemberFacts;
-  readonly pid: () => number | null;
-  readonly ownsPort: (config: MemberGoalConfig) => boolean;
-  readonly publish: (config: MemberGoalConfig) => void;
-  readonly changed: () => void;
 }
 
 export interface RunOptions {

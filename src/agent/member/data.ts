@@ -1,9 +1,8 @@
 /** Keeps a member on the data directory that its config names. */
+
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Clock } from '../../base/clock.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
-import type { Log } from '../../base/log.ts';
 import type { DataFacts, DiscardDataCommand } from '../../protocol/dataDirectory.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
@@ -22,37 +21,26 @@ import {
   replacementMarker,
   switchDirectory,
 } from '../core/host/dataDirectories.ts';
-import { type Inventory, type ServiceRecord, sameOwner } from '../core/host/inventory.ts';
+import { sameOwner } from '../core/host/inventory.ts';
 import { preserveData } from '../core/host/preserved.ts';
 import { STOP_POLL, STOP_TIMEOUT } from '../core/limits.ts';
 import { signal } from '../core/process/launch.ts';
 import { editOffline } from '../jobs/offlineEdit.ts';
-
-interface Options {
-  readonly serviceId: string;
-  readonly inventory: Inventory;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly paths: { readonly folder: string };
-}
+import type { MemberContext } from './context.ts';
 
 export class MemberData {
   facts: DataFacts = { epoch: 0, directory: 0, generation: 0, setAside: [] };
-  readonly #options: Options;
+  readonly #context: MemberContext;
   readonly #closing = new AbortController();
   #askingPeers = false;
 
-  constructor(options: Options) {
-    this.#options = options;
-  }
-
-  get #service(): ServiceRecord | null {
-    return this.#options.inventory.service(this.#options.serviceId);
+  constructor(context: MemberContext) {
+    this.#context = context;
   }
 
   refresh(): void {
-    const { inventory } = this.#options;
-    const service = this.#service;
+    const { inventory } = this.#context;
+    const service = this.#context.service();
     if (service === null) return;
     const facts = readDataFacts(inventory.volumePaths(service.volumeId), inventory.volume(service.volumeId));
     // A volume that is lost after a switch must not be recreated by repeating that switch.
@@ -65,8 +53,8 @@ export class MemberData {
 
   /** Call before every start, with mongod stopped, and before a switch also the backup methods. */
   async prepare(config: MemberGoalConfig, mongod: string): Promise<void> {
-    const { inventory, clock } = this.#options;
-    const [service, goal] = [this.#service, config.data];
+    const { inventory, clock } = this.#context;
+    const [service, goal] = [this.#context.service(), config.data];
     if (service === null || goal === undefined) return;
     if (goal.epoch < this.facts.epoch)
       throw new BelayError('StaleSnapshot', 'its configuration is older than its data directory');
@@ -80,7 +68,7 @@ export class MemberData {
         preserveData(paths, service.owner, clock.now());
       await switchDirectory(paths, volume ?? replacementMarker(service, goal, clock.now()), goal);
     } else if (volume !== null) finishSwitch(paths, volume.inUse?.directory ?? 0);
-    const latest = this.#service;
+    const latest = this.#context.service();
     if (latest !== null && latest.dataEpoch !== goal.epoch)
       inventory.putService({ ...latest, dataEpoch: goal.epoch });
     this.refresh();
@@ -90,7 +78,7 @@ export class MemberData {
   async #disableReplacedPasswords(member: MemberGoalConfig, mongod: string, dataPath: string): Promise<void> {
     const users = member.data?.replacedPasswords;
     if (users === undefined) return;
-    const { paths, log } = this.#options;
+    const { paths, log } = this.#context;
     const { signal } = this.#closing;
     const edit = { member, mongod, dataPath, directory: join(paths.folder, 'passwords'), signal };
     await editOffline(edit, (client) => disablePasswords(client, users)).catch((error) => {
@@ -104,12 +92,12 @@ export class MemberData {
   }
 
   async discard(command: DiscardDataCommand, config: MemberGoalConfig | null): Promise<CommandOutcome> {
-    const service = this.#service;
+    const service = this.#context.service();
     if (service === null || this.mustSwitch(config) || command.epoch !== this.facts.epoch) {
       const message = 'the member has switched to another data directory';
       return { kind: 'refused', code: null, codeName: 'StaleSnapshot', message, class: 'transient' };
     }
-    const paths = this.#options.inventory.volumePaths(service.volumeId);
+    const paths = this.#context.inventory.volumePaths(service.volumeId);
     for (const directory of command.directories)
       if (this.facts.setAside.includes(directory)) await discardDirectory(paths, directory);
     this.refresh();
@@ -120,7 +108,7 @@ export class MemberData {
   async supersededBy(config: MemberGoalConfig, database: DatabaseFacts | null): Promise<string | null> {
     if (this.#askingPeers || this.mustSwitch(config)) return null;
     this.#askingPeers = true;
-    const peer = await findNewerGeneration(config, database, this.#options.clock).catch(() => undefined);
+    const peer = await findNewerGeneration(config, database, this.#context.clock).catch(() => undefined);
     this.#askingPeers = false;
     return peer === undefined
       ? null
@@ -132,7 +120,7 @@ export class MemberData {
     const client = openClient(endpointOf(running), internalLogin(running));
     const command = client.db('admin').command({ shutdown: 1, force: true, timeoutSecs: 0 });
     // The server closes the connection instead of replying.
-    await bounded(this.#options.clock, command).catch(() => {});
+    await bounded(this.#context.clock, command).catch(() => {});
     dropClient(client);
   }
 }

@@ -1,18 +1,12 @@
 /** Records whose data a member's volume holds, and stops a member that runs on other data. */
-import type { Log } from '../../base/log.ts';
+
 import { seriesOf } from '../../model/index.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
-import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import type { Inventory, ServiceRecord } from '../core/host/inventory.ts';
+import type { MemberContext } from './context.ts';
 import type { MemberData } from './data.ts';
 
-interface Options {
-  readonly serviceId: string;
-  readonly inventory: Inventory;
-  readonly log: Log;
+interface Options extends MemberContext {
   readonly data: MemberData;
-  readonly config: () => MemberGoalConfig | null;
-  readonly ownsPort: (config: MemberGoalConfig) => boolean;
   /** `refusal` has been set. */
   readonly refused: () => void;
 }
@@ -28,12 +22,9 @@ export class DataIdentity {
     this.#options = options;
   }
 
-  get #service(): ServiceRecord | null {
-    return this.#options.inventory.service(this.#options.serviceId);
-  }
-
   open(): void {
-    this.newestRun = this.#options.inventory.volume(this.#service?.volumeId ?? '')?.newestRun ?? null;
+    this.newestRun =
+      this.#options.inventory.volume(this.#options.service()?.volumeId ?? '')?.newestRun ?? null;
   }
 
   /** The member is now on another data directory. */
@@ -46,7 +37,7 @@ export class DataIdentity {
   noteRun(version: string | null): void {
     const series = seriesOf(version ?? '');
     if (series === undefined || Number(series) <= Number(this.newestRun ?? 0)) return;
-    const service = this.#service;
+    const service = this.#options.service();
     if (service && this.#options.config()?.product !== 'mongos')
       this.newestRun = this.#options.inventory.noteRun(service.volumeId, series);
   }
@@ -60,7 +51,7 @@ export class DataIdentity {
   checkSetId(replicaSetId: string): void {
     if (this.#replicaSetId === replicaSetId) return;
     const { inventory } = this.#options;
-    const service = this.#service;
+    const service = this.#options.service();
     const known = service ? inventory.volume(service.volumeId)?.replicaSetId : undefined;
     if (!service || known === undefined) return;
     if (known !== null && known !== replicaSetId) {

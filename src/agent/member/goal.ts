@@ -4,24 +4,15 @@ import { decodeGoalConfig, encodeGoalConfig } from '../../channel/index.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { atomicWrite, PRIVATE, readJson, readText } from '../../system/files.ts';
-import { type SizedMember, withSizedCache } from '../core/config/containerMemory.ts';
+import { withSizedCache } from '../core/config/containerMemory.ts';
 import { checkGoalConfig, runOf } from '../core/config/rules.ts';
-import type { Executables } from '../core/host/executables.ts';
-import type { Inventory, ServiceRecord } from '../core/host/inventory.ts';
-import type { ServicePaths } from '../core/layout.ts';
+import type { ServiceRecord } from '../core/host/inventory.ts';
 import type { Goal, RunPlan } from '../core/process/supervisor.ts';
+import type { MemberContext } from './context.ts';
 import type { MemberData } from './data.ts';
 import { volumeProblem, writeFiles } from './files.ts';
 
-export interface MemberGoalOptions {
-  readonly serviceId: string;
-  readonly paths: ServicePaths;
-  readonly inventory: Inventory;
-  readonly executables: Executables;
-  /** What "all addresses" means on this host; null: all. */
-  readonly bindIp: readonly string[] | null;
-  readonly sizedMember?: SizedMember | undefined;
-  readonly beforeStart?: () => Promise<void>;
+interface MemberGoalOptions extends MemberContext {
   readonly data: MemberData;
   /** Whether the member is being removed. */
   readonly leaving: () => boolean;
@@ -46,7 +37,7 @@ export class MemberGoal {
   }
 
   get facts(): Pick<MemberFacts, 'assigned'> {
-    const version = this.#record?.version;
+    const version = this.#options.service()?.version;
     if (!this.#config || !version) return {};
     const { configVersion, hash: configHash, tlsMode, cacheGb, restartToken } = this.#config;
     return { assigned: { version, configVersion, configHash, tlsMode, cacheGb, restartToken } };
@@ -66,7 +57,7 @@ export class MemberGoal {
    */
   publish(config: MemberGoalConfig): void {
     const { serviceId, paths, data, leaving } = this.#options;
-    const owner = this.#record?.owner;
+    const owner = this.#options.service()?.owner;
     checkGoalConfig(config, { serviceId, owner, current: this.#config, leaving: leaving() });
     const text = JSON.stringify(encodeGoalConfig(config));
     const fresh = readText(paths.goalConfig) !== text;
@@ -83,7 +74,7 @@ export class MemberGoal {
   /** The supervisor's goal for the current config and service record. */
   forProcess(): Goal {
     const config = this.#config;
-    const record = this.#record;
+    const record = this.#options.service();
     if (!config || !record || record.version === null) return { kind: 'nothing' };
     const { configVersion } = config;
     if (config.run === 'stopped') return { kind: 'stopped', configVersion };
@@ -92,10 +83,6 @@ export class MemberGoal {
     // A missing volume is checked again before each start.
     if (foreign !== null) return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
     return { kind: 'run', plan: this.#plan(config, record, record.version) };
-  }
-
-  get #record(): ServiceRecord | null {
-    return this.#options.inventory.service(this.#options.serviceId);
   }
 
   #accept(config: MemberGoalConfig, fresh: boolean): void {
@@ -110,7 +97,7 @@ export class MemberGoal {
       ...runOf(config, version),
       environment: record.environment,
       prepare: async () => {
-        await this.#options.beforeStart?.();
+        await this.#options.beforeStart();
         const executable = await executables.find(config.product, version);
         await this.#options.prepareData(config, executable);
         const problem = volumeProblem(inventory, record);

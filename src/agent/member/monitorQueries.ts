@@ -14,9 +14,10 @@ export async function answerMonitor(
   find: (serviceId: string) => Member,
 ): Promise<MonitorResult> {
   if (query.kind === 'clock') return Date.now();
-  if (query.kind === 'latest') return [...members].flatMap(({ sampler }) => sampler.latest ?? []);
+  if (query.kind === 'latest')
+    return [...members].flatMap(({ monitoring }) => monitoring.sampler.latest ?? []);
   if (query.kind === 'peaks' || query.kind === 'sizes') {
-    const byId = new Map([...members].map(({ sampler }) => [sampler.serviceId, sampler]));
+    const byId = new Map([...members].map(({ monitoring: { sampler } }) => [sampler.serviceId, sampler]));
     const samplers = query.serviceIds.map((id) => byId.get(id));
     if (query.kind === 'sizes') return samplers.map((one) => one?.sizes(query.withinMillis) ?? []);
     const { now, metrics = BASIC_METRICS } = query;
@@ -24,7 +25,7 @@ export async function answerMonitor(
     return Buffer.concat(all.map(({ codes }) => new Uint8Array(codes.buffer))).toString('base64');
   }
   const member = find(query.serviceId);
-  const { sampler, diagnostics } = member;
+  const { sampler, diagnostics } = member.monitoring;
   switch (query.kind) {
     case 'databases':
       return sampler.databaseNames();
@@ -45,7 +46,7 @@ export async function answerMonitor(
     case 'shardKeys':
       return diagnostics.shardKeys();
     case 'drain':
-      return member.drain.facts(query.shards);
+      return member.features.drain.facts(query.shards);
     case 'currentOps':
       return diagnostics.currentOps(query.internal);
     case 'killOp':

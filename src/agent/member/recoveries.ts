@@ -6,11 +6,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { Redactor } from '../../backup/redact.ts';
-import type { Log } from '../../base/log.ts';
 import type { Bytes } from '../../base/units.ts';
-import type { ResticBuild } from '../../install/restic.ts';
 import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
-import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 import type {
   RecoveryCommand,
   RecoveryJob,
@@ -26,7 +24,7 @@ import { whileProgressing } from '../../system/progress.ts';
 import { done } from '../core/database/commandContext.ts';
 import { refusal } from '../core/database/mongo.ts';
 import { discardDirectory, setAsideDirectory } from '../core/host/dataDirectories.ts';
-import { type Inventory, type ServiceRecord, sameOwner } from '../core/host/inventory.ts';
+import { type Inventory, sameOwner } from '../core/host/inventory.ts';
 import { readSpace } from '../core/host/space.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
 import { runRehearsal } from '../features/rehearsal/job.ts';
@@ -53,6 +51,7 @@ import { dataPathOf, killOrphans } from '../jobs/scratchMongod.ts';
 import { SpaceShortage } from '../jobs/space.ts';
 import { digestOf, type JobFormat, type JobStore, jobStore } from '../jobs/store.ts';
 import { runningJobs, untilStalled, watchJob } from '../jobs/watch.ts';
+import type { MemberContext } from './context.ts';
 import type { MemberData } from './data.ts';
 
 const STAGES: Readonly<Record<RecoveryStage, string>> = {
@@ -67,20 +66,12 @@ const STAGES: Readonly<Record<RecoveryStage, string>> = {
   run: 'running the samples',
 };
 
-interface RecoveryOptions {
-  readonly serviceId: string;
+interface RecoveryOptions extends MemberContext {
   /** The reports are stored here, in the service's directory. */
   readonly directory: string;
-  readonly inventory: Inventory;
   readonly data: MemberData;
-  readonly config: () => MemberGoalConfig | null;
   readonly mongod: (version: string) => Promise<string>;
-  /** Like `mongod`, for a version that may have to be installed first. */
-  readonly installMongod: (version: string) => Promise<string>;
-  readonly restic: () => Promise<ResticBuild>;
   readonly endSampling: () => Promise<void>;
-  readonly changed: () => void;
-  readonly log: Log;
 }
 
 interface Entry {
@@ -145,7 +136,7 @@ export class Recoveries {
   open(): void {
     this.#store.load();
     this.#runner.open();
-    if (this.#service === null) return;
+    if (this.#options.service() === null) return;
     const left = globSync('*', { cwd: this.#workPath('') }).map((name) => this.#workPath(name));
     killOrphans(left);
     this.#commands = Promise.allSettled(left.map(remove));
@@ -167,12 +158,8 @@ export class Recoveries {
     return facts.directory === directory || facts.setAside.includes(directory);
   }
 
-  get #service(): ServiceRecord | null {
-    return this.#options.inventory.service(this.#options.serviceId);
-  }
-
   get #volume(): ReturnType<Inventory['volumePaths']> {
-    const service = this.#service;
+    const service = this.#options.service();
     if (service === null) throw new RecoveryFailure('member', 'the member has been removed');
     return this.#options.inventory.volumePaths(service.volumeId);
   }
@@ -322,7 +309,7 @@ export class Recoveries {
     signal: AbortSignal,
   ): Promise<RecoveryContext> {
     const { inventory, config, mongod, restic } = this.#options;
-    const service = this.#service;
+    const service = this.#options.service();
     if (!service?.version) throw new RecoveryFailure('transient', 'the member has not been deployed');
     const owner = inventory.volume(service.volumeId)?.owner ?? service.owner;
     if (!sameOwner(owner, service.owner))

@@ -1,32 +1,24 @@
 /** The memory, the enforced limits, the kind of build and the startup warnings of a member's process. */
+
 import type { MongoClient } from 'mongodb';
-import type { Log } from '../../base/log.ts';
 import type { MemberFacts, MemoryFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { readMemory, steadyMemory } from '../../system/memory.ts';
 import { readStartupWarnings, type StartupWarning } from '../core/database/startupWarnings.ts';
-import type { ServicePaths } from '../core/layout.ts';
 import { hasLimits, readEnforced } from '../core/process/enforced.ts';
 import { serviceManager } from '../core/process/launch.ts';
-
-interface Options {
-  readonly paths: ServicePaths;
-  readonly log: Log;
-  readonly pid: () => number | null;
-  readonly changed: () => void;
-  readonly warningsChanged?: () => void;
-}
+import type { MemberContext } from './context.ts';
 
 export class ProcessResources {
   startupWarnings: readonly StartupWarning[] = [];
-  readonly #options: Options;
+  readonly #context: MemberContext;
   #enforced: MemberFacts['enforced'];
   #memory: MemoryFacts | null = null;
   #debugBuild = false;
   #inspectedPid: number | null = null;
 
-  constructor(options: Options) {
-    this.#options = options;
+  constructor(context: MemberContext) {
+    this.#context = context;
   }
 
   get facts(): Pick<MemberFacts, 'memory' | 'enforced' | 'debugBuild'> {
@@ -39,32 +31,32 @@ export class ProcessResources {
 
   /** A process has started or ended. */
   processChanged(): void {
-    const { paths, pid } = this.#options;
+    const { paths, pid } = this.#context;
     this.#debugBuild = false;
     this.#enforced = pid() === null ? undefined : readEnforced(paths.config, serviceManager() !== null);
   }
 
   /** Once for each process, when it answers: by then systemd has moved it into its scope. */
   inspect(client: MongoClient | null, config: MemberGoalConfig | null): void {
-    const pid = this.#options.pid();
+    const pid = this.#context.pid();
     if (pid === null || pid === this.#inspectedPid || !client || !config) return;
     this.#inspectedPid = pid;
     this.#enforced &&= { ...this.#enforced, resourceLimits: hasLimits(pid, config.limits) };
     Promise.all([readStartupWarnings(client), client.db('admin').command({ buildInfo: 1 })]).then(
       ([warnings, { debug }]) => {
         this.#debugBuild = debug === true;
-        this.#options.changed();
+        this.#context.changed();
         this.startupWarnings = warnings;
-        this.#options.warningsChanged?.();
+        this.#context.warningsChanged();
       },
-      (error: unknown) => this.#options.log.debug('cannot read startup warnings', { error: String(error) }),
+      (error: unknown) => this.#context.log.debug('cannot read startup warnings', { error: String(error) }),
     );
   }
 
   /** Returns whether the facts have changed. */
   refreshMemory(): boolean {
     const before = this.#memory;
-    this.#memory = steadyMemory(before, readMemory(this.#options.pid()));
+    this.#memory = steadyMemory(before, readMemory(this.#context.pid()));
     return this.#memory !== before;
   }
 }

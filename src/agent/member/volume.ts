@@ -1,35 +1,28 @@
 /** The disk space that a member reports. Small changes are left out, so that an idle member sends nothing. */
+
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../base/clock.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { VolumeFacts } from '../../protocol/facts.ts';
-import type { Inventory } from '../core/host/inventory.ts';
 import { readSpace, steadySpace, usedBytes } from '../core/host/space.ts';
 import { COUNT_EVERY, USED_STEP } from '../core/limits.ts';
 import { supportsReflinks } from '../features/backup/snapshots/clone.ts';
-
-interface Options {
-  readonly serviceId: string;
-  readonly inventory: Inventory;
-  readonly clock: Clock;
-  readonly changed: () => void;
-}
+import type { MemberContext } from './context.ts';
 
 export class MemberVolume {
   facts: VolumeFacts | null = null;
-  readonly #options: Options;
+  readonly #context: MemberContext;
   #usedBytes: Bytes | null = null;
   #countedAt: Millis | null = null;
   #reflinks: boolean | null = null;
   #probing = false;
 
-  constructor(options: Options) {
-    this.#options = options;
+  constructor(context: MemberContext) {
+    this.#context = context;
   }
 
   refresh(): void {
-    const { inventory, serviceId, changed } = this.#options;
-    const id = inventory.service(serviceId)?.volumeId;
+    const { inventory, service, changed } = this.#context;
+    const id = service()?.volumeId;
     const space = steadySpace(this.facts, id === undefined ? null : readSpace(inventory.dataPath(id)));
     const used = this.#usedBytes === null ? {} : { usedBytes: this.#usedBytes };
     const reflinks = this.#reflinks === null ? {} : { reflinks: this.#reflinks };
@@ -58,7 +51,7 @@ export class MemberVolume {
   }
 
   async #count(dataPath: string): Promise<void> {
-    const now = this.#options.clock.now();
+    const now = this.#context.clock.now();
     if (this.#countedAt !== null && now - this.#countedAt < COUNT_EVERY) return;
     this.#countedAt = now;
     const used = await usedBytes(dataPath);

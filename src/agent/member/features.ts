@@ -1,0 +1,95 @@
+/** Builds the parts of a member that carry out the control plane's commands. */
+import { BACKUP_DIRECTORY } from '../features/backup/methods.ts';
+import { MemberMigration } from '../features/migration/memberMigration.ts';
+import { endSamplingOn, removeSamples } from '../features/profiler/members.ts';
+import { MemberExpiry } from '../features/settings/memberExpiry.ts';
+import { MemberSettings } from '../features/settings/memberSettings.ts';
+import { ShardDrain } from '../features/shardRemoval/drain.ts';
+import { MemberBackups } from './backups.ts';
+import { MemberCertificate } from './certificate.ts';
+import type { MemberContext } from './context.ts';
+import type { MemberData } from './data.ts';
+import type { MemberProcess } from './process.ts';
+import { Recoveries } from './recoveries.ts';
+import type { ProcessResources } from './resources.ts';
+
+export interface MemberFeatures {
+  readonly backups: MemberBackups;
+  readonly recoveries: Recoveries;
+  readonly migration: MemberMigration;
+  readonly settings: MemberSettings;
+  readonly expiry: MemberExpiry;
+  readonly drain: ShardDrain;
+  readonly certificate: MemberCertificate;
+}
+
+interface Parts {
+  readonly data: MemberData;
+  readonly process: MemberProcess;
+  readonly resources: ProcessResources;
+  /** Called when a backup method no longer keeps mongod stopped. */
+  readonly released: () => void;
+}
+
+export function memberFeatures(context: MemberContext, parts: Parts): MemberFeatures {
+  const { paths, executables, config } = context;
+  const { data, resources } = parts;
+  const { supervisor } = parts.process;
+  const backups = memberBackups(context, parts);
+  return {
+    backups,
+    recoveries: new Recoveries({
+      ...context,
+      data,
+      directory: `${paths.folder}/recovery`,
+      endSampling: () => endSamplingOn(config(), { log: paths.log }),
+      mongod: (version) => executables.find('mongod', version),
+      changed: () => {
+        resources.refreshMemory();
+        context.changed();
+      },
+    }),
+    migration: new MemberMigration(context),
+    settings: new MemberSettings({
+      ...context,
+      supervisor,
+      config: () => (data.mustSwitch(config()) ? null : context.servingConfig()),
+    }),
+    expiry: new MemberExpiry(context),
+    drain: new ShardDrain(context.clock, () => {
+      const current = config();
+      return current && context.ownsPort(current) ? current : null;
+    }),
+    certificate: new MemberCertificate({
+      ...context,
+      // A backup sidecar must be seen restarting before the step ends, or a job could be sent to the old process.
+      beforeRotation: () => backups.wake(),
+      rotated: () => supervisor.tookCertificates(),
+    }),
+  };
+}
+
+function memberBackups(context: MemberContext, { process, released }: Parts): MemberBackups {
+  const { paths, inventory, executables, service, config, database, pid, restic, changed, log } = context;
+  const dataPath = (): string => inventory.dataPath(service()?.volumeId ?? '');
+  return new MemberBackups({
+    ...context.backupTools,
+    config,
+    database,
+    pid,
+    restic,
+    changed,
+    log,
+    directory: `${paths.folder}/${BACKUP_DIRECTORY}`,
+    dataPath,
+    mongod: () => executables.find('mongod', service()?.version ?? ''),
+    mongodVersion: () => process.supervisor.version,
+    redirectSecondaries: () => process.redirectSecondaries(),
+    endSampling: () =>
+      removeSamples(config(), { log: paths.log, dataPath: dataPath() }).catch((failure) =>
+        log.warn('cannot check the data files for samples of a rehearsal', { error: String(failure) }),
+      ),
+    unlocked: () => process.observer.poke(),
+    released,
+  });
+}
