@@ -1,4 +1,5 @@
 /** A control plane and agents in the test process, on loopback, with real mongod. */
+
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { vi } from 'vitest';
@@ -7,11 +8,8 @@ import { HOUR } from '../../../src/base/units.ts';
 import type { Platforms } from '../../../src/platforms/platform.ts';
 import type { OperationFacts } from '../../../src/protocol/facts.ts';
 import { masterKeyFrom } from '../../../src/security/seal.ts';
-import {
-  type ControlPlane,
-  type ControlPlaneOptions,
-  openControlPlane,
-} from '../../../src/server/controlplane.ts';
+import type { ControlPlaneOptions } from '../../../src/server/composition/options.ts';
+import { type ControlPlane, openControlPlane } from '../../../src/server/controlplane.ts';
 import { scratch } from '../agent/scratch.ts';
 import { silentLog as log } from '../engine/bench.ts';
 import { MONGODB_DIR } from '../mongodb.ts';

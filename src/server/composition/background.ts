@@ -1,0 +1,37 @@
+/** Starts the work that runs beside the reconciles of databases: schedules, incidents, notifications and metric history. */
+
+import { drillReconciler } from '../features/drills/reconciler.ts';
+import { scheduleDrills } from '../features/drills/schedule.ts';
+import type { Watcher } from '../features/external/watcher.ts';
+import { startHistory } from '../features/history/start.ts';
+import { IncidentRecorder } from '../features/incidents/recorder.ts';
+import { DatabaseMetrics } from '../features/metrics/databases.ts';
+import { Notifier } from '../features/notifications/notifier.ts';
+import { collectIndexUse } from '../features/queries/useCollector.ts';
+import { resolveStoredVersions } from '../objects/versions.ts';
+import { stateScheduler } from '../stateScheduler.ts';
+import type { Core } from './core.ts';
+import type { ControlPlaneOptions, Shutdown } from './options.ts';
+
+export function startBackgroundWork(
+  options: ControlPlaneOptions,
+  core: Core,
+  watcher: Watcher,
+  { producers, resources }: Shutdown,
+): void {
+  const { engine } = core;
+  const { consoleUrl, incidentQuietPeriod: quietPeriod } = options;
+  const stopping = new AbortController();
+  const metrics = new DatabaseMetrics({ ...core, watcher });
+  producers.defer(resolveStoredVersions(core));
+  producers.defer(() => stopping.abort());
+  engine.add(stateScheduler({ ...options, ...core, signal: stopping.signal }));
+  engine.add(drillReconciler(core));
+  engine.add(new IncidentRecorder({ ...core, quietPeriod }));
+  engine.add(
+    new Notifier({ ...core, consoleUrl, quietPeriod, rows: (databases) => metrics.rows(databases) }),
+  );
+  producers.defer(scheduleDrills(core));
+  producers.defer(collectIndexUse(core));
+  resources.defer(startHistory(core, options.metricHistory !== false));
+}
