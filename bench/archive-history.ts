@@ -8,10 +8,10 @@ import { ArchiveKeys } from '../src/backup/archive/keys.ts';
 import { type Position, segmentKey } from '../src/backup/archive/layout.ts';
 import { MERGE_PERIOD, Merger } from '../src/backup/archive/merge.ts';
 import { ArchiveWriter } from '../src/backup/archive/writer.ts';
-import { timestampAt } from '../src/backup/oplog/space.ts';
 import type { StorageFiles } from '../src/backup/storage/files.ts';
 import { secret } from '../src/base/secret.ts';
 import { type Millis, SECOND } from '../src/base/units.ts';
+import { timestampAt } from '../src/collections/oplog/timestamp.ts';
 import { type BenchResult, compared, measured, median } from './lib.ts';
 
 export const name = 'archive-history';

@@ -65,14 +65,19 @@ export const MODULES: readonly Module[] = [
     imports: ['base', 'protocol', 'system'],
   },
   {
+    name: 'collections',
+    purpose: 'raw documents, oplog entries and definitions; reading, copying and comparing collections',
+    imports: ['base', 'system', 'driver'],
+  },
+  {
     name: 'backup',
     purpose: 'backup storages, and the files that each backup method keeps on them',
-    imports: ['base', 'model', 'protocol', 'net', 'system', 'install', 'driver'],
+    imports: ['base', 'model', 'protocol', 'net', 'system', 'install', 'driver', 'collections'],
   },
   {
     name: 'migration',
     purpose: 'copying another MongoDB deployment, following its changes and comparing the data',
-    imports: ['base', 'model', 'protocol', 'system', 'driver', 'backup'],
+    imports: ['base', 'model', 'protocol', 'system', 'driver', 'collections'],
   },
   {
     name: 'platforms',
@@ -110,6 +115,7 @@ export const MODULES: readonly Module[] = [
       'mongodb/effects',
       'net',
       'driver',
+      'collections',
       'backup',
       'migration',
     ],
@@ -123,7 +129,17 @@ export const MODULES: readonly Module[] = [
   {
     name: 'agent',
     purpose: 'process supervision and MongoDB commands',
-    imports: [...WITHOUT_PLANNERS, 'channel', 'net', 'system', 'install', 'driver', 'backup', 'migration'],
+    imports: [
+      ...WITHOUT_PLANNERS,
+      'channel',
+      'net',
+      'system',
+      'install',
+      'driver',
+      'collections',
+      'backup',
+      'migration',
+    ],
   },
   {
     name: 'operator',
@@ -209,12 +225,8 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['index.ts', 'exports for other modules'],
   ],
   backup: [
-    ['rawDocument.ts', 'BSON that is read and edited without conversion'],
-    ['collectionKind.ts', 'the kinds of collections, and where their documents are stored'],
-    ['documentSequence.ts', 'sends BSON without conversion'],
-    ['redact.ts', 'removes secrets from messages'],
     ['storage/', 'directories, S3 and rclone, listings and compression'],
-    ['oplog/', 'reading a saved or live oplog, and what its entries mean'],
+    ['oplog/', 'reading a saved oplog, and the entries that no restore can cross'],
     ['settings/', "a database's settings and catalog"],
     ['replay/', 'checking restored data against the replayed oplog'],
     ['method.ts', 'what a backup method keeps on a storage'],

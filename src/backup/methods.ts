@@ -1,11 +1,12 @@
 /** The list of backup methods, and the choice between them. No other file of this module imports PBM's folder. */
 import type { MongoClient } from 'mongodb';
 import type { Bytes, Millis } from '../base/units.ts';
+import { timestampAt } from '../collections/oplog/timestamp.ts';
 import type { ExistingBackups } from '../protocol/backups.ts';
 import { storedArchive } from './archive/method.ts';
 import type { OplogMethod, StoredMethod } from './method.ts';
 import type { SavedOplog } from './oplog/cursor.ts';
-import { replaySpace, timestampAt } from './oplog/space.ts';
+import { replaySpace } from './oplog/space.ts';
 import { readExistingPbm } from './pbm/existing.ts';
 import { storedPbm } from './pbm/method.ts';
 import { storedSnapshots } from './snapshots/method.ts';

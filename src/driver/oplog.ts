@@ -1,4 +1,4 @@
-/** The bounds and the size of a running server's oplog. backup/oplog/ reads its entries. */
+/** The bounds and the size of a running server's oplog. collections/oplog/ reads its entries. */
 import type { Collection, Document, FindOneOptions, MongoClient, Timestamp } from 'mongodb';
 
 /** The name of the collection in the database `local`. */

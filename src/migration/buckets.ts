@@ -1,9 +1,9 @@
 /** Where a source or a target stores the documents of a collection. */
 import type { MongoClient } from 'mongodb';
-import { bucketsOf, type Stored } from '../backup/collectionKind.ts';
-import { splitNamespace } from '../backup/oplog/operation.ts';
 import { type Millis, SECOND } from '../base/units.ts';
-import type { Definition } from './catalog/definition.ts';
+import { bucketsOf, type Stored } from '../collections/collectionKind.ts';
+import type { Definition } from '../collections/definition.ts';
+import { splitNamespace } from '../collections/namespace.ts';
 import { hello } from './commands.ts';
 
 const WIRE_VERSION_8_3 = 28;

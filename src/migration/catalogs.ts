@@ -1,16 +1,17 @@
 /** Keeps the list of collections in step with the source's catalog, and compares the target's catalog with it. */
-import { BUCKETS } from '../backup/collectionKind.ts';
-import { splitNamespace } from '../backup/oplog/operation.ts';
+
 import { formatList } from '../base/units.ts';
+import { BUCKETS } from '../collections/collectionKind.ts';
+import { type Difference, definitionDifferences } from '../collections/definition.ts';
+import { splitNamespace } from '../collections/namespace.ts';
 import { codeOf } from '../driver/command.ts';
 import { beforeCutover, isCapped } from './catalog/changes.ts';
 import { selectedDatabases } from './catalog/databases.ts';
-import { definitionDifferences } from './catalog/definition.ts';
 import { type Catalog, type CatalogPart, dataSizeOf, partsOf, readCatalogParts } from './catalog/read.ts';
 import { Collection, type Described, describe } from './collection.ts';
 import type { Context, Side } from './context.ts';
 import type { Definer } from './definer.ts';
-import { differenceFailure, type MigrationDifference, MigrationFailure } from './failure.ts';
+import { differenceFailure, MigrationFailure } from './failure.ts';
 import { inLanes } from './lanes.ts';
 import { CATALOG_LANES } from './limits.ts';
 import type { CollectionState } from './target/checkpoint.ts';
@@ -169,7 +170,7 @@ export class Catalogs {
     const { entries, unsupported } = await this.#read('target');
     const extra = [...entries.keys(), ...unsupported.map(({ namespace }) => namespace)]
       .filter((namespace) => !collections.has(namespace))
-      .map((namespace): MigrationDifference => ({ namespace, kind: 'extra' }));
+      .map((namespace): Difference => ({ namespace, kind: 'extra' }));
     const differences = defined.flatMap(({ namespace, described }) =>
       definitionDifferences(beforeCutover(described.wanted), entries.get(namespace)),
     );

@@ -1,6 +1,7 @@
 /** One copy of a collection or view. When the source's collection is replaced, a new object takes its place. */
+
+import { type Definition, digestOf } from '../collections/definition.ts';
 import { layoutOf } from './catalog/changes.ts';
-import { type Definition, digestOf } from './catalog/definition.ts';
 import type { CatalogEntry } from './catalog/read.ts';
 import { FETCH_IDS } from './limits.ts';
 import type { CollectionState } from './target/checkpoint.ts';

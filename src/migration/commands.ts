@@ -1,10 +1,7 @@
 /** Sends commands to a source or a target, each with a time limit. */
 import type { Document, MongoClient } from 'mongodb';
+import { inTime } from '../collections/cursor.ts';
 import { isRouterReply } from '../driver/command.ts';
-import { bounded, systemClock } from '../system/clock.ts';
-import { COMMAND_TIMEOUT } from './limits.ts';
-
-export const inTime = <T>(answer: Promise<T>): Promise<T> => bounded(systemClock, answer, COMMAND_TIMEOUT);
 
 export const run = (client: MongoClient, command: Document, database = 'admin'): Promise<Document> =>
   inTime(client.db(database).command(command));

@@ -1,13 +1,13 @@
 /** The state that the parts of one attempt share. After an error, the next attempt starts from the checkpoint with a new context. */
 
 import { type Document, MaxKey, type MongoClient } from 'mongodb';
-import { splitNamespace } from '../backup/oplog/operation.ts';
+import { rawBatches } from '../collections/cursor.ts';
+import type { Definition } from '../collections/definition.ts';
+import { type IdRange, idOf, isMaxKey, rangeQuery } from '../collections/ids.ts';
+import { splitNamespace } from '../collections/namespace.ts';
 import { storedIn } from './buckets.ts';
 import type { DatabaseSelection } from './catalog/databases.ts';
-import type { Definition } from './catalog/definition.ts';
 import type { Collection } from './collection.ts';
-import { rawBatches } from './cursor.ts';
-import { type IdRange, idOf, isMaxKey, rangeQuery } from './documents/ids.ts';
 import { readConcernAt } from './feed/position.ts';
 import type { Feed, FeedPosition } from './feed/types.ts';
 import type { Tracker } from './progress.ts';

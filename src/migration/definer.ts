@@ -1,16 +1,16 @@
 /** Gives the copied collections their options and indexes. It works beside the rounds, because an index build can take hours. */
 import { BSON, type Document, type MongoClient } from 'mongodb';
-import { splitNamespace } from '../backup/oplog/operation.ts';
 import { pause } from '../base/clock.ts';
 import { SECOND } from '../base/units.ts';
+import { rawDocuments } from '../collections/cursor.ts';
+import { definitionDifferences } from '../collections/definition.ts';
+import { splitNamespace } from '../collections/namespace.ts';
 import { DUPLICATE_KEY } from '../driver/command.ts';
 import { systemClock } from '../system/clock.ts';
 import { beforeCutover, changeCommands, cutoverCommands } from './catalog/changes.ts';
-import { definitionDifferences } from './catalog/definition.ts';
 import { type CatalogEntry, partsOf, readCatalogParts } from './catalog/read.ts';
 import type { Collection } from './collection.ts';
 import { type Context, type Deployment, saveState } from './context.ts';
-import { rawDocuments } from './cursor.ts';
 import { differenceFailure } from './failure.ts';
 import { COLLECTION_LANES } from './limits.ts';
 import { refusalCodeOf } from './target/command.ts';

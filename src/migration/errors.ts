@@ -1,5 +1,5 @@
 /** Classifies the errors of the source and the target. */
-import { Redactor } from '../backup/redact.ts';
+import { Redactor } from '../base/redact.ts';
 import { codeOf } from '../driver/command.ts';
 
 const UNREACHABLE = [6, 7, 89, 133, 202, 317, 384, 9001];

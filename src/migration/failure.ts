@@ -1,15 +1,8 @@
 /** The failures that end a migration's run. After any other error, the run tries again. */
 import { BelayError } from '../base/error.ts';
 import { formatList } from '../base/units.ts';
+import type { Difference } from '../collections/definition.ts';
 import { LISTED_NAMES } from '../protocol/migrationProgress.ts';
-
-export interface MigrationDifference {
-  readonly namespace: string;
-  /** `missing` and `extra` describe the target. */
-  readonly kind: 'missing' | 'extra' | 'document' | 'order' | 'options' | 'index' | 'view';
-  /** An `_id` as Extended JSON, or the name of an option or index. Absent for a whole collection. */
-  readonly subject?: string;
-}
 
 export interface MigrationFailureReport {
   readonly code: Code;
@@ -17,7 +10,7 @@ export interface MigrationFailureReport {
   readonly fix: string;
   /** Whether another run can continue from the checkpoint once the cause is removed. */
   readonly resumable: boolean;
-  readonly differences: readonly MigrationDifference[];
+  readonly differences: readonly Difference[];
 }
 
 const START_AGAIN = 'start the migration again';
@@ -50,14 +43,14 @@ type Code = keyof typeof FAILURES;
 export class MigrationFailure extends BelayError {
   readonly report: MigrationFailureReport;
 
-  constructor(code: Code, message: string, differences: readonly MigrationDifference[] = []) {
+  constructor(code: Code, message: string, differences: readonly Difference[] = []) {
     const { resumable, fix } = FAILURES[code];
     super(code, message, { retry: resumable ? 'later' : 'never', fix });
     this.report = { code, message, fix, resumable, differences: differences.slice(0, LISTED_NAMES) };
   }
 }
 
-function describeDifference({ namespace, kind, subject }: MigrationDifference): string {
+function describeDifference({ namespace, kind, subject }: Difference): string {
   const item = subject === undefined ? namespace : `the document ${subject} of ${namespace}`;
   switch (kind) {
     case 'missing':
@@ -78,7 +71,7 @@ function describeDifference({ namespace, kind, subject }: MigrationDifference): 
 }
 
 export const differenceFailure = (
-  differences: readonly MigrationDifference[],
+  differences: readonly Difference[],
   code: Code = 'VerificationFailed',
 ): MigrationFailure =>
   new MigrationFailure(

@@ -1,8 +1,8 @@
 /** Gives the target the TTLs and caps that it lacks until the cutover. The checkpoint has them, so no source is needed. */
 import { randomUUID } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
-import { RawDocument } from '../backup/rawDocument.ts';
-import { digestOf } from './catalog/definition.ts';
+import { digestOf } from '../collections/definition.ts';
+import { RawDocument } from '../collections/rawDocument.ts';
 import { isRouter } from './commands.ts';
 import type { Deployment } from './context.ts';
 import { readEntry } from './definer.ts';

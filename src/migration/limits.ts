@@ -1,11 +1,6 @@
 import { type Bytes, KIB, MIB, MINUTE, type Millis, SECOND } from '../base/units.ts';
 
-/** The size that a cursor's batches aim at. From 1 MiB on, the agent gets each buffer from the kernel, which doubles the CPU time. */
-export const BATCH_BYTES: Bytes = 896 * KIB;
 export const SMALLEST_BATCH_BYTES: Bytes = 16 * KIB;
-export const BATCH_DOCUMENTS = 10_000;
-/** For every command except those that scan a whole collection. */
-export const COMMAND_TIMEOUT: Millis = 2 * MINUTE;
 /** The number of collections whose indexes are listed at once. */
 export const CATALOG_LANES = 8;
 /** The number of collections that are copied, changed, indexed or verified at once. */

@@ -1,11 +1,12 @@
 /** A round applies the changes that the feed reports after the saved position, and then saves the new position. */
-import { publicNamespace } from '../backup/collectionKind.ts';
-import { splitNamespace } from '../backup/oplog/operation.ts';
+
 import type { Millis } from '../base/units.ts';
+import { publicNamespace } from '../collections/collectionKind.ts';
+import { idFrom, keyOf } from '../collections/ids.ts';
+import { splitNamespace } from '../collections/namespace.ts';
 import type { Catalogs } from './catalogs.ts';
 import type { Collection } from './collection.ts';
 import { type Context, saveState } from './context.ts';
-import { idFrom, keyOf } from './documents/ids.ts';
 import { applyChanges, type Change } from './documents/refetch.ts';
 import type { ChangeBatch, FeedPosition } from './feed/types.ts';
 import { inLanes } from './lanes.ts';

@@ -1,7 +1,8 @@
 /** Limits the rate at which the copy and the verification read the source. The limit may change at any time. */
 import { type Clock, monotonicNow, pause } from '../base/clock.ts';
 import { type Bytes, type Millis, SECOND } from '../base/units.ts';
-import { BATCH_BYTES, SMALLEST_BATCH_BYTES } from './limits.ts';
+import { BATCH_BYTES } from '../collections/limits.ts';
+import { SMALLEST_BATCH_BYTES } from './limits.ts';
 
 const CHECK_INTERVAL: Millis = 100;
 const BATCHES_PER_SECOND = 8;

@@ -1,7 +1,8 @@
 /** Decides whether the mismatches of a verification come from the application's writes, or are differences. */
+
+import { formatId, isQueryable, keyOf } from '../collections/ids.ts';
 import { expires } from './catalog/changes.ts';
 import { type Context, saveState } from './context.ts';
-import { formatId, isQueryable, keyOf } from './documents/ids.ts';
 import { compareDocuments } from './documents/refetch.ts';
 import type { VerifiedSlice } from './documents/verify.ts';
 import { differenceFailure } from './failure.ts';

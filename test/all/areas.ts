@@ -7,7 +7,7 @@ const RECENT_COMMITS = 30;
 export const SOURCES: Readonly<Record<string, RegExp>> = {
   adoption: /^src\/.*\/external\//,
   agent: /^src\/(agent\/(core|member|jobs)|channel|system)\//,
-  archive: /^src\/(.*\/archive|backup\/(oplog|search|storage))\//,
+  archive: /^src\/(.*\/archive|(backup|collections)\/(oplog|search|storage))\//,
   backup: /^src\/(?!.*\/(archive|snapshots)\/)(.*\/(backups?|drills?|pbm)|backup\/(storage|stored))\//,
   changes: /^src\/.*\/(rollout|membership|settings)\//,
   compatibility: /^src\/(server\/opsmanager|model\/convert)\//,
@@ -19,7 +19,7 @@ export const SOURCES: Readonly<Record<string, RegExp>> = {
   kubernetes: /^(src\/operator|src\/.*\/pods?|packaging\/helm|test\/kubernetes)\//,
   maintenance: /^src\/(.*\/)?(maintenance|grpc)\//,
   manual: /^(docs\/tutorials|examples|src\/cli\/features\/init)\//,
-  migration: /^src\/(.*\/)?migration\//,
+  migration: /^src\/((.*\/)?migration|collections)\//,
   network: /^src\/.*\/(exposure|routes)\//,
   platforms: /^(src\/platforms|simulator)\//,
   queries: /^src\/.*\/(queries|monitor|mcp)\//,

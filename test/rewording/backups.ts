@@ -1,9 +1,9 @@
 /** Faults of backups, which the simulation does not have. */
 import { archiveRanges } from '../../src/backup/archive/chains.ts';
 import type { Segment } from '../../src/backup/archive/layout.ts';
-import { timestampAt } from '../../src/backup/oplog/space.ts';
 import { DamagedFile } from '../../src/backup/storage/documents.ts';
 import { DAY, formatMoment, HOUR, MINUTE, type Millis } from '../../src/base/units.ts';
+import { timestampAt } from '../../src/collections/oplog/timestamp.ts';
 import { type RestoreCause, restoreCauseSchema } from '../../src/model/kinds/restoreCause.ts';
 import { translateReleased } from '../../src/model/released/texts.ts';
 import {

@@ -1,9 +1,9 @@
 /** Runs a restore's check of documents against a server's own oplog. */
 import type { MongoClient } from 'mongodb';
-import { RawDocument } from '../../src/backup/rawDocument.ts';
 import { OplogSample } from '../../src/backup/replay/sample.ts';
 import { type CollectionName, checkSample } from '../../src/backup/replay/sampleCheck.ts';
-import { liveCollections } from '../../src/backup/settings/liveCatalog.ts';
+import { liveCollections } from '../../src/collections/liveCatalog.ts';
+import { RawDocument } from '../../src/collections/rawDocument.ts';
 
 export async function sampleOf(client: MongoClient): Promise<OplogSample> {
   const sample = new OplogSample();

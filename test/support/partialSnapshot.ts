@@ -5,8 +5,8 @@ import type { ClientSession, MongoClient } from 'mongodb';
 import { withNamespaces } from '../../src/agent/features/snapshotRestore/namespaces.ts';
 import type { Target } from '../../src/agent/features/snapshotRestore/replay.ts';
 import type { RecoveryContext } from '../../src/agent/jobs/context.ts';
-import type { RawDocument } from '../../src/backup/rawDocument.ts';
 import { type Bytes, MIB } from '../../src/base/units.ts';
+import type { RawDocument } from '../../src/collections/rawDocument.ts';
 import { range } from './restores.ts';
 import { SnapshotSource } from './snapshotSource.ts';
 

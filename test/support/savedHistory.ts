@@ -5,12 +5,12 @@ import { SegmentDraft } from '../../src/backup/archive/frames.ts';
 import { ArchiveKeys } from '../../src/backup/archive/keys.ts';
 import { MERGE_PERIOD, Merger } from '../../src/backup/archive/merge.ts';
 import { ArchiveWriter } from '../../src/backup/archive/writer.ts';
-import { DDL_COORDINATORS } from '../../src/backup/oplog/operation.ts';
-import { timestampAt } from '../../src/backup/oplog/space.ts';
+import { DDL_COORDINATORS } from '../../src/backup/oplog/breaks.ts';
 import type { Scan } from '../../src/backup/search/scan.ts';
 import type { StorageFiles } from '../../src/backup/storage/files.ts';
 import { secret } from '../../src/base/secret.ts';
 import { MIB, SECOND } from '../../src/base/units.ts';
+import { timestampAt } from '../../src/collections/oplog/timestamp.ts';
 import type { SearchQuery, SearchResult } from '../../src/protocol/oplogSearch.ts';
 
 export const HISTORY_PASSWORD = secret('password');

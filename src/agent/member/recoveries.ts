@@ -4,9 +4,9 @@ import { globSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { splitNamespace } from '../../backup/oplog/operation.ts';
-import { Redactor } from '../../backup/redact.ts';
+import { Redactor } from '../../base/redact.ts';
 import type { Bytes } from '../../base/units.ts';
+import { splitNamespace } from '../../collections/namespace.ts';
 import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 import type {

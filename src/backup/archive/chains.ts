@@ -1,10 +1,10 @@
 /** Which segments continue each other, and which times they can restore. */
 
 import { SECOND } from '../../base/units.ts';
+import { timeOf, timestampAt } from '../../collections/oplog/timestamp.ts';
 import { type EndCause, endFields, knownEnd, otherEnd } from '../../model/kinds/rangeEnd.ts';
 import type { OplogRange } from '../../protocol/oplogRanges.ts';
 import { splitAtBreaks } from '../oplog/ranges.ts';
-import { timeOf, timestampAt } from '../oplog/space.ts';
 import { clockMarkOf, uncertainPeriods } from './clockSkew.ts';
 import { type Position, type Segment, samePosition } from './layout.ts';
 

@@ -2,7 +2,7 @@ import { BSON, type Document, Long, Timestamp } from 'mongodb';
 import { expect, test } from 'vitest';
 import { periodAround } from '../../base/uncertainTimes.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { timeOf } from '../oplog/space.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { archiveRanges } from './chains.ts';
 import { SegmentDraft } from './frames.ts';
 import { keyFileOf, type Segment, segmentKey, segmentsAmong } from './layout.ts';

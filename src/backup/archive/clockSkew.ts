@@ -4,8 +4,8 @@
  */
 import { CLOCK_TOLERANCE, joinPeriods, type Period } from '../../base/uncertainTimes.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { Outline } from '../oplog/outline.ts';
-import { timeOf } from '../oplog/space.ts';
+import type { Outline } from '../../collections/oplog/outline.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
 import type { Segment, SegmentBreak, SegmentContents } from './layout.ts';
 
 /**

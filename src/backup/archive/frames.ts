@@ -4,20 +4,20 @@
  */
 import { CLOCK_TOLERANCE } from '../../base/uncertainTimes.ts';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
+import { Outline } from '../../collections/oplog/outline.ts';
+import { trackPrepared } from '../../collections/oplog/prepared.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
+import { RawDocument } from '../../collections/rawDocument.ts';
 import { discardedBuffers } from '../../system/garbage.ts';
-import { type Cursor, Discontinuity } from '../oplog/cursor.ts';
 import {
   BREAK_HINTS,
   clusterChangeOf,
   isAnotherHistory,
   reopensData,
   startsRestore,
-} from '../oplog/operation.ts';
-import { Outline } from '../oplog/outline.ts';
-import { trackPrepared } from '../oplog/prepared.ts';
+} from '../oplog/breaks.ts';
+import { type Cursor, Discontinuity } from '../oplog/cursor.ts';
 import { readingAhead } from '../oplog/readingAhead.ts';
-import { timeOf } from '../oplog/space.ts';
-import { RawDocument } from '../rawDocument.ts';
 import { DamagedFile, Reader, showsDamage } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { skewedWallOf, withWall } from './clockSkew.ts';

@@ -3,8 +3,8 @@
  * all that the restorable ranges depend on, so they can be listed without the password.
  */
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
 import type { Cursor } from '../oplog/cursor.ts';
-import { timeOf } from '../oplog/space.ts';
 import type { StoredFile } from '../storage/files.ts';
 
 export const ARCHIVE = 'oplog/';

@@ -2,7 +2,7 @@
 import { BSON, type Timestamp } from 'mongodb';
 import type { Secret } from '../../base/secret.ts';
 import type { Bytes } from '../../base/units.ts';
-import { RawDocument } from '../rawDocument.ts';
+import { RawDocument } from '../../collections/rawDocument.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 

@@ -2,6 +2,8 @@
 
 import { z } from 'zod';
 import { MINUTE, SECOND } from '../../base/units.ts';
+import { trackPrepared } from '../../collections/oplog/prepared.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
 import {
   type EndCause,
   endFields,
@@ -12,11 +14,9 @@ import {
 import { translateReleased } from '../../model/released/texts.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import type { CheckedRanges, OplogRange } from '../../protocol/oplogRanges.ts';
+import { clusterChangeOf, reopensData, startsRestore } from '../oplog/breaks.ts';
 import { Discontinuity, entriesAfter } from '../oplog/cursor.ts';
-import { clusterChangeOf, reopensData, startsRestore } from '../oplog/operation.ts';
-import { trackPrepared } from '../oplog/prepared.ts';
 import { splitAtBreaks } from '../oplog/ranges.ts';
-import { timeOf } from '../oplog/space.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import { readParsed, type StorageFiles } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles } from './layout.ts';

@@ -2,7 +2,7 @@
 
 import { Timestamp } from 'mongodb';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
-import { RawDocument } from '../rawDocument.ts';
+import { RawDocument } from '../../collections/rawDocument.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import { listFiles, readParsed, type StorageFiles, sizesByKey } from '../storage/files.ts';
 import { type BackupMetadata, backupMetadata, type Chunk, mergeChunks } from './metadata.ts';

@@ -1,9 +1,9 @@
 /** `NAME/belay.json` records what PBM does not: the stored size of each file, and some index options. Older backups have none. */
 
 import { z } from 'zod';
+import { type Fields, RawDocument } from '../../collections/rawDocument.ts';
 import { databaseSettingsSchema } from '../../model/kinds/databaseSettings.ts';
 import { backupOrigin } from '../../protocol/backupOrigin.ts';
-import { type Fields, RawDocument } from '../rawDocument.ts';
 import { readParsed, type StorageFiles } from '../storage/files.ts';
 
 const schema = z.object({

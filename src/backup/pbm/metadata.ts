@@ -1,10 +1,10 @@
 /** PBM's backup metadata and oplog chunks, as found in its collections and on a storage. */
 import { Timestamp } from 'mongodb';
 import { z } from 'zod';
+import { Redactor } from '../../base/redact.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { BackupInfo } from '../../protocol/backupInfo.ts';
 import type { CheckedRanges, OplogRange } from '../../protocol/oplogRanges.ts';
-import { Redactor } from '../redact.ts';
 
 /** PBM's own limit for a heartbeat, in seconds of cluster time. */
 const STALE_AFTER = 30;

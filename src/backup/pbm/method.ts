@@ -2,13 +2,13 @@
 
 import { Timestamp } from 'mongodb';
 import { type Bytes, MIB, type Millis, SECOND } from '../../base/units.ts';
+import type { RawDocument } from '../../collections/rawDocument.ts';
 import { otherEnd } from '../../model/kinds/rangeEnd.ts';
 import { compareSeries, VIEWLESS_FCV } from '../../model/mongodb/series.ts';
 import { type BackupInfo, topologyOf } from '../../protocol/backupInfo.ts';
 import type { CheckedRanges } from '../../protocol/oplogRanges.ts';
 import type { Directory, OplogMethod, SavedRanges } from '../method.ts';
 import { type Cursor, entriesAfter, type SavedFile, type SavedOplog } from '../oplog/cursor.ts';
-import type { RawDocument } from '../rawDocument.ts';
 import { archivedText } from '../storage/coldStorage.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import { inBatches, type StorageFiles, type StoredFile } from '../storage/files.ts';

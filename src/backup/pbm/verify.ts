@@ -2,9 +2,9 @@
 import { posix } from 'node:path';
 import { BSON } from 'mongodb';
 import { type Bytes, formatMoment, MIB, SECOND } from '../../base/units.ts';
+import { isBuckets, publicName } from '../../collections/collectionKind.ts';
 import { BACKUP_UNUSABLE, UNRELATED } from '../../protocol/restoreCause.ts';
 import type { StorageCommand, StorageResult } from '../../protocol/storageCommands.ts';
-import { isBuckets, publicName } from '../collectionKind.ts';
 import { archivedText, firstArchived } from '../storage/coldStorage.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import { listFiles, readParsed, type StorageFiles, sizesByKey } from '../storage/files.ts';

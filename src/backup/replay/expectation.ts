@@ -1,7 +1,7 @@
 /** What the oplog proves about one document: whether it exists, and the values of some of its fields. */
 import { crc32 } from 'node:zlib';
 import { BSONType } from 'mongodb';
-import { RawDocument, type RawField } from '../rawDocument.ts';
+import { RawDocument, type RawField } from '../../collections/rawDocument.ts';
 
 const MAX_FIELDS = 16;
 /** A field name can contain dots. */

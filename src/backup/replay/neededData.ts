@@ -1,6 +1,6 @@
 /** The collections and files that a restore of some namespaces needs from a data directory. */
-import { publicNamespace } from '../collectionKind.ts';
-import { isApplicationDatabase, splitNamespace } from '../oplog/operation.ts';
+import { publicNamespace } from '../../collections/collectionKind.ts';
+import { isApplicationDatabase, splitNamespace } from '../../collections/namespace.ts';
 
 /** mongod needs these files to open any collection. */
 export const METADATA_FILES: readonly string[] = [

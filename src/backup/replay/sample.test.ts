@@ -1,6 +1,6 @@
 import { type Document, Timestamp, UUID } from 'mongodb';
 import { expect, test } from 'vitest';
-import { RawDocument } from '../rawDocument.ts';
+import { RawDocument } from '../../collections/rawDocument.ts';
 import { OplogSample, SAMPLE_LIMITS } from './sample.ts';
 
 const ui = new UUID();

@@ -4,15 +4,14 @@
  */
 import { BSONType } from 'mongodb';
 import { type Bytes, MIB } from '../../base/units.ts';
+import { isApplicationDatabase, isDumped } from '../../collections/namespace.ts';
 import {
   CONVERT_TIME_SERIES,
   INDEX_COMMANDS,
   INTERNAL_COMMANDS,
-  isApplicationDatabase,
-  isDumped,
   operationOf,
-} from '../oplog/operation.ts';
-import { RawDocument, type RawField } from '../rawDocument.ts';
+} from '../../collections/oplog/operation.ts';
+import { RawDocument, type RawField } from '../../collections/rawDocument.ts';
 import { ExpectedFields } from './expectation.ts';
 
 /** Documents chosen evenly among the writes, evenly over time, and from the last writes. */

@@ -1,10 +1,10 @@
 /** Compares a sample of the replayed oplog with the restored data of one replica set. */
 import { BSON, type Document, type MongoClient } from 'mongodb';
 import { formatMoment, MINUTE } from '../../base/units.ts';
-import { publicName, type Stored, storedAs } from '../collectionKind.ts';
-import { timeOf } from '../oplog/space.ts';
-import { RawDocument, type RawField } from '../rawDocument.ts';
-import { rawBatch } from '../settings/liveCatalog.ts';
+import { publicName, type Stored, storedAs } from '../../collections/collectionKind.ts';
+import { rawBatch } from '../../collections/liveCatalog.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
+import { RawDocument, type RawField } from '../../collections/rawDocument.ts';
 import { inBatches } from '../storage/files.ts';
 import { type OplogSample, type SampledDocument, sameValue } from './sample.ts';
 

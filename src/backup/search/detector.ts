@@ -1,6 +1,6 @@
 /** Finds the destructive writes among the events of all replica sets of a database. */
 import type { Millis } from '../../base/units.ts';
-import { timeOf } from '../oplog/space.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { WriteRate } from './bursts.ts';
 import type { OplogEvent } from './digest.ts';
 import { Drops } from './drops.ts';

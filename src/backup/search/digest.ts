@@ -1,19 +1,18 @@
 /** Reduces oplog entries to the few events that the detector needs. A digest is small, and does not depend on earlier entries. */
 import type { Millis } from '../../base/units.ts';
-import { skewedWallOf } from '../archive/clockSkew.ts';
-import { isBuckets, publicNamespace } from '../collectionKind.ts';
+import { isBuckets, publicNamespace } from '../../collections/collectionKind.ts';
+import { isApplicationDatabase, splitNamespace } from '../../collections/namespace.ts';
 import {
   CONVERT_TIME_SERIES,
-  DDL_COORDINATORS,
   INDEX_COMMANDS,
   INTERNAL_COMMANDS,
-  isApplicationDatabase,
   type Operation,
   operationOf,
-  splitNamespace,
-} from '../oplog/operation.ts';
-import type { Outline } from '../oplog/outline.ts';
-import { RawDocument } from '../rawDocument.ts';
+} from '../../collections/oplog/operation.ts';
+import type { Outline } from '../../collections/oplog/outline.ts';
+import { RawDocument } from '../../collections/rawDocument.ts';
+import { skewedWallOf } from '../archive/clockSkew.ts';
+import { DDL_COORDINATORS } from '../oplog/breaks.ts';
 import { type CoordinatorWrite, coordinatorWriteOf, renameKind } from './drops.ts';
 import { type Finding, finding } from './findings.ts';
 

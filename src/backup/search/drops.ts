@@ -1,6 +1,6 @@
 /** Joins the oplog entries of one command that drops or replaces collections. */
-import { publicNamespace } from '../collectionKind.ts';
-import type { RawDocument } from '../rawDocument.ts';
+import { publicNamespace } from '../../collections/collectionKind.ts';
+import type { RawDocument } from '../../collections/rawDocument.ts';
 import { secondOf } from './bursts.ts';
 import { type Finding, type Findings, finding, overlaps } from './findings.ts';
 

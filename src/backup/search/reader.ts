@@ -1,11 +1,11 @@
 /** Reads the saved oplogs of a database's replica sets as one sequence of events. */
 import { setImmediate as yieldToOthers } from 'node:timers/promises';
 import { type Bytes, KIB, MIB, type Millis, SECOND } from '../../base/units.ts';
+import { Outline } from '../../collections/oplog/outline.ts';
+import { timeOf, timestampAt } from '../../collections/oplog/timestamp.ts';
 import type { Progress } from '../../system/progress.ts';
 import { savedFiles } from '../methods.ts';
 import type { SavedBatch, SavedFile, SavedOplog } from '../oplog/cursor.ts';
-import { Outline } from '../oplog/outline.ts';
-import { timeOf, timestampAt } from '../oplog/space.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { Digest, type OplogEvent } from './digest.ts';

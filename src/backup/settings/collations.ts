@@ -1,7 +1,7 @@
 /** Finds the collections, views and indexes of a mongod that have a collation. */
 import type { Document, MongoClient } from 'mongodb';
+import { publicName } from '../../collections/collectionKind.ts';
 import { type CollatedObject, type CollationUse, LISTED_COLLATED } from '../../model/mongodb/collation.ts';
-import { publicName } from '../collectionKind.ts';
 import { ask, READ } from './options.ts';
 
 /** The simple collation has no version. */

@@ -5,16 +5,17 @@
 
 import { createHash } from 'node:crypto';
 import { BSON, type Document, type MongoClient, type Timestamp } from 'mongodb';
+import { publicName } from '../../collections/collectionKind.ts';
+import { indexDefinition } from '../../collections/indexes.ts';
+import { liveIndexes } from '../../collections/liveCatalog.ts';
+import { isApplicationDatabase, isDumped, splitNamespace } from '../../collections/namespace.ts';
+import { readEntries } from '../../collections/oplog/live.ts';
+import { operationOf } from '../../collections/oplog/operation.ts';
+import type { RawDocument } from '../../collections/rawDocument.ts';
 import { oplogEdge } from '../../driver/oplog.ts';
 import { BACKUP_ROLE } from '../../model/kinds/roleRules.ts';
 import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
-import { publicName } from '../collectionKind.ts';
-import { readEntries } from '../oplog/live.ts';
-import { isApplicationDatabase, isDumped, operationOf, splitNamespace } from '../oplog/operation.ts';
-import type { RawDocument } from '../rawDocument.ts';
 import { normalised } from './cluster.ts';
-import { indexDefinition } from './indexes.ts';
-import { liveIndexes } from './liveCatalog.ts';
 import { READ } from './options.ts';
 
 /** By key: a scope, a tab and a name. The scope is the database of a collection, or the namespace of a document. */

@@ -1,7 +1,8 @@
 /** Turns an error of a storage into a result that names the field, region or permission to correct. */
+
+import { Redactor } from '../../base/redact.ts';
 import { type StorageTarget, storageLocation } from '../../protocol/storage.ts';
 import type { StorageResult } from '../../protocol/storageCommands.ts';
-import { Redactor } from '../redact.ts';
 import { MarkerMissing } from './marker.ts';
 import { mountOf } from './mount.ts';
 

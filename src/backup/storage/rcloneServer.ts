@@ -9,13 +9,13 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Redactor } from '../../base/redact.ts';
 import { type Bytes, MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { rcloneExecutable } from '../../install/rclone.ts';
 import type { RcloneStorage } from '../../protocol/storage.ts';
 import { abortable } from '../../system/clock.ts';
 import { endingWithParent, processEnvironment } from '../../system/environment.ts';
 import { goLimits } from '../../system/memoryBudget.ts';
-import { Redactor } from '../redact.ts';
 import { FOLDER, rcloneEnvironment } from './rcloneConfig.ts';
 
 const START_LIMIT: Millis = MINUTE;

@@ -2,7 +2,7 @@ import { Long, Timestamp } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
 import { SECOND } from '../../base/units.ts';
-import { RawDocument } from '../rawDocument.ts';
+import { RawDocument } from '../../collections/rawDocument.ts';
 import { writeSnapshotMetadata } from '../snapshots/metadata.ts';
 import { directoryFiles, type StorageFiles } from '../storage/files.ts';
 import { listBackups } from './backups.ts';

@@ -1,14 +1,14 @@
 import { BSON, type Document, Double, Int32 } from 'mongodb';
 import { expect, test } from 'vitest';
-import { type Fields, RawDocument } from '../../backup/rawDocument.ts';
-import { beforeCutover, changeCommands, creationCommands, cutoverCommands, layoutOf } from './changes.ts';
 import {
   type Definition,
   definitionDifferences,
   digestOf,
   portableIndex,
   portableOptions,
-} from './definition.ts';
+} from '../../collections/definition.ts';
+import { type Fields, RawDocument } from '../../collections/rawDocument.ts';
+import { beforeCutover, changeCommands, creationCommands, cutoverCommands, layoutOf } from './changes.ts';
 
 const fields = (document: Document): Fields => RawDocument.from(document).fields();
 const plain = (commands: readonly Document[]): unknown =>

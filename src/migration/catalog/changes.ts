@@ -1,10 +1,17 @@
 /** Decides which commands give a target's collection the definition of its source. Pure. */
 
 import type { Document } from 'mongodb';
-import { hasConstraint } from '../../backup/collectionKind.ts';
-import { splitNamespace } from '../../backup/oplog/operation.ts';
-import type { Fields } from '../../backup/rawDocument.ts';
-import { type Definition, differingFields, digestOf, nestedFields, TTL, without } from './definition.ts';
+import { hasConstraint } from '../../collections/collectionKind.ts';
+import {
+  type Definition,
+  differingFields,
+  digestOf,
+  nestedFields,
+  TTL,
+  without,
+} from '../../collections/definition.ts';
+import { splitNamespace } from '../../collections/namespace.ts';
+import type { Fields } from '../../collections/rawDocument.ts';
 
 const SIMPLE = { locale: 'simple' };
 /** No collection reaches this size. */

@@ -1,6 +1,6 @@
 /** The databases that a migration copies. */
 import type { Document, MongoClient } from 'mongodb';
-import { isApplicationDatabase } from '../../backup/oplog/operation.ts';
+import { isApplicationDatabase } from '../../collections/namespace.ts';
 import { run } from '../commands.ts';
 
 export interface DatabaseSelection {

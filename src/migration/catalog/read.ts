@@ -1,6 +1,7 @@
 /** Reads the collections and views of a source or a target, with the privileges of `readAnyDatabase` and `clusterMonitor`. */
 
 import type { Db, Document, MongoClient } from 'mongodb';
+import type { Bytes } from '../../base/units.ts';
 import {
   BUCKETS,
   isBuckets,
@@ -9,18 +10,23 @@ import {
   listedCollectionOf,
   publicName,
   publicNamespace,
-} from '../../backup/collectionKind.ts';
-import { splitNamespace } from '../../backup/oplog/operation.ts';
-import type { Fields, RawDocument } from '../../backup/rawDocument.ts';
-import { measurementKey } from '../../backup/settings/indexes.ts';
-import type { Bytes } from '../../base/units.ts';
+} from '../../collections/collectionKind.ts';
+import { rawDocuments } from '../../collections/cursor.ts';
+import {
+  type Definition,
+  nestedFields,
+  portableIndex,
+  portableOptions,
+  TTL,
+} from '../../collections/definition.ts';
+import { measurementKey } from '../../collections/indexes.ts';
+import { splitNamespace } from '../../collections/namespace.ts';
+import type { Fields, RawDocument } from '../../collections/rawDocument.ts';
 import { codeOf, NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
 import { STORAGE_STATS } from '../../driver/oplog.ts';
 import { storedIn } from '../buckets.ts';
-import { rawDocuments } from '../cursor.ts';
 import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES } from '../limits.ts';
-import { type Definition, nestedFields, portableIndex, portableOptions, TTL } from './definition.ts';
 
 /** A collection that was replaced by a view since it was listed. */
 const NOT_SUPPORTED_ON_VIEW = 166;

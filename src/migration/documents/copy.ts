@@ -1,19 +1,19 @@
 /** Creates a collection on the target, and copies its documents in slices that each end with a checkpoint. */
 
 import type { Document } from 'mongodb';
-import { optionsForCopiedBuckets } from '../../backup/collectionKind.ts';
-import { splitNamespace } from '../../backup/oplog/operation.ts';
 import type { Millis } from '../../base/units.ts';
+import { optionsForCopiedBuckets } from '../../collections/collectionKind.ts';
+import { rawDocuments, sizeOf } from '../../collections/cursor.ts';
+import type { Definition } from '../../collections/definition.ts';
+import { formatId, type Id, idOf, isRangeBound } from '../../collections/ids.ts';
+import { BATCH_DOCUMENTS } from '../../collections/limits.ts';
+import { splitNamespace } from '../../collections/namespace.ts';
 import { DUPLICATE_KEY } from '../../driver/command.ts';
 import { beforeCutover, creationCommands, isCapped } from '../catalog/changes.ts';
-import type { Definition } from '../catalog/definition.ts';
 import type { Collection } from '../collection.ts';
 import { type Context, find, findRange, saveState } from '../context.ts';
-import { rawDocuments, sizeOf } from '../cursor.ts';
 import { MigrationFailure } from '../failure.ts';
-import { BATCH_DOCUMENTS } from '../limits.ts';
 import { TargetRefusal } from '../target/command.ts';
-import { formatId, type Id, idOf, isRangeBound } from './ids.ts';
 
 /** While one insert waits for a majority, the next one runs. */
 const INSERTS_IN_FLIGHT = 2;

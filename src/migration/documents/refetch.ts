@@ -1,15 +1,16 @@
 /** Brings changed documents up to date: fetches them from the source, writes them to the target, and reads them back. */
 import type { Document } from 'mongodb';
+import { Comparison, type Mismatch } from '../../collections/compare.ts';
+import { sizeOf } from '../../collections/cursor.ts';
+import { beforeId, formatId, type Id, idOf, idValue, isQueryable, keyOf } from '../../collections/ids.ts';
+import { BATCH_BYTES } from '../../collections/limits.ts';
 import { isCapped, isClustered } from '../catalog/changes.ts';
 import type { Collection } from '../collection.ts';
 import { type Context, find, type Side } from '../context.ts';
-import { sizeOf } from '../cursor.ts';
 import { messageOf } from '../errors.ts';
 import { inLanes } from '../lanes.ts';
-import { BATCH_BYTES, CATALOG_LANES, DEFERRED_BYTES, FETCH_BYTES, FETCH_IDS } from '../limits.ts';
-import { Comparison, type Mismatch } from './compare.ts';
+import { CATALOG_LANES, DEFERRED_BYTES, FETCH_BYTES, FETCH_IDS } from '../limits.ts';
 import { duplicateId } from './copy.ts';
-import { beforeId, formatId, type Id, idOf, idValue, isQueryable, keyOf } from './ids.ts';
 
 /** While one group waits for a server, the others keep both sides busy. */
 const GROUPS_IN_FLIGHT = 4;

@@ -1,13 +1,14 @@
 /** Compares a collection's documents while the application writes. The mismatches are judged after the next round. */
 import type { Bytes, Millis } from '../../base/units.ts';
+import { Comparison, firstOutOfOrder, type Mismatch } from '../../collections/compare.ts';
+import { sizeOf } from '../../collections/cursor.ts';
+import { type Id, type IdRange, idOf, isRangeBound, keyOf } from '../../collections/ids.ts';
+import { BATCH_DOCUMENTS } from '../../collections/limits.ts';
 import { isCapped } from '../catalog/changes.ts';
 import type { Collection } from '../collection.ts';
 import { type Context, find, findRange, type Side } from '../context.ts';
-import { sizeOf } from '../cursor.ts';
-import { BATCH_DOCUMENTS, MISMATCHES } from '../limits.ts';
+import { MISMATCHES } from '../limits.ts';
 import type { CollectionState } from '../target/checkpoint.ts';
-import { Comparison, firstOutOfOrder, type Mismatch } from './compare.ts';
-import { type Id, type IdRange, idOf, isRangeBound, keyOf } from './ids.ts';
 
 export interface VerifiedSlice {
   readonly collection: Collection;

@@ -1,14 +1,13 @@
 /** Observes whether clients write to a source: before the cutover to find it quiet, and afterwards to report late writes. */
 import { BSON } from 'mongodb';
-import { publicNamespace } from '../../backup/collectionKind.ts';
-import { isDumped, splitNamespace } from '../../backup/oplog/operation.ts';
-import { RawDocument, type RawField } from '../../backup/rawDocument.ts';
+import { publicNamespace } from '../../collections/collectionKind.ts';
+import { inTime, rawDocuments } from '../../collections/cursor.ts';
+import { isDumped, splitNamespace } from '../../collections/namespace.ts';
+import { RawDocument, type RawField } from '../../collections/rawDocument.ts';
 import { codeOf, NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
 import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
 import { expires } from '../catalog/changes.ts';
 import { readCatalogParts } from '../catalog/read.ts';
-import { inTime } from '../commands.ts';
-import { rawDocuments } from '../cursor.ts';
 import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES } from '../limits.ts';
 import { sourceClients, writesInProgress } from './clients.ts';

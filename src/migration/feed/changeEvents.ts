@@ -1,10 +1,11 @@
 /** Reads the change events of a whole deployment between two timestamps. */
 import { type Document, type MongoClient, Timestamp } from 'mongodb';
-import { RawDocument } from '../../backup/rawDocument.ts';
 import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
+import { inTime } from '../../collections/cursor.ts';
+import { RawDocument } from '../../collections/rawDocument.ts';
 import { codeOf } from '../../driver/command.ts';
-import { hello, inTime, run } from '../commands.ts';
+import { hello, run } from '../commands.ts';
 import type { Changes, WriteKind } from './changes.ts';
 import { nullIfRefused } from './commands.ts';
 import { historyLost } from './position.ts';

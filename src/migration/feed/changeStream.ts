@@ -1,9 +1,9 @@
 /** The feed of a sharded cluster, or of a replica set whose oplog the user may not read. Each read opens its own stream. */
 import type { Document } from 'mongodb';
-import { splitNamespace } from '../../backup/oplog/operation.ts';
-import { timeOf, timestampAt } from '../../backup/oplog/space.ts';
 import { hasCode } from '../../base/error.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../../base/units.ts';
+import { splitNamespace } from '../../collections/namespace.ts';
+import { timeOf, timestampAt } from '../../collections/oplog/timestamp.ts';
 import { isRouterReply } from '../../driver/command.ts';
 import { hello, run } from '../commands.ts';
 import { MigrationFailure } from '../failure.ts';

@@ -1,8 +1,9 @@
 /** Collects the changes of one batch. It ignores every namespace that is not migrated, so nothing of `admin` leaves a feed. */
-import { isApplicationDatabase, isDumped, splitNamespace } from '../../backup/oplog/operation.ts';
-import { timeOf } from '../../backup/oplog/space.ts';
-import type { RawDocument, RawField } from '../../backup/rawDocument.ts';
+
 import { type Bytes, MIB } from '../../base/units.ts';
+import { isApplicationDatabase, isDumped, splitNamespace } from '../../collections/namespace.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
+import type { RawDocument, RawField } from '../../collections/rawDocument.ts';
 import { timestampOf } from './position.ts';
 import type { ChangeBatch, ChangedDocument, FeedPosition, FeedSource } from './types.ts';
 

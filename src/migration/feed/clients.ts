@@ -1,10 +1,11 @@
 /** Lists the source's clients, and the writes and transactions that are in progress. */
 import { hash } from 'node:crypto';
 import type { Document } from 'mongodb';
-import { isApplicationDatabase, splitNamespace } from '../../backup/oplog/operation.ts';
+import { inTime } from '../../collections/cursor.ts';
+import { isApplicationDatabase, splitNamespace } from '../../collections/namespace.ts';
 import { clientOf } from '../../driver/clients.ts';
 import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
-import { inTime, isRouter } from '../commands.ts';
+import { isRouter } from '../commands.ts';
 import { nullIfRefused } from './commands.ts';
 import type { FeedSource, SourceClient } from './types.ts';
 

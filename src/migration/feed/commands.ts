@@ -1,8 +1,8 @@
 /** The commands with which the feeds read a source. */
 import type { Document, MongoClient, Timestamp } from 'mongodb';
-import { isApplicationDatabase } from '../../backup/oplog/operation.ts';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { isApplicationDatabase } from '../../collections/namespace.ts';
 import { codeOf } from '../../driver/command.ts';
 import { hello, run } from '../commands.ts';
 import type { FeedSource } from './types.ts';

@@ -1,12 +1,12 @@
 /** The feed of a replica set whose oplog the user may read. A position is an entry, and its history is that entry's term. */
 import { type Document, type MongoClient, Timestamp } from 'mongodb';
-import { timeOf } from '../../backup/oplog/space.ts';
-import { RawDocument } from '../../backup/rawDocument.ts';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { inTime, rawBatches, rawDocuments } from '../../collections/cursor.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
+import { RawDocument } from '../../collections/rawDocument.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../driver/oplog.ts';
-import { hello, inTime } from '../commands.ts';
-import { rawBatches, rawDocuments } from '../cursor.ts';
+import { hello } from '../commands.ts';
 import { Changes } from './changes.ts';
 import { afterLastWrite } from './commands.ts';
 import { addEntry, commitsEarlierEntries, isUncommitted } from './oplogEntries.ts';

@@ -5,8 +5,8 @@ import {
   INTERNAL_COMMANDS,
   operationOf,
   operationsOf,
-} from '../../backup/oplog/operation.ts';
-import type { RawDocument } from '../../backup/rawDocument.ts';
+} from '../../collections/oplog/operation.ts';
+import type { RawDocument } from '../../collections/rawDocument.ts';
 import type { Changes, WriteKind } from './changes.ts';
 
 const WRITES: Readonly<Record<string, WriteKind>> = { i: 'insert', u: 'update', d: 'delete' };

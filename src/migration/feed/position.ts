@@ -1,7 +1,7 @@
 /** The timestamp and the read concern of a position, and the failures of one that cannot be continued. */
 import { type Document, Timestamp } from 'mongodb';
-import { timeOf } from '../../backup/oplog/space.ts';
 import { formatMoment } from '../../base/units.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { MigrationFailure } from '../failure.ts';
 import type { FeedPosition } from './types.ts';
 

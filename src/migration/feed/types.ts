@@ -1,7 +1,7 @@
 /** A feed tells a migration what has changed on its source. It only reads, and it keeps no state between calls. */
 import type { MongoClient } from 'mongodb';
-import type { RawField } from '../../backup/rawDocument.ts';
 import type { Millis } from '../../base/units.ts';
+import type { RawField } from '../../collections/rawDocument.ts';
 
 export type FeedKind = 'oplog' | 'changeStream' | 'none';
 

@@ -1,7 +1,7 @@
 /** Measures the databases of a source, and notes the collections that need the user's attention. */
 import { type Document, type MongoClient, MongoServerError } from 'mongodb';
-import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
+import { splitNamespace } from '../../collections/namespace.ts';
 import { abortable } from '../../system/clock.ts';
 import {
   type CatalogEntry,

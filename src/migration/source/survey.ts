@@ -1,8 +1,8 @@
 /** Reads the facts about a source that its inspection reports. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
-import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { hasCode } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { splitNamespace } from '../../collections/namespace.ts';
 import { isRouterReply } from '../../driver/command.ts';
 import { abortable } from '../../system/clock.ts';
 import { type DatabaseSelection, isSelected } from '../catalog/databases.ts';

@@ -6,9 +6,9 @@ import { BSON, type Document, type MongoClient, MongoServerError } from 'mongodb
 import { succeeds } from '../../base/attempt.ts';
 import { pause } from '../../base/clock.ts';
 import { type Bytes, MIB } from '../../base/units.ts';
+import { rawBatches, rawDocuments } from '../../collections/cursor.ts';
+import type { Id } from '../../collections/ids.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
-import { rawBatches, rawDocuments } from '../cursor.ts';
-import type { Id } from '../documents/ids.ts';
 import { MigrationFailure } from '../failure.ts';
 import type { FeedPosition } from '../feed/types.ts';
 import { LEASE } from '../limits.ts';

@@ -1,10 +1,10 @@
 /** Sends writes to the target. Each waits for a majority, so that no election can undo it. */
 import { type Db, type Document, MongoServerError } from 'mongodb';
+import { inTime } from '../../collections/cursor.ts';
+import { COMMAND_TIMEOUT } from '../../collections/limits.ts';
 import { codeOf } from '../../driver/command.ts';
-import { inTime } from '../commands.ts';
 import { isTransientCode, messageOf } from '../errors.ts';
 import { MigrationFailure } from '../failure.ts';
-import { COMMAND_TIMEOUT } from '../limits.ts';
 
 /** The target has refused a write for a reason that waiting does not remove. */
 export class TargetRefusal extends MigrationFailure {

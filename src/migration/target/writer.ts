@@ -1,15 +1,15 @@
 /** Writes documents and definitions to the target, without decoding the documents. */
 
 import { type Document, type MongoClient, MongoServerError } from 'mongodb';
-import { hasConstraint } from '../../backup/collectionKind.ts';
-import { documentSequence, keepEmptyTimestamps } from '../../backup/documentSequence.ts';
-import { splitNamespace } from '../../backup/oplog/operation.ts';
+import { hasConstraint } from '../../collections/collectionKind.ts';
+import { inTime } from '../../collections/cursor.ts';
+import type { Definition } from '../../collections/definition.ts';
+import { documentSequence, keepEmptyTimestamps } from '../../collections/documentSequence.ts';
+import { type Id, idOf } from '../../collections/ids.ts';
+import { BATCH_DOCUMENTS } from '../../collections/limits.ts';
+import { splitNamespace } from '../../collections/namespace.ts';
 import { NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
 import { storedIn } from '../buckets.ts';
-import type { Definition } from '../catalog/definition.ts';
-import { inTime } from '../commands.ts';
-import { type Id, idOf } from '../documents/ids.ts';
-import { BATCH_DOCUMENTS } from '../limits.ts';
 import type { Checkpoint } from './checkpoint.ts';
 import { majorityWrite, refusalCodeOf, TargetRefusal } from './command.ts';
 

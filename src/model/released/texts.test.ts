@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { withoutDocuments } from '../../backup/redact.ts';
+import { withoutDocuments } from '../../base/redact.ts';
 import {
   BACKUP_UNUSABLE,
   oplogDamaged,

@@ -1,7 +1,7 @@
 /** Damage to each kind of file of a recovery window, found by each kind of restore. The tests build on each other. */
 import { chmodSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { timeOf } from '../../../src/backup/oplog/space.ts';
+import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
 import { RANGE_ENDS } from '../../../src/model/kinds/rangeEnd.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';

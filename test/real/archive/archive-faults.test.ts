@@ -2,10 +2,10 @@
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { timeOf } from '../../../src/backup/oplog/space.ts';
 import { listFiles } from '../../../src/backup/storage/files.ts';
 import { withStorage } from '../../../src/backup/stored/run.ts';
 import { MIB, SECOND } from '../../../src/base/units.ts';
+import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
 import type { StorageTarget } from '../../../src/protocol/storage.ts';
 import { compareWithOplog, segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';

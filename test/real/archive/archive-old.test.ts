@@ -2,10 +2,10 @@
 /** The archive on a storage with two years of history. `BELAY_OLD_BACKUPS=1000` runs it at full size. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { segmentKey } from '../../../src/backup/archive/layout.ts';
-import { timestampAt } from '../../../src/backup/oplog/space.ts';
 import { inBatches } from '../../../src/backup/storage/files.ts';
 import { withStorage } from '../../../src/backup/stored/run.ts';
 import { DAY } from '../../../src/base/units.ts';
+import { timestampAt } from '../../../src/collections/oplog/timestamp.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';

@@ -3,7 +3,7 @@
 import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { chainsOf } from '../../../src/backup/archive/chains.ts';
-import { timeOf } from '../../../src/backup/oplog/space.ts';
+import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
 import { RANGE_ENDS } from '../../../src/model/kinds/rangeEnd.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';

@@ -29,17 +29,17 @@ import {
   restoreCollections,
 } from '../../../src/agent/features/snapshotRestore/collections/job.ts';
 import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
-import { readEntries } from '../../../src/backup/oplog/live.ts';
-import { Outline } from '../../../src/backup/oplog/outline.ts';
 import { unsupportedReason } from '../../../src/backup/pbm/replay/limits.ts';
-import type { RawDocument } from '../../../src/backup/rawDocument.ts';
 import { OplogSample } from '../../../src/backup/replay/sample.ts';
 import { type CollectionName, checkSample } from '../../../src/backup/replay/sampleCheck.ts';
 import { Detector } from '../../../src/backup/search/detector.ts';
 import { Digest } from '../../../src/backup/search/digest.ts';
 import { Findings } from '../../../src/backup/search/findings.ts';
-import { liveCollections, namesIn } from '../../../src/backup/settings/liveCatalog.ts';
 import { GIB } from '../../../src/base/units.ts';
+import { liveCollections, namesIn } from '../../../src/collections/liveCatalog.ts';
+import { readEntries } from '../../../src/collections/oplog/live.ts';
+import { Outline } from '../../../src/collections/oplog/outline.ts';
+import type { RawDocument } from '../../../src/collections/rawDocument.ts';
 import { activitySince, markWrites } from '../../../src/migration/feed/activity.ts';
 import { openFeed } from '../../../src/migration/feed/feed.ts';
 import { isWorthwhile } from '../../../src/protocol/queryStatistics.ts';

@@ -2,7 +2,7 @@
 import { cpSync, rmSync } from 'node:fs';
 import { BSON, Code, type Document, Double, Long, type MongoClient, ObjectId } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { RawDocument } from '../../../src/backup/rawDocument.ts';
+import { RawDocument } from '../../../src/collections/rawDocument.ts';
 import { activitySince, addWrites, markWrites } from '../../../src/migration/feed/activity.ts';
 import { chooseFeed, openFeed } from '../../../src/migration/feed/feed.ts';
 import { readConcernAt } from '../../../src/migration/feed/position.ts';

@@ -16,8 +16,8 @@ import {
 import type { Live } from '../../../src/agent/features/snapshotRestore/collections/live.ts';
 import type { withNamespaces } from '../../../src/agent/features/snapshotRestore/namespaces.ts';
 import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
-import { namesIn } from '../../../src/backup/settings/liveCatalog.ts';
 import { GIB } from '../../../src/base/units.ts';
+import { namesIn } from '../../../src/collections/liveCatalog.ts';
 import type { CollectionJob } from '../../../src/protocol/recovery.ts';
 import { OPERATIONS } from '../../../src/selftest/operations.ts';
 import { recordData } from '../../../src/selftest/state.ts';

@@ -18,8 +18,8 @@ import { skippingOplogFile } from '../../../src/agent/features/snapshotRestore/s
 import { inspect, restoreFiles } from '../../../src/agent/features/snapshotRestore/snapshotFiles.ts';
 import { OWN_ADDRESS } from '../../../src/agent/jobs/scratchConfig.ts';
 import { dataPathOf } from '../../../src/agent/jobs/scratchMongod.ts';
-import { RawDocument } from '../../../src/backup/rawDocument.ts';
 import { GIB } from '../../../src/base/units.ts';
+import { RawDocument } from '../../../src/collections/rawDocument.ts';
 import { oplogEdge } from '../../../src/driver/oplog.ts';
 import type { RecoverySource } from '../../../src/protocol/recovery.ts';
 import type { ExternalSet } from '../../support/external/replicaSet.ts';

@@ -1,5 +1,5 @@
 /** What a server's log and output say about its crash. Pure. */
-import { Redactor } from '../../../backup/redact.ts';
+import { Redactor } from '../../../base/redact.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { osErrorIn } from '../../../model/mongodb/limits.ts';
 import type { CrashFacts } from '../../../protocol/facts.ts';

@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BSON, type Document, type MongoClient, MongoError } from 'mongodb';
-import { storesDocuments } from '../../../backup/collectionKind.ts';
-import { withoutDocuments } from '../../../backup/redact.ts';
+import { withoutDocuments } from '../../../base/redact.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { storesDocuments } from '../../../collections/collectionKind.ts';
 import { osErrorIn } from '../../../model/mongodb/limits.ts';
 import type { DataCheck } from '../../../protocol/dataCheck.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../../protocol/goalConfig.ts';

@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Db, Document } from 'mongodb';
-import { publicName } from '../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { formatCount, type Millis, SECOND } from '../../../base/units.ts';
+import { publicName } from '../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
 import { NAMESPACE_NOT_FOUND } from '../../../driver/command.ts';
 import { STILL_DROPPING } from '../../../protocol/dataDirectory.ts';
 import type { CommandOf, CommandOutcome, Login } from '../../../protocol/goalConfig.ts';

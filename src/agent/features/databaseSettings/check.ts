@@ -1,7 +1,7 @@
 /** Reads the result of a restore back from a primary or a router. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Document, type MongoClient, MongoOperationTimeoutError } from 'mongodb';
-import { DDL_COORDINATORS } from '../../../backup/oplog/operation.ts';
+import { DDL_COORDINATORS } from '../../../backup/oplog/breaks.ts';
 import {
   clusterSettingsOf,
   describeValue,

@@ -1,10 +1,10 @@
 /** Runs the job of a migration, and keeps its report. Nothing is stored: the control plane sends an interrupted job again. */
 
 import type { MongoClient } from 'mongodb';
-import { Redactor } from '../../../backup/redact.ts';
 import { equalValues } from '../../../base/equal.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
+import { Redactor } from '../../../base/redact.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { MigrationFailure } from '../../../migration/failure.ts';
 import { connectSource } from '../../../migration/source/connect.ts';

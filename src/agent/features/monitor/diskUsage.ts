@@ -3,9 +3,9 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Document, MongoClient } from 'mongodb';
-import { publicName } from '../../../backup/collectionKind.ts';
 import { METADATA_FILES, WantedNamespaces } from '../../../backup/replay/neededData.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
+import { publicName } from '../../../collections/collectionKind.ts';
 import { STORAGE_STATS } from '../../../driver/oplog.ts';
 import { type CollectionFiles, type DiskUsage, LARGEST_COLLECTIONS } from '../../../protocol/diskUsage.ts';
 import { keptPath } from '../../core/host/dataDirectories.ts';

@@ -4,8 +4,8 @@
  */
 
 import { BSON, type Db, type Document, type MongoClient } from 'mongodb';
-import { kindOf, type Stored, storedAs } from '../../../backup/collectionKind.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { kindOf, type Stored, storedAs } from '../../../collections/collectionKind.ts';
 import { type Loose, numberAt } from '../../../model/schema/paths.ts';
 import { type AccessPattern, type IndexEstimate, isWorthwhile } from '../../../protocol/queryStatistics.ts';
 import { allOf, fieldsIn, type IndexOption, indexOptions } from './accessPatterns.ts';

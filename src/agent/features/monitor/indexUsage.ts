@@ -1,5 +1,7 @@
 /** Reads the definitions and access counters of a member's indexes. */
 import type { Collection, Document, MongoClient } from 'mongodb';
+import type { Clock } from '../../../base/clock.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
 import {
   BUCKETS,
   collectionNames,
@@ -7,10 +9,8 @@ import {
   type Stored,
   storedAs,
   storesDocuments,
-} from '../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../backup/oplog/operation.ts';
-import type { Clock } from '../../../base/clock.ts';
-import { type Millis, SECOND } from '../../../base/units.ts';
+} from '../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
 import { codeOf } from '../../../driver/command.ts';
 import { readDatabaseNames } from '../../../driver/statistics.ts';
 import type { IndexPage, IndexUsage, ShardKeys } from '../../../protocol/queryStatistics.ts';

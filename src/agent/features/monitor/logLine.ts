@@ -1,6 +1,6 @@
 /** Makes a line of a server's log safe to send and display. */
 
-import { Redactor } from '../../../backup/redact.ts';
+import { Redactor } from '../../../base/redact.ts';
 import { escapeControls } from '../../../protocol/logEntry.ts';
 
 /** mongod itself truncates each attribute at 10 KiB. */

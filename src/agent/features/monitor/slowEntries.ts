@@ -1,7 +1,7 @@
 /** Picks the applications' slow operations from a mongod log. */
 
-import { BUCKETS, publicNamespace } from '../../../backup/collectionKind.ts';
 import type { Millis } from '../../../base/units.ts';
+import { BUCKETS, publicNamespace } from '../../../collections/collectionKind.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../../model/schema/paths.ts';
 import { BACKUP_APPS } from '../../../protocol/backups.ts';
 import { logTime } from '../../../protocol/logEntry.ts';

@@ -3,8 +3,8 @@
  * the range of every other field in `control.min` and `control.max`.
  */
 import type { MongoClient } from 'mongodb';
-import { kindOf } from '../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../backup/oplog/operation.ts';
+import { kindOf } from '../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
 import { type Loose, mapAt } from '../../../model/schema/paths.ts';
 import type { AccessPattern, IndexKey, IndexUsage, SlowShapes } from '../../../protocol/queryStatistics.ts';
 import { allOf, type IndexOption, indexOptions } from './accessPatterns.ts';

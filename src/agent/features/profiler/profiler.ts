@@ -5,8 +5,8 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Document, MongoClient } from 'mongodb';
-import { isApplicationDatabase } from '../../../backup/oplog/operation.ts';
 import { type Bytes, KIB, MIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { isApplicationDatabase } from '../../../collections/namespace.ts';
 import { type Ask, codeOf } from '../../../driver/command.ts';
 import { STORAGE_STATS } from '../../../driver/oplog.ts';
 import {

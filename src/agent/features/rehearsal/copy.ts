@@ -2,10 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
-import { replaySpace, timeOf } from '../../../backup/oplog/space.ts';
-import type { RawDocument } from '../../../backup/rawDocument.ts';
+import { replaySpace } from '../../../backup/oplog/space.ts';
 import { CONCERNS_ID } from '../../../backup/settings/cluster.ts';
 import { formatDuration, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
+import { timeOf } from '../../../collections/oplog/timestamp.ts';
+import type { RawDocument } from '../../../collections/rawDocument.ts';
 import type { RehearsalJob } from '../../../protocol/recovery.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { OWN_ADDRESS } from '../../jobs/scratchConfig.ts';

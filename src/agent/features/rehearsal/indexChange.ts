@@ -1,6 +1,6 @@
 /** Creates, hides, unhides or drops an index on the copy, and measures it. */
 import { BSON, type Db, type Document, type MongoClient, MongoServerError } from 'mongodb';
-import { splitNamespace } from '../../../backup/oplog/operation.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
 import { STORAGE_STATS } from '../../../driver/oplog.ts';
 import type { IndexChange, MeasuredIndex } from '../../../model/kinds/rehearsal.ts';
 import type { Effect } from '../../../model/kinds/rehearsalReport.ts';

@@ -1,7 +1,7 @@
 /** Samples the live members, restores a copy, and runs the samples on it before and after the change. */
 import { type MongoClient, MongoServerError } from 'mongodb';
-import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { formatDuration, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
 import type { RehearsalResult } from '../../../model/kinds/rehearsal.ts';
 import type { SamplingSummary } from '../../../model/kinds/rehearsalReport.ts';
 import { compareSeries } from '../../../model/mongodb/series.ts';

@@ -1,9 +1,9 @@
 /** Brings the copy up to date from a member's oplog, so that it has the documents and indexes that the samples have used. */
 import { Long, type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
-import { readEntries } from '../../../backup/oplog/live.ts';
-import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { type Bytes, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { readEntries } from '../../../collections/oplog/live.ts';
+import type { RawDocument } from '../../../collections/rawDocument.ts';
 import { OPLOG, oplogEdge, oplogOf } from '../../../driver/oplog.ts';
 import type { LiveMember } from '../profiler/members.ts';
 

@@ -1,8 +1,8 @@
 /** The chunks on the shards that leave, and why the balancer may not move them. MongoDB's own reply names no cause. */
 import type { Document, MongoClient } from 'mongodb';
-import type { Fields } from '../../../backup/rawDocument.ts';
+import { fieldsOf } from '../../../collections/chunks.ts';
+import type { Fields } from '../../../collections/rawDocument.ts';
 import { type DrainFacts, MAX_LISTED } from '../../../protocol/shardRemoval.ts';
-import { fieldsOf } from '../../core/database/chunks.ts';
 import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
 
 /** The documents of `config.collections` with chunks on the shard, with the added fields `chunks` and `jumbo`. */

@@ -1,7 +1,7 @@
 /** Compares the indexes of sharded collections between shards, as a chunk migration does before it copies anything. */
 import type { Document, MongoClient } from 'mongodb';
-import { publicNamespace } from '../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../backup/oplog/operation.ts';
+import { publicNamespace } from '../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
 import { NAMESPACE_NOT_FOUND } from '../../../driver/command.ts';
 import { type IndexDifference, MAX_LISTED } from '../../../protocol/shardRemoval.ts';
 import { unless } from '../../core/database/commandContext.ts';

@@ -1,7 +1,8 @@
 /** Finds what is left on the shards that leave. It only reads: `removeShard` would also start a drain or commit it. */
 import type { CollectionInfo, Document, MongoClient } from 'mongodb';
-import { collectionNames, kindOf, publicNamespace } from '../../../backup/collectionKind.ts';
-import { DDL_COORDINATORS, isApplicationDatabase, splitNamespace } from '../../../backup/oplog/operation.ts';
+import { DDL_COORDINATORS } from '../../../backup/oplog/breaks.ts';
+import { collectionNames, kindOf, publicNamespace } from '../../../collections/collectionKind.ts';
+import { isApplicationDatabase, splitNamespace } from '../../../collections/namespace.ts';
 import { NAMESPACE_NOT_FOUND } from '../../../driver/command.ts';
 import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../protocol/shardRemoval.ts';
 import { unless } from '../../core/database/commandContext.ts';

@@ -4,11 +4,11 @@
  */
 
 import type { Document, MongoClient } from 'mongodb';
-import { DDL_COORDINATORS, SHARD_LIST_CHANGES } from '../../../backup/oplog/operation.ts';
-import type { Fields } from '../../../backup/rawDocument.ts';
+import { DDL_COORDINATORS, SHARD_LIST_CHANGES } from '../../../backup/oplog/breaks.ts';
+import { fieldsOf } from '../../../collections/chunks.ts';
+import type { Fields } from '../../../collections/rawDocument.ts';
 import { RAW_BATCHES } from '../../../driver/command.ts';
 import type { ClusterSeed } from '../../../protocol/recovery.ts';
-import { fieldsOf } from '../../core/database/chunks.ts';
 import { RecoveryFailure } from '../../jobs/context.ts';
 
 /** The source's routers, and commits that the replay has decided. */

@@ -10,9 +10,9 @@ import {
 } from '../../../backup/pbm/breaks.ts';
 import { oplogFiles } from '../../../backup/pbm/layout.ts';
 import { rangesOf } from '../../../backup/pbm/metadata.ts';
-import { RawDocument } from '../../../backup/rawDocument.ts';
 import { directoryFiles, type StorageFiles } from '../../../backup/storage/files.ts';
 import { SECOND } from '../../../base/units.ts';
+import { RawDocument } from '../../../collections/rawDocument.ts';
 import { withShardNames } from './clusterIdentity.ts';
 import { clusterEntries } from './clusterOplog.ts';
 import { savedEntries } from './savedOplog.ts';

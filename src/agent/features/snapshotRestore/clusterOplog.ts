@@ -3,13 +3,13 @@
  * different times, so cutting each oplog at that time would apply the transaction on only some of them.
  */
 
+import { clusterBreakOf } from '../../../backup/oplog/breaks.ts';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
-import { clusterBreakOf } from '../../../backup/oplog/operation.ts';
-import { outcomeOf, trackPrepared } from '../../../backup/oplog/prepared.ts';
-import { timeOf, timestampAt } from '../../../backup/oplog/space.ts';
-import { RawDocument } from '../../../backup/rawDocument.ts';
 import type { RestorePoint } from '../../../base/oplogPosition.ts';
 import { formatMoment } from '../../../base/units.ts';
+import { outcomeOf, trackPrepared } from '../../../collections/oplog/prepared.ts';
+import { timeOf, timestampAt } from '../../../collections/oplog/timestamp.ts';
+import { RawDocument } from '../../../collections/rawDocument.ts';
 import { cannotRestore } from './savedOplog.ts';
 
 const ABORT = RawDocument.from({ abortTransaction: 1 });

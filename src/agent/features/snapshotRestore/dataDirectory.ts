@@ -2,9 +2,9 @@
 
 import { BSON, Long, type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
-import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../../../backup/settings/cluster.ts';
 import { type Bytes, GIB, MIB, SECOND } from '../../../base/units.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../../driver/oplog.ts';
 import { OPLOG_SIZE } from '../../../model/mongodb/serverOptions.ts';
 import { type ConfigSettings, modesOf, writeConcernWarning } from '../../../protocol/databaseSettings.ts';

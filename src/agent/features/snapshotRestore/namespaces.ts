@@ -3,9 +3,9 @@
  * the oplog's file, and then the whole snapshot.
  */
 import type { MongoClient } from 'mongodb';
-import { Redactor } from '../../../backup/redact.ts';
 import { WantedNamespaces } from '../../../backup/replay/neededData.ts';
-import { namesIn } from '../../../backup/settings/liveCatalog.ts';
+import { Redactor } from '../../../base/redact.ts';
+import { namesIn } from '../../../collections/liveCatalog.ts';
 import { partialSnapshotProblem } from '../../../model/kinds/snapshotRules.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
 import { readCheckpoint } from './checkpoint.ts';

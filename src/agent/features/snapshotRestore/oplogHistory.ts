@@ -5,11 +5,11 @@
 import type { MongoClient, Timestamp } from 'mongodb';
 import { savedFiles } from '../../../backup/methods.ts';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
-import { timeOf, timestampAt } from '../../../backup/oplog/space.ts';
-import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { readSnapshotMetadata } from '../../../backup/snapshots/metadata.ts';
 import { openStorage, withStorage } from '../../../backup/stored/run.ts';
 import { type Bytes, formatMoment, SECOND } from '../../../base/units.ts';
+import { timeOf, timestampAt } from '../../../collections/oplog/timestamp.ts';
+import type { RawDocument } from '../../../collections/rawDocument.ts';
 import { OPLOG } from '../../../driver/oplog.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';

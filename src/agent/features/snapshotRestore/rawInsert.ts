@@ -1,8 +1,8 @@
 /** Inserts BSON without decoding it, so that every byte is kept and memory is bounded by two batches. */
 import { setImmediate as yieldToSocket } from 'node:timers/promises';
 import { type Db, type Document, MongoServerError } from 'mongodb';
-import { documentSequence } from '../../../backup/documentSequence.ts';
 import type { Bytes } from '../../../base/units.ts';
+import { documentSequence } from '../../../collections/documentSequence.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { BATCH_BYTES, BATCH_DOCUMENTS, WRITE_TIMEOUT } from '../../jobs/limits.ts';
 

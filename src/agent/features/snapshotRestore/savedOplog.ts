@@ -2,15 +2,15 @@
 
 import { WrongKey } from '../../../backup/archive/keys.ts';
 import { savedFiles } from '../../../backup/methods.ts';
+import { isAnotherHistory, reopensData, startsRestore } from '../../../backup/oplog/breaks.ts';
 import { type Cursor, Discontinuity, type SavedFile, type SavedOplog } from '../../../backup/oplog/cursor.ts';
-import { isAnotherHistory, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
-import { timeOf, timestampAt } from '../../../backup/oplog/space.ts';
-import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { pause } from '../../../base/clock.ts';
 import { formatPoint, type RestorePoint } from '../../../base/oplogPosition.ts';
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { timeOf, timestampAt } from '../../../collections/oplog/timestamp.ts';
+import type { RawDocument } from '../../../collections/rawDocument.ts';
 import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
 import { oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';

@@ -1,6 +1,6 @@
 /** Restores a snapshot without the oplog's file if the saved oplog can replace it, and otherwise with all files. */
 import { MongoServerError } from 'mongodb';
-import { Redactor } from '../../../backup/redact.ts';
+import { Redactor } from '../../../base/redact.ts';
 import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';

@@ -1,7 +1,7 @@
 /** Finds the index builds that a primary has finished, and that wait for the votes of other members. */
 import type { Document, MongoClient } from 'mongodb';
-import { publicNamespace } from '../../../backup/collectionKind.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { publicNamespace } from '../../../collections/collectionKind.ts';
 import type { WaitingBuild } from '../../../protocol/stuckWork.ts';
 import { BOUNDED } from '../shardRemoval/cluster.ts';
 

@@ -1,7 +1,7 @@
 /** Finds the chunk migrations that keep aborting, and their causes, on the primary of the config servers. */
 import type { Document, MongoClient } from 'mongodb';
-import { publicNamespace } from '../../../backup/collectionKind.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
+import { publicNamespace } from '../../../collections/collectionKind.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { FailingMigration } from '../../../protocol/stuckWork.ts';
 import { ClusterReader, readConfig } from '../shardRemoval/cluster.ts';

@@ -2,10 +2,10 @@
 import { posix } from 'node:path';
 import { BSON, Long } from 'mongodb';
 import { type Bytes, formatBytes, GIB, MIB } from '../../../base/units.ts';
+import { isBuckets } from '../../../collections/collectionKind.ts';
+import { isApplicationDatabase } from '../../../collections/namespace.ts';
+import { RawDocument } from '../../../collections/rawDocument.ts';
 import { BACKUP_UNUSABLE } from '../../../protocol/restoreCause.ts';
-import { isBuckets } from '../../collectionKind.ts';
-import { isApplicationDatabase } from '../../oplog/operation.ts';
-import { RawDocument } from '../../rawDocument.ts';
 import { DamagedFile, documentsOf } from '../../storage/documents.ts';
 import { readParsed, type StorageFiles } from '../../storage/files.ts';
 import { readSpecifications, SUFFIXES } from '../layout.ts';

@@ -5,9 +5,9 @@
  */
 import { crc32 } from 'node:zlib';
 import { type Bytes, MIB } from '../../../base/units.ts';
+import { operationOf } from '../../../collections/oplog/operation.ts';
+import { RawDocument, type RawField } from '../../../collections/rawDocument.ts';
 import { BACKUP_UNUSABLE } from '../../../protocol/restoreCause.ts';
-import { operationOf } from '../../oplog/operation.ts';
-import { RawDocument, type RawField } from '../../rawDocument.ts';
 import { exactKey, idOf, looseKey } from '../replay/documentId.ts';
 import { NotRestorable, storedEntries } from '../replay/inspect.ts';
 import { forEachCommitted } from '../replay/transactions.ts';

@@ -1,8 +1,9 @@
 /** The application collections of one replica set, followed from a backup through its oplog. They are identified by UUID. */
 
-import { isApplicationDatabase, isDumped, type Operation, splitNamespace } from '../../oplog/operation.ts';
-import { canonical, type Fields, type RawDocument } from '../../rawDocument.ts';
-import { indexesByName } from '../../settings/indexes.ts';
+import { indexesByName } from '../../../collections/indexes.ts';
+import { isApplicationDatabase, isDumped, splitNamespace } from '../../../collections/namespace.ts';
+import type { Operation } from '../../../collections/oplog/operation.ts';
+import { canonical, type Fields, type RawDocument } from '../../../collections/rawDocument.ts';
 
 export interface Collection {
   db: string;

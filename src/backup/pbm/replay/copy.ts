@@ -3,7 +3,7 @@
  * listing, which is random since PBM 2.11.
  */
 
-import { RawDocument } from '../../rawDocument.ts';
+import { RawDocument } from '../../../collections/rawDocument.ts';
 import { compressed, documentsOf } from '../../storage/documents.ts';
 import type { StorageFiles } from '../../storage/files.ts';
 import type { OplogFile } from '../layout.ts';

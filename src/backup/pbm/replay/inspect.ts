@@ -2,14 +2,15 @@
 
 import { attempt } from '../../../base/attempt.ts';
 import { formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { publicName } from '../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
+import { timeOf, timestampAt } from '../../../collections/oplog/timestamp.ts';
+import { RawDocument } from '../../../collections/rawDocument.ts';
 import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
 import { BACKUP_UNUSABLE, oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
-import { publicName } from '../../collectionKind.ts';
+import { startsRestore } from '../../oplog/breaks.ts';
 import { Discontinuity, entriesAfter } from '../../oplog/cursor.ts';
-import { splitNamespace, startsRestore } from '../../oplog/operation.ts';
-import { timeOf, timestampAt } from '../../oplog/space.ts';
-import { RawDocument } from '../../rawDocument.ts';
 import type { OplogSample } from '../../replay/sample.ts';
 import { DamagedFile, MissingFile } from '../../storage/documents.ts';
 import type { StorageFiles } from '../../storage/files.ts';

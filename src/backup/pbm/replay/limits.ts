@@ -3,18 +3,16 @@
  * write is deferred, with the later writes that depend on it: Belay applies them after PBM's replay.
  */
 import { type Bytes, MIB } from '../../../base/units.ts';
-import { hasConstraint, isBuckets } from '../../collectionKind.ts';
+import { hasConstraint, isBuckets } from '../../../collections/collectionKind.ts';
+import { isApplicationDatabase, isDumped } from '../../../collections/namespace.ts';
 import {
-  firstReason,
   INDEX_COMMANDS,
   INTERNAL_COMMANDS,
-  isApplicationDatabase,
-  isDumped,
   type Operation,
   operationOf,
-  ownClusterBreak,
-} from '../../oplog/operation.ts';
-import { RawDocument } from '../../rawDocument.ts';
+} from '../../../collections/oplog/operation.ts';
+import { RawDocument } from '../../../collections/rawDocument.ts';
+import { firstReason, ownClusterBreak } from '../../oplog/breaks.ts';
 import type { Collection } from './catalog.ts';
 import { idOf, looseKey } from './documentId.ts';
 import { Transactions } from './transactions.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { operationOf } from '../../oplog/operation.ts';
-import { RawDocument } from '../../rawDocument.ts';
+import { operationOf } from '../../../collections/oplog/operation.ts';
+import { RawDocument } from '../../../collections/rawDocument.ts';
 import { clusterSettingsOf, describeValue } from '../../settings/cluster.ts';
 import { changedBy, contentDifferences } from '../../settings/contents.ts';
 import { SettingsChanges } from './settingsChanges.ts';

@@ -1,7 +1,7 @@
 /** Follows the settings of a database through the oplog that a logical restore replays. */
 import { BSON, type Document } from 'mongodb';
-import type { Operation } from '../../oplog/operation.ts';
-import type { RawDocument } from '../../rawDocument.ts';
+import type { Operation } from '../../../collections/oplog/operation.ts';
+import type { RawDocument } from '../../../collections/rawDocument.ts';
 import { CLUSTER_COLLECTIONS, type ClusterDocuments } from '../../settings/cluster.ts';
 import { changedBy } from '../../settings/contents.ts';
 

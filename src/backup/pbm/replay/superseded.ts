@@ -4,9 +4,9 @@
  * exceed 16 MiB. So the updates of buckets and large documents lose the parts that a later write of that oplog supersedes.
  */
 import { type Bytes, MIB } from '../../../base/units.ts';
-import { isBuckets } from '../../collectionKind.ts';
-import { operationOf } from '../../oplog/operation.ts';
-import { RawDocument, type RawField } from '../../rawDocument.ts';
+import { isBuckets } from '../../../collections/collectionKind.ts';
+import { operationOf } from '../../../collections/oplog/operation.ts';
+import { RawDocument, type RawField } from '../../../collections/rawDocument.ts';
 import { documentKey, idOf } from './documentId.ts';
 import { forEachCommitted } from './transactions.ts';
 

@@ -1,7 +1,7 @@
 /** Holds back the operations of a transaction until its commit, as PBM's replay does. */
 
-import { operationsOf } from '../../oplog/operation.ts';
-import type { RawDocument } from '../../rawDocument.ts';
+import { operationsOf } from '../../../collections/oplog/operation.ts';
+import type { RawDocument } from '../../../collections/rawDocument.ts';
 
 /** PBM tells the other shards of this many commits. */
 const COMMITS_KEPT = 100;

@@ -1,6 +1,7 @@
 /** Decides which indexes are unused. */
-import { publicNamespace } from '../../../backup/collectionKind.ts';
+
 import { formatMoment, type Millis } from '../../../base/units.ts';
+import { publicNamespace } from '../../../collections/collectionKind.ts';
 import type { UnusedIndex } from '../../../protocol/queries.ts';
 import type { IndexUsage, ShardKeys } from '../../../protocol/queryStatistics.ts';
 import { collectionText, keyText } from './indexAdvice.ts';

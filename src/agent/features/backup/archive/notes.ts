@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { type Document, type MongoClient, Timestamp } from 'mongodb';
 import type { Position, Segment } from '../../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
-import { isAnotherHistory } from '../../../../backup/oplog/operation.ts';
+import { isAnotherHistory } from '../../../../backup/oplog/breaks.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { oplogOf } from '../../../../driver/oplog.ts';
 import { LOCAL } from './source.ts';

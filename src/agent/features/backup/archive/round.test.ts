@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { timestampAt } from '../../../../backup/oplog/space.ts';
 import { SECOND } from '../../../../base/units.ts';
+import { timestampAt } from '../../../../collections/oplog/timestamp.ts';
 import { type Action, firstUnrestorable, nextAction, type RoundState } from './round.ts';
 
 const ts = (second: number, increment = 1): bigint => timestampAt(second * SECOND, increment);

@@ -3,8 +3,9 @@
  *
  * All durations come from a monotonic clock. Oplog timestamps only order entries: after a clock was ahead, their seconds stand still.
  */
-import { timeOf, timestampAt } from '../../../../backup/oplog/space.ts';
+
 import type { Millis } from '../../../../base/units.ts';
+import { timeOf, timestampAt } from '../../../../collections/oplog/timestamp.ts';
 import { IDLE_INTERVALS } from '../../../../protocol/archive.ts';
 
 export type UploaderRole = 'primary' | 'secondary';

@@ -2,12 +2,12 @@
 import { type Document, Long, type MongoClient, Timestamp } from 'mongodb';
 import { type Batch, positionOf } from '../../../../backup/archive/frames.ts';
 import type { Position, Segment } from '../../../../backup/archive/layout.ts';
-import { readEntries } from '../../../../backup/oplog/live.ts';
-import { trackPrepared } from '../../../../backup/oplog/prepared.ts';
 import { readingAhead } from '../../../../backup/oplog/readingAhead.ts';
-import { timestampAt } from '../../../../backup/oplog/space.ts';
-import { RawDocument } from '../../../../backup/rawDocument.ts';
 import { type Bytes, MIB, MINUTE } from '../../../../base/units.ts';
+import { readEntries } from '../../../../collections/oplog/live.ts';
+import { trackPrepared } from '../../../../collections/oplog/prepared.ts';
+import { timestampAt } from '../../../../collections/oplog/timestamp.ts';
+import { RawDocument } from '../../../../collections/rawDocument.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../../../driver/oplog.ts';
 import { discardedBuffers } from '../../../../system/garbage.ts';
 

@@ -2,9 +2,9 @@
 import { expect, test } from 'vitest';
 import { chainsOf } from '../../../../backup/archive/chains.ts';
 import type { Segment } from '../../../../backup/archive/layout.ts';
-import { timestampAt } from '../../../../backup/oplog/space.ts';
 import { makeRng, type Rng } from '../../../../base/rng.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { timestampAt } from '../../../../collections/oplog/timestamp.ts';
 import { IDLE_INTERVALS } from '../../../../protocol/archive.ts';
 import { firstUnrestorable, nextAction, type RoundState, type UploaderRole } from './round.ts';
 import {

@@ -13,10 +13,10 @@ import {
 import type { BackupMetadata } from '../../../../backup/pbm/metadata.ts';
 import type { Corrections } from '../../../../backup/pbm/replay/corrections.ts';
 import { inspectRestore, isRefusal, refuseSkipped } from '../../../../backup/pbm/replay/inspect.ts';
-import { RawDocument } from '../../../../backup/rawDocument.ts';
-import { liveCollections, liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { MINUTE } from '../../../../base/units.ts';
+import { liveCollections, liveIndexes } from '../../../../collections/liveCatalog.ts';
+import { RawDocument } from '../../../../collections/rawDocument.ts';
 import { codeOf } from '../../../../driver/command.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
 import type { JobResult } from '../queue/queue.ts';

@@ -20,10 +20,10 @@ import {
   ownOplogFiles,
   type RestoreTarget,
 } from '../../../../backup/pbm/replay/inspect.ts';
-import { withoutDocuments } from '../../../../backup/redact.ts';
 import { OplogSample } from '../../../../backup/replay/sample.ts';
 import { checkSample } from '../../../../backup/replay/sampleCheck.ts';
 import { asBelayError } from '../../../../base/error.ts';
+import { withoutDocuments } from '../../../../base/redact.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { causeOfOutput } from '../../../../model/kinds/restoreCause.ts';
 import { REPLAY_FAILED, UNRELATED } from '../../../../protocol/restoreCause.ts';

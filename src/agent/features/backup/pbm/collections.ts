@@ -13,7 +13,7 @@ import {
   rangesOf,
   removedShardRanges,
 } from '../../../../backup/pbm/metadata.ts';
-import type { Redactor } from '../../../../backup/redact.ts';
+import type { Redactor } from '../../../../base/redact.ts';
 import { secret } from '../../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';

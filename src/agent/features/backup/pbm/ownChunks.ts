@@ -1,10 +1,10 @@
 /** The oplog chunks that Belay writes for PBM: the first of a range, and the last before a restore. */
 import { type MongoClient, Timestamp } from 'mongodb';
-import { entriesUntil, readEntries } from '../../../../backup/oplog/live.ts';
-import { reopensData, startsRestore } from '../../../../backup/oplog/operation.ts';
-import type { RawDocument } from '../../../../backup/rawDocument.ts';
+import { reopensData, startsRestore } from '../../../../backup/oplog/breaks.ts';
 import { compressed } from '../../../../backup/storage/documents.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { entriesUntil, readEntries } from '../../../../collections/oplog/live.ts';
+import type { RawDocument } from '../../../../collections/rawDocument.ts';
 import type { BackupJob } from '../../../../protocol/backups.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { type JobContext, retryBriefly } from './context.ts';

@@ -1,7 +1,7 @@
 import { Timestamp } from 'mongodb';
 import { expect, test } from 'vitest';
 import { type Chunk, rangesOf } from '../../../../backup/pbm/metadata.ts';
-import { Redactor } from '../../../../backup/redact.ts';
+import { Redactor } from '../../../../base/redact.ts';
 import { secret } from '../../../../base/secret.ts';
 import { errorText, transferArguments } from './cli.ts';
 

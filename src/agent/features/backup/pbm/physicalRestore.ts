@@ -1,6 +1,5 @@
 /** Follows a physical restore. mongod is down, so its progress is read from the storage. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { operationOf } from '../../../../backup/oplog/operation.ts';
 import { requireMetadata } from '../../../../backup/pbm/layout.ts';
 import { stateOf } from '../../../../backup/pbm/metadata.ts';
 import { endOf, storedEntries } from '../../../../backup/pbm/replay/inspect.ts';
@@ -8,6 +7,7 @@ import { SettingsChanges } from '../../../../backup/pbm/replay/settingsChanges.t
 import { forEachCommitted } from '../../../../backup/pbm/replay/transactions.ts';
 import { withStorage } from '../../../../backup/storage/open.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { operationOf } from '../../../../collections/oplog/operation.ts';
 import type { BackupJob } from '../../../../protocol/backups.ts';
 import type { StorageTarget } from '../../../../protocol/storage.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';

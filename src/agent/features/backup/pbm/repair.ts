@@ -1,6 +1,5 @@
 /** After PBM has restored a replica set: applies the writes that it left out, gives each collection the source's options and indexes, and compares the result. */
 import type { Document, MongoClient } from 'mongodb';
-import { publicName } from '../../../../backup/collectionKind.ts';
 import { COLLMOD_OPTIONS, type Collection } from '../../../../backup/pbm/replay/catalog.ts';
 import type { Corrections } from '../../../../backup/pbm/replay/corrections.ts';
 import {
@@ -10,9 +9,10 @@ import {
   type RestoreTarget,
 } from '../../../../backup/pbm/replay/inspect.ts';
 import type { DeferredWrite } from '../../../../backup/pbm/replay/limits.ts';
-import type { Fields } from '../../../../backup/rawDocument.ts';
-import { indexDefinition } from '../../../../backup/settings/indexes.ts';
-import { liveCollections, liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
+import { publicName } from '../../../../collections/collectionKind.ts';
+import { indexDefinition } from '../../../../collections/indexes.ts';
+import { liveCollections, liveIndexes } from '../../../../collections/liveCatalog.ts';
+import type { Fields } from '../../../../collections/rawDocument.ts';
 import type { JobContext } from './context.ts';
 
 const MAJORITY = { writeConcern: { w: 'majority' } };

@@ -1,6 +1,5 @@
 /** The settings of a backup that PBM took: its record, those in its dump, and their comparison with a restore. */
 import { BSON, type Document } from 'mongodb';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
 import { readDumpIndex } from '../../../../backup/pbm/dump/dumps.ts';
 import { SUFFIXES } from '../../../../backup/pbm/layout.ts';
 import { changeManifest, readManifest } from '../../../../backup/pbm/manifest.ts';
@@ -11,6 +10,7 @@ import { CONCERNS_ID, clusterSettingsOf } from '../../../../backup/settings/clus
 import { isCollectionKey, splitKey } from '../../../../backup/settings/contents.ts';
 import { documentsOf, MissingFile } from '../../../../backup/storage/documents.ts';
 import { readParsed, type StorageFiles } from '../../../../backup/storage/files.ts';
+import { splitNamespace } from '../../../../collections/namespace.ts';
 import type { ClusterSettings } from '../../../../protocol/databaseSettings.ts';
 import { compareWithRecord, recordSchema, type SettingsRecord } from '../../databaseSettings/record.ts';
 import type { JobContext } from './context.ts';

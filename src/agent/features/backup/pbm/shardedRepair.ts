@@ -1,17 +1,17 @@
 /** After PBM has restored a sharded cluster: removes the documents and the metadata that no shard owns. */
 
 import type { Document, MongoClient } from 'mongodb';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
-import type { Fields } from '../../../../backup/rawDocument.ts';
-import { rawBatch } from '../../../../backup/settings/liveCatalog.ts';
-import { RAW_BATCHES } from '../../../../driver/command.ts';
 import {
   type ChunkRange,
   chunkRanges,
   fieldsOf,
   rangeQuery,
   shardKeyIndex,
-} from '../../../core/database/chunks.ts';
+} from '../../../../collections/chunks.ts';
+import { rawBatch } from '../../../../collections/liveCatalog.ts';
+import { splitNamespace } from '../../../../collections/namespace.ts';
+import type { Fields } from '../../../../collections/rawDocument.ts';
+import { RAW_BATCHES } from '../../../../driver/command.ts';
 import type { PbmAccess } from './context.ts';
 
 const SESSIONS = 'config.system.sessions';

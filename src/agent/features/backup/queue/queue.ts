@@ -1,6 +1,7 @@
 /** Runs a member's backup jobs one after the other. Each saves its steps, so that the next agent can resume it. */
-import { Redactor } from '../../../../backup/redact.ts';
+
 import { asBelayError } from '../../../../base/error.ts';
+import { Redactor } from '../../../../base/redact.ts';
 import { decode, reveal } from '../../../../channel/wire.ts';
 import { type BackupJob, type BackupJobReport, backupJob } from '../../../../protocol/backups.ts';
 import type { SnapshotProgress } from '../../../../protocol/snapshot.ts';

@@ -5,10 +5,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type MongoClient, Timestamp } from 'mongodb';
+import { clusterBreakOf } from '../../../../backup/oplog/breaks.ts';
 import { endSecond } from '../../../../backup/oplog/clusterTime.ts';
-import { readEntries } from '../../../../backup/oplog/live.ts';
-import { clusterBreakOf } from '../../../../backup/oplog/operation.ts';
-import type { RawDocument } from '../../../../backup/rawDocument.ts';
 import { type Restic, runRestic } from '../../../../backup/snapshots/cli.ts';
 import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../../backup/snapshots/metadata.ts';
 import { forget } from '../../../../backup/snapshots/repository.ts';
@@ -16,6 +14,8 @@ import { compressed } from '../../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { readEntries } from '../../../../collections/oplog/live.ts';
+import type { RawDocument } from '../../../../collections/rawDocument.ts';
 import { compareSeries } from '../../../../model/mongodb/series.ts';
 import {
   type ClusterSnapshotJob,

@@ -1,8 +1,8 @@
 /** Replays the samples on the temporary copy. */
 
 import type { ClientSession, Db, MongoClient } from 'mongodb';
-import { storedAs } from '../../../../backup/collectionKind.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { storedAs } from '../../../../collections/collectionKind.ts';
 import { codeOf } from '../../../../driver/command.ts';
 import { type Sample, SampleReader } from '../sampling/samples.ts';
 import { type Execution, execute, explainFailure } from './execute.ts';

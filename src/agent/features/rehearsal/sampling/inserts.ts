@@ -1,8 +1,8 @@
 /** Samples inserts from the oplog, because the profiler omits their documents. */
 import type { MongoClient, Timestamp } from 'mongodb';
-import { publicName } from '../../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
 import { type Bytes, KIB, type Millis, SECOND } from '../../../../base/units.ts';
+import { publicName } from '../../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../../collections/namespace.ts';
 import { oplogEdge, oplogOf } from '../../../../driver/oplog.ts';
 import { INTERNAL_NAMESPACE } from '../../monitor/slowEntries.ts';
 import { digestOf, EXACT_TYPES, type Sample } from './samples.ts';

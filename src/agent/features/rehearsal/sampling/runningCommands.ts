@@ -1,8 +1,8 @@
 /** Samples members whose profiler Belay must not change, by looking at the commands that are running. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BSON, type Document, type MongoClient } from 'mongodb';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
+import { splitNamespace } from '../../../../collections/namespace.ts';
 import type { LiveMember } from '../../profiler/members.ts';
 import { askOf, serverState, userDatabases } from '../../profiler/profiler.ts';
 import { InsertSampler } from './inserts.ts';

@@ -2,8 +2,8 @@
 
 import { crc32 } from 'node:zlib';
 import type { Db, Document } from 'mongodb';
-import type { Stored } from '../../../../backup/collectionKind.ts';
 import type { Bytes } from '../../../../base/units.ts';
+import type { Stored } from '../../../../collections/collectionKind.ts';
 import { RAW_BATCHES } from '../../../../driver/command.ts';
 import { BATCH_BYTES } from '../../../jobs/limits.ts';
 

@@ -1,12 +1,12 @@
 /** The commands that create a collection with its options, indexes and shard key. */
 
 import { type Db, type Document, UUID } from 'mongodb';
-import { hasConstraint, type Stored } from '../../../../backup/collectionKind.ts';
-import { keepEmptyTimestamps } from '../../../../backup/documentSequence.ts';
-import { canonical, type Fields } from '../../../../backup/rawDocument.ts';
-import { measurementKey } from '../../../../backup/settings/indexes.ts';
-import { liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
 import { formatList } from '../../../../base/units.ts';
+import { hasConstraint, type Stored } from '../../../../collections/collectionKind.ts';
+import { keepEmptyTimestamps } from '../../../../collections/documentSequence.ts';
+import { measurementKey } from '../../../../collections/indexes.ts';
+import { liveIndexes } from '../../../../collections/liveCatalog.ts';
+import { canonical, type Fields } from '../../../../collections/rawDocument.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
 import type { Definition } from './journal.ts';
 import { findStored, type Listed, MAJORITY, write } from './live.ts';

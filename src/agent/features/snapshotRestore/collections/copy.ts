@@ -1,11 +1,11 @@
 /** Copies one recovered collection into the running database under a temporary name, and reads it back. */
 import { type Db, type Document, type MongoClient, UUID } from 'mongodb';
-import { isBuckets, optionsForCopiedBuckets, type Stored } from '../../../../backup/collectionKind.ts';
-import { type Fields, RawDocument } from '../../../../backup/rawDocument.ts';
-import { liveIndexes } from '../../../../backup/settings/liveCatalog.ts';
 import { formatCount } from '../../../../base/units.ts';
+import { rangeQuery, shardKeyIndex } from '../../../../collections/chunks.ts';
+import { isBuckets, optionsForCopiedBuckets, type Stored } from '../../../../collections/collectionKind.ts';
+import { liveIndexes } from '../../../../collections/liveCatalog.ts';
+import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
 import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
-import { rangeQuery, shardKeyIndex } from '../../../core/database/chunks.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
 import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
 import { insertRaw } from '../rawInsert.ts';

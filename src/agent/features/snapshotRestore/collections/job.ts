@@ -2,10 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import type { MongoClient } from 'mongodb';
-import { BUCKETS } from '../../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
 import { succeeds } from '../../../../base/attempt.ts';
 import { formatList } from '../../../../base/units.ts';
+import { BUCKETS } from '../../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../../collections/namespace.ts';
 import {
   collectionOf,
   isWholeDatabase,

@@ -5,9 +5,9 @@
  * its new name is never dropped, because an application may have written to it.
  */
 import { Binary, BSON, type Collection, type Db, type Document, type MongoClient } from 'mongodb';
-import { publicName } from '../../../../backup/collectionKind.ts';
-import { type Fields, RawDocument } from '../../../../backup/rawDocument.ts';
-import { namesIn } from '../../../../backup/settings/liveCatalog.ts';
+import { publicName } from '../../../../collections/collectionKind.ts';
+import { namesIn } from '../../../../collections/liveCatalog.ts';
+import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
 import type { Checksum } from './checksum.ts';
 import { drop, MAJORITY } from './live.ts';

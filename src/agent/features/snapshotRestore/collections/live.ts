@@ -8,10 +8,10 @@ import {
   listedCollectionOf,
   type Stored,
   storedAs,
-} from '../../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
-import type { Fields } from '../../../../backup/rawDocument.ts';
-import { rawBatch } from '../../../../backup/settings/liveCatalog.ts';
+} from '../../../../collections/collectionKind.ts';
+import { rawBatch } from '../../../../collections/liveCatalog.ts';
+import { splitNamespace } from '../../../../collections/namespace.ts';
+import type { Fields } from '../../../../collections/rawDocument.ts';
 import { codeOf, NAMESPACE_NOT_FOUND } from '../../../../driver/command.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import type { RouterAccess } from '../../../../protocol/recovery.ts';

@@ -2,9 +2,9 @@
 
 import { Readable } from 'node:stream';
 import { type Db, type MongoClient, UUID } from 'mongodb';
-import { BUCKETS } from '../../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
-import { canonical, RawDocument } from '../../../../backup/rawDocument.ts';
+import { BUCKETS } from '../../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../../collections/namespace.ts';
+import { canonical, RawDocument } from '../../../../collections/rawDocument.ts';
 import { codeOf, DUPLICATE_KEY } from '../../../../driver/command.ts';
 import { BATCH_BYTES, BATCH_DOCUMENTS } from '../../../jobs/limits.ts';
 import { insertRaw } from '../rawInsert.ts';

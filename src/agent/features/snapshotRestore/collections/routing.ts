@@ -1,11 +1,11 @@
 /** Finds the shards that owned the documents of the selected collections at the target time, in the config servers' data. */
 import type { MongoClient, UUID } from 'mongodb';
-import { publicNamespace } from '../../../../backup/collectionKind.ts';
-import type { Fields } from '../../../../backup/rawDocument.ts';
+import { type ChunkRange, chunkRanges, fieldsOf } from '../../../../collections/chunks.ts';
+import { publicNamespace } from '../../../../collections/collectionKind.ts';
+import type { Fields } from '../../../../collections/rawDocument.ts';
 import { RAW_BATCHES } from '../../../../driver/command.ts';
 import { databaseOf, isWholeDatabase } from '../../../../model/kinds/restoreNames.ts';
 import type { RecoverySource } from '../../../../protocol/recovery.ts';
-import { type ChunkRange, chunkRanges, fieldsOf } from '../../../core/database/chunks.ts';
 import { permanentFailure } from './live.ts';
 import { isSelected } from './selection.ts';
 

@@ -1,9 +1,9 @@
 /** Lists the selected collections and views in the recovered data, and checks their new names. */
 import type { MongoClient } from 'mongodb';
-import { BUCKETS, publicName, type Stored } from '../../../../backup/collectionKind.ts';
-import type { Fields } from '../../../../backup/rawDocument.ts';
-import { namesIn } from '../../../../backup/settings/liveCatalog.ts';
 import { formatList } from '../../../../base/units.ts';
+import { BUCKETS, publicName, type Stored } from '../../../../collections/collectionKind.ts';
+import { namesIn } from '../../../../collections/liveCatalog.ts';
+import type { Fields } from '../../../../collections/rawDocument.ts';
 import {
   collectionOf,
   databaseOf,

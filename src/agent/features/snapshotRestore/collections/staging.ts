@@ -1,7 +1,7 @@
 /** Collects the checked copies and the views of one attempt, from each replica set in turn. */
 import type { MongoClient } from 'mongodb';
-import type { Fields } from '../../../../backup/rawDocument.ts';
 import { formatCount, formatList } from '../../../../base/units.ts';
+import type { Fields } from '../../../../collections/rawDocument.ts';
 import {
   collectionOf,
   databaseOf,

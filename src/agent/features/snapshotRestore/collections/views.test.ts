@@ -1,6 +1,6 @@
 import { BSON } from 'mongodb';
 import { expect, test } from 'vitest';
-import { RawDocument } from '../../../../backup/rawDocument.ts';
+import { RawDocument } from '../../../../collections/rawDocument.ts';
 import { redirectView } from './views.ts';
 
 const viewOn = (name: string): object => ({

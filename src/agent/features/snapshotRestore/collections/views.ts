@@ -1,5 +1,5 @@
 /** Makes a view read the restored collections. */
-import type { Fields } from '../../../../backup/rawDocument.ts';
+import type { Fields } from '../../../../collections/rawDocument.ts';
 
 type Rename = (collection: string) => string;
 

@@ -1,14 +1,15 @@
 /** Follows the names of a snapshot's collections through the oplog, so that a restore selects them by their names at the target. */
+
+import type { Bytes } from '../../../../base/units.ts';
+import { isApplicationDatabase } from '../../../../collections/namespace.ts';
 import {
   INDEX_COMMANDS,
   INTERNAL_COMMANDS,
-  isApplicationDatabase,
   type Operation,
   operationOf,
   operationsOf,
-} from '../../../../backup/oplog/operation.ts';
-import { RawDocument } from '../../../../backup/rawDocument.ts';
-import type { Bytes } from '../../../../base/units.ts';
+} from '../../../../collections/oplog/operation.ts';
+import { RawDocument } from '../../../../collections/rawDocument.ts';
 import { NeedsMoreFiles } from '../snapshotFiles.ts';
 import type { CatalogEntry } from './catalog.ts';
 import { isPartOfTransaction } from './entryFilter.ts';

@@ -1,7 +1,8 @@
 /** Chooses the oplog entries that some collections need. The others would take space, and build collections that are not wanted. */
-import { operationOf, operationsOf } from '../../../../backup/oplog/operation.ts';
-import { RawDocument } from '../../../../backup/rawDocument.ts';
+
 import { isServerData } from '../../../../backup/replay/neededData.ts';
+import { operationOf, operationsOf } from '../../../../collections/oplog/operation.ts';
+import { RawDocument } from '../../../../collections/rawDocument.ts';
 
 /** From MongoDB 8.0, this `multiOpType` marks a batch of retryable writes. It names the previous batch, but is applied alone. */
 const APPLIED_SEPARATELY = 1;

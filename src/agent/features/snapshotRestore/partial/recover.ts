@@ -1,9 +1,9 @@
 /** Recovers some namespaces from their own files, and checks the result. Every doubt ends in `NeedsMoreFiles`. */
 import type { MongoClient } from 'mongodb';
-import { publicNamespace } from '../../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../../backup/oplog/operation.ts';
 import { replaySpace } from '../../../../backup/oplog/space.ts';
 import type { WantedNamespaces } from '../../../../backup/replay/neededData.ts';
+import { publicNamespace } from '../../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../../collections/namespace.ts';
 import type { RecoveryContext } from '../../../jobs/context.ts';
 import { spaceToReplay, withRecoveredFiles } from '../replay.ts';
 import { NeedsMoreFiles, sizeOf } from '../snapshotFiles.ts';

@@ -1,8 +1,8 @@
 /** The cases of a selection that real servers rarely produce. test/real/snapshot/partial-snapshot.test.ts has the others. */
 import { type Document, Timestamp, UUID } from 'mongodb';
 import { expect, test } from 'vitest';
-import { RawDocument } from '../../../../backup/rawDocument.ts';
 import { WantedNamespaces } from '../../../../backup/replay/neededData.ts';
+import { RawDocument } from '../../../../collections/rawDocument.ts';
 import { NeedsMoreFiles } from '../snapshotFiles.ts';
 import { catalogIn } from './catalog.ts';
 import { CatalogHistory } from './catalogHistory.ts';

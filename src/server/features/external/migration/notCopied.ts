@@ -1,7 +1,7 @@
 /** Lists the data and settings of a source that a migration does not copy. */
 import type { Finding, InspectionReport } from '../../../../api/external.ts';
-import { isApplicationDatabase } from '../../../../backup/oplog/operation.ts';
 import { formatCount, formatList } from '../../../../base/units.ts';
+import { isApplicationDatabase } from '../../../../collections/namespace.ts';
 import type { Role } from '../../../../migration/source/privileges.ts';
 import { MAX_ACCOUNTS, type SourceSurvey } from '../../../../migration/source/survey.ts';
 import { warning, warnings } from '../../../../mongodb/plan/external/discovery/types.ts';

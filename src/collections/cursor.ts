@@ -1,9 +1,11 @@
 /** Runs a command that returns a cursor, and yields its documents without decoding or copying them. */
 import type { Db, Document, RunCommandCursor } from 'mongodb';
-import { RawDocument } from '../backup/rawDocument.ts';
 import type { Bytes } from '../base/units.ts';
-import { inTime } from './commands.ts';
-import { BATCH_BYTES, BATCH_DOCUMENTS } from './limits.ts';
+import { bounded, systemClock } from '../system/clock.ts';
+import { BATCH_BYTES, BATCH_DOCUMENTS, COMMAND_TIMEOUT } from './limits.ts';
+import { RawDocument } from './rawDocument.ts';
+
+export const inTime = <T>(answer: Promise<T>): Promise<T> => bounded(systemClock, answer, COMMAND_TIMEOUT);
 
 export const sizeOf = (documents: readonly Buffer[]): Bytes =>
   documents.reduce((sum, document) => sum + document.length, 0);

@@ -1,7 +1,7 @@
 /** PBM's diagnostics can quote connection strings, storage keys, and documents, including SCRAM verifiers. */
 
-import { Secret } from '../base/secret.ts';
-import { formatMoment, SECOND } from '../base/units.ts';
+import { Secret } from './secret.ts';
+import { formatMoment, SECOND } from './units.ts';
 
 const SECRETS_KEPT = 64;
 const MAX_MESSAGE = 1_000;

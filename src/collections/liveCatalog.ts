@@ -1,12 +1,12 @@
 /** The application collections and indexes that a member has now. */
 
 import type { Db, Document, MongoClient } from 'mongodb';
-import { MINUTE } from '../../base/units.ts';
-import { codeOf, NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
-import type { Stored } from '../collectionKind.ts';
-import { isApplicationDatabase, isDumped } from '../oplog/operation.ts';
-import { type Fields, RawDocument } from '../rawDocument.ts';
+import { MINUTE } from '../base/units.ts';
+import { codeOf, NAMESPACE_NOT_FOUND } from '../driver/command.ts';
+import type { Stored } from './collectionKind.ts';
 import { indexesByName, withoutSimpleCollation } from './indexes.ts';
+import { isApplicationDatabase, isDumped } from './namespace.ts';
+import { type Fields, RawDocument } from './rawDocument.ts';
 
 const BOUNDED = { timeoutMS: MINUTE };
 

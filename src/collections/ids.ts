@@ -1,8 +1,8 @@
 /** `_id` values, each as the BSON document `{_id: VALUE}`, and the queries that find documents by them. */
 import { BSON, type Document } from 'mongodb';
-import { RawDocument, type RawField } from '../../backup/rawDocument.ts';
-import { attempt } from '../../base/attempt.ts';
-import type { Definition } from '../catalog/definition.ts';
+import { attempt } from '../base/attempt.ts';
+import type { Definition } from './definition.ts';
+import { RawDocument, type RawField } from './rawDocument.ts';
 
 export type Id = Buffer;
 

@@ -1,5 +1,5 @@
 /** Compares and converts the definitions of indexes. */
-import { canonical, type Fields, type RawDocument } from '../rawDocument.ts';
+import { canonical, type Fields, type RawDocument } from './rawDocument.ts';
 
 const ID_KEY = canonical(new Map([['_id', 1]]));
 

@@ -1,8 +1,7 @@
 /** The options and indexes of a collection or view, in a form that is equal on every release of MongoDB. */
 import { createHash } from 'node:crypto';
 import { BSON } from 'mongodb';
-import { canonical, type Fields } from '../../backup/rawDocument.ts';
-import type { MigrationDifference } from '../failure.ts';
+import { canonical, type Fields } from './rawDocument.ts';
 
 export interface Definition {
   /** By the name that clients use, also for a time series collection. */
@@ -124,10 +123,18 @@ export function digestOf({ kind, options, indexes, shardKey }: Definition): stri
   return createHash('sha256').update(JSON.stringify(parts)).digest('base64url').slice(0, 22);
 }
 
+export interface Difference {
+  readonly namespace: string;
+  /** `missing` and `extra` describe the copy. */
+  readonly kind: 'missing' | 'extra' | 'document' | 'order' | 'options' | 'index' | 'view';
+  /** An `_id` as Extended JSON, or the name of an option or index. Absent for a whole collection. */
+  readonly subject?: string;
+}
+
 export function definitionDifferences(
   wanted: Definition,
   found: Definition | undefined,
-): readonly MigrationDifference[] {
+): readonly Difference[] {
   const { namespace } = wanted;
   if (found === undefined) return [{ namespace, kind: 'missing' }];
   const options = differingFields(wanted.options, found.options);

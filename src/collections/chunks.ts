@@ -1,12 +1,12 @@
 /** Finds the documents of a sharded collection's chunks on a shard, without a router. */
 
 import { type Document, MaxKey, MinKey, type MongoClient } from 'mongodb';
-import type { Stored } from '../../../backup/collectionKind.ts';
-import { splitNamespace } from '../../../backup/oplog/operation.ts';
-import { type Fields, RawDocument } from '../../../backup/rawDocument.ts';
-import { withoutSimpleCollation } from '../../../backup/settings/indexes.ts';
-import { rawBatch } from '../../../backup/settings/liveCatalog.ts';
-import { RAW_BATCHES } from '../../../driver/command.ts';
+import { RAW_BATCHES } from '../driver/command.ts';
+import type { Stored } from './collectionKind.ts';
+import { withoutSimpleCollation } from './indexes.ts';
+import { rawBatch } from './liveCatalog.ts';
+import { splitNamespace } from './namespace.ts';
+import { type Fields, RawDocument } from './rawDocument.ts';
 
 /** Shard key values keep their types and the order of their fields. */
 export const fieldsOf = (raw: unknown): Fields => new RawDocument(Buffer.from(raw as Uint8Array)).fields();

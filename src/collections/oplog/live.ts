@@ -1,4 +1,4 @@
-/** Reads the entries of a running server's oplog, byte for byte. cursor.ts does the same for a saved oplog. */
+/** Reads the entries of a running server's oplog, byte for byte. */
 import { type Document, type FindOptions, type MongoClient, Timestamp } from 'mongodb';
 import { RAW_BATCHES } from '../../driver/command.ts';
 import { oplogOf } from '../../driver/oplog.ts';
