@@ -2,7 +2,7 @@
 
 import { posix } from 'node:path';
 import type { Readable } from 'node:stream';
-import { createSecureContext, getCACertificates } from 'node:tls';
+import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
 import { agentProxy } from '../../net/proxy.ts';
 import type { StorageTarget } from '../../protocol/storage.ts';
@@ -15,6 +15,20 @@ type S3Storage = Extract<StorageTarget, { type: 's3' }>;
 
 const COLD_CLASSES: readonly unknown[] = ['GLACIER', 'DEEP_ARCHIVE', 'INTELLIGENT_TIERING'];
 
+const CONTEXTS_KEPT = 16;
+const contexts = new Map<string, SecureContext>();
+
+/** Trusts Node's CAs, the system's and the storage's own. It is kept, because parsing them takes longer than most requests. */
+function secureContextOf(caPem = ''): SecureContext {
+  const known = contexts.get(caPem);
+  if (known !== undefined) return known;
+  if (contexts.size >= CONTEXTS_KEPT) contexts.clear();
+  const trusted = [...getCACertificates(), ...getCACertificates('system')];
+  const context = createSecureContext({ ca: caPem ? [...trusted, caPem] : trusted });
+  contexts.set(caPem, context);
+  return context;
+}
+
 export function s3Client({
   bucket,
   region,
@@ -24,9 +38,6 @@ export function s3Client({
   caPem,
   insecureSkipTLSVerify,
 }: S3Storage): S3 {
-  const trusted = endpointUrl?.startsWith('http:')
-    ? []
-    : [...getCACertificates(), ...getCACertificates('system')];
   const target = new URL(endpointUrl ?? `https://s3.${region}.amazonaws.com`);
   if (!forcePathStyle) target.hostname = `${bucket}.${target.hostname}`;
   const proxy = agentProxy(target);
@@ -47,7 +58,7 @@ export function s3Client({
       httpAgent: proxy,
       httpsAgent: {
         ...proxy,
-        secureContext: createSecureContext({ ca: caPem ? [...trusted, caPem] : trusted }),
+        ...(target.protocol === 'https:' && { secureContext: secureContextOf(caPem) }),
         rejectUnauthorized: !insecureSkipTLSVerify,
       },
     },
