@@ -89,15 +89,29 @@ export class ExpectedFields {
   }
 
   matches(document: RawDocument): boolean {
-    return [...this.#values].every(([path, expected]) => holds(document, path.split(SEPARATOR), expected));
+    const fields = new FieldIndex(document);
+    return [...this.#values].every(([path, expected]) => fields.holds(path.split(SEPARATOR), expected));
   }
 }
 
-function holds(document: RawDocument, [name, ...rest]: readonly string[], expected: string): boolean {
-  const [field, duplicate] = [...document.rawFields()].filter((one) => one.name === name);
-  // MongoDB does not define which of two fields with one name an update changes.
-  if (duplicate !== undefined) return true;
-  if (field === undefined) return expected === ABSENT;
-  if (rest.length === 0) return fingerprint(field) === expected;
-  return isContainer(field) && holds(new RawDocument(field.value), rest, expected);
+/** A document's fields by name. Each level is read once, however many paths lead through it. */
+class FieldIndex {
+  readonly #fields: ReadonlyMap<string, readonly RawField[]>;
+  readonly #nested = new Map<string, FieldIndex>();
+
+  constructor(document: RawDocument) {
+    this.#fields = Map.groupBy(document.rawFields(), ({ name }) => name);
+  }
+
+  holds([name = '', ...rest]: readonly string[], expected: string): boolean {
+    const [field, duplicate] = this.#fields.get(name) ?? [];
+    // MongoDB does not define which of two fields with one name an update changes.
+    if (duplicate !== undefined) return true;
+    if (field === undefined) return expected === ABSENT;
+    if (rest.length === 0) return fingerprint(field) === expected;
+    if (!isContainer(field)) return false;
+    const nested = this.#nested.get(name) ?? new FieldIndex(new RawDocument(field.value));
+    this.#nested.set(name, nested);
+    return nested.holds(rest, expected);
+  }
 }
