@@ -18,6 +18,8 @@ export function parseKeyfile(text: string): Result<Keys, string> {
 }
 
 function itemsOf(text: string): readonly string[] {
+  // Agents read the keyfile for every login, and the usual one needs no YAML parser.
+  if (KEY.test(text)) return [text];
   try {
     const items: unknown[] = [parse(text, { schema: 'failsafe', logLevel: 'error' })].flat();
     return items.every((item) => typeof item === 'string') ? items : [];

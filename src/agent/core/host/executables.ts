@@ -99,8 +99,10 @@ function plain(binDir: string | null, path: string, product: string): readonly s
 
 function isExecutable(file: string): boolean {
   try {
+    // Most candidates do not exist, and an exception costs more than the system call.
+    if (!statSync(file, { throwIfNoEntry: false })?.isFile()) return false;
     accessSync(file, constants.X_OK);
-    return statSync(file).isFile();
+    return true;
   } catch {
     return false;
   }
