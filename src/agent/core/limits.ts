@@ -1,4 +1,5 @@
 /** The agent's numbers, each with its reason. Times in milliseconds. */
+import { waitingPeriod } from '../../base/periods.ts';
 import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
 /** First wait before a process that ended is started again … */
@@ -78,5 +79,5 @@ export const JOIN_RETRY: Millis = 2 * SECOND;
 /** Ports looked at when a free one may be chosen. */
 export const PORTS_TRIED = 2_000;
 /** The backoff after a failed installation or configuration check. */
-export const PREFLIGHT_RETRY_FIRST: Millis = 30 * SECOND;
+export const PREFLIGHT_RETRY_FIRST: Millis = waitingPeriod(30 * SECOND);
 export const PREFLIGHT_RETRY_CAP: Millis = 600 * SECOND;

@@ -1,4 +1,5 @@
 /** Checks the images of a static MongoDB before its version or its pods change. */
+import { waitingPeriod } from '../../base/periods.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { hasStatus } from '../http.ts';
@@ -12,7 +13,7 @@ import { Halt } from '../plan/status.ts';
 import type { Scope } from './scope.ts';
 
 /** A check pod can fail for a passing reason, such as an eviction. */
-const RETRY_AFTER: Millis = MINUTE;
+const RETRY_AFTER: Millis = waitingPeriod(MINUTE);
 
 /**
  * The build that runs spec.version, or undefined unless the database is static. Halts unless every image has that build and

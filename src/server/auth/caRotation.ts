@@ -9,6 +9,7 @@ import { type Clock, repeat } from '../../base/clock.ts';
 import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError, refused } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
+import { waitingPeriod } from '../../base/periods.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import type { AgentServer } from '../../channel/index.ts';
 import { listAll } from '../../engine/listAll.ts';
@@ -27,7 +28,7 @@ import type { StoredDatabaseCas } from './databaseCas.ts';
 
 const POLL_INTERVAL: Millis = 5 * SECOND;
 /** Minimum length of a phase: every control plane has read it by then, and effects that started before it have ended. */
-export const CA_PHASE_MINIMUM: Millis = 40 * SECOND;
+export const CA_PHASE_MINIMUM: Millis = waitingPeriod(40 * SECOND);
 /** Maximum number of names in a list of the status. */
 const LISTED = 20;
 

@@ -3,6 +3,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { BelayError, hasCode, ignoring, refused } from '../../base/error.ts';
+import { waitingPeriod } from '../../base/periods.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
@@ -39,7 +40,7 @@ import { runRequests } from './processOperations.ts';
 import { automationStatus, observeProject, RAISE_FCV } from './status.ts';
 import { type Translation, translate } from './translate.ts';
 
-const RETRY_REFUSED: Millis = 30 * SECOND;
+const RETRY_REFUSED: Millis = waitingPeriod(30 * SECOND);
 
 interface Work {
   readonly deps: ApiDeps;

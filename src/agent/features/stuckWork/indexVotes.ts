@@ -1,12 +1,14 @@
 /** Finds the index builds that a primary has finished, and that wait for the votes of other members. */
+
 import type { Document, MongoClient } from 'mongodb';
+import { waitingPeriod } from '../../../base/periods.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { publicNamespace } from '../../../collections/collectionKind.ts';
 import type { WaitingBuild } from '../../../protocol/stuckWork.ts';
 import { BOUNDED } from '../shardRemoval/cluster.ts';
 
 /** Healthy members vote within moments of each other, and a restart takes a few seconds. */
-const NORMAL_WAIT: Millis = 20 * SECOND;
+const NORMAL_WAIT: Millis = waitingPeriod(20 * SECOND);
 const MAX_REPORTED = 10;
 /** A build is counted a moment before its entry is written, so one empty reading proves nothing. */
 const EMPTY_READINGS = 2;

@@ -1,4 +1,5 @@
 /** The planner's limits and intervals. */
+import { waitingPeriod } from '../../../base/periods.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { DEFAULT_TIMING } from '../../../model/kinds/timing.ts';
 
@@ -16,7 +17,7 @@ export const CATCH_UP_RECHECK: Millis = 1 * SECOND;
 /** MongoDB's default port; the first the platform tries. */
 export const FIRST_PORT = 27017;
 /** The drivers' default `heartbeatFrequencyMS`: the time they need to rediscover a restarted member. */
-export const DRIVER_HEARTBEAT: Millis = 10 * SECOND;
+export const DRIVER_HEARTBEAT: Millis = waitingPeriod(10 * SECOND);
 /** How long the election after a planned step-down may take before the cluster is Degraded. */
 export const ELECTION_GRACE: Millis = 15 * SECOND;
 /** How long the members' reports may disagree after a planned restart or step-down. */

@@ -1,5 +1,6 @@
 /** Turns problems into findings, which the tracker times. The table of problems gives each its alert and delay. Pure. */
 
+import { waitingPeriod } from '../../../base/periods.ts';
 import { HOUR, type Millis } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { urgentRemedies } from '../../../model/display/summary.ts';
@@ -108,7 +109,8 @@ const FIXED_CAUSES: Partial<Record<AlertType, string>> = {
 function fromServer(problem: ServerProblem | AlertType): Finding | AlertType {
   if (typeof problem === 'string') return problem;
   const { code, subject = reasonOf(problem), message, remedies } = problem;
-  const { alert: type = 'Test', delay: after = 0 } = PROBLEMS[code];
+  const { alert: type = 'Test', delay = 0 } = PROBLEMS[code];
+  const after = waitingPeriod(delay);
   return { type, cause: FIXED_CAUSES[type] ?? subject, after, message, remedies };
 }
 
@@ -123,7 +125,7 @@ function fromStatus(database: Database): Results {
 /** Decides on one alert type, given the problems that have it in the table. */
 type Rule = (database: Database, type: AlertType, problems: readonly StatusProblem[]) => Results;
 
-const delayOf = ({ code }: StatusProblem): Millis => problemInfo(code)?.delay ?? 0;
+const delayOf = ({ code }: StatusProblem): Millis => waitingPeriod(problemInfo(code)?.delay ?? 0);
 
 /** Without duplicates, safest first, and with at least one command. */
 function alertRemedies(database: Database, remedies: StatusProblem['remedies']): readonly AlertRemedy[] {
@@ -197,7 +199,7 @@ const degraded: Rule = (database, type, problems) => {
   const found = problems
     .filter(({ details }) => !details?.expected)
     .flatMap((problem) => {
-      const after = delayOf(problem) === 0 ? 0 : database.limits.degradedFor;
+      const after = delayOf(problem) === 0 ? 0 : waitingPeriod(database.limits.degradedFor);
       const { members: names = [] } = problem.details ?? {};
       const causes = names.length > 0 ? names : [conditionOf(database, 'Ready')?.reason ?? reasonOf(problem)];
       const report = { ...healthReport(database), kinds: names.length > 0 ? kindsOf(problem) : [] };

@@ -1,4 +1,5 @@
 /** Reads each new oplog chunk in the background, so that the reported ranges are those that a restore can replay. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   checkChunk,
@@ -9,6 +10,7 @@ import {
   withReturnedChunks,
 } from '../../../../backup/pbm/breaks.ts';
 import { type OplogFile, parseOplogFiles } from '../../../../backup/pbm/layout.ts';
+import { waitingPeriod } from '../../../../base/periods.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { PbmInventory } from '../../../../protocol/pbm/contract.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
@@ -16,7 +18,7 @@ import type { PbmCollections } from './collections.ts';
 import type { PbmAccess } from './context.ts';
 
 const PROMPT: Millis = SECOND;
-const RETRY: Millis = 15 * SECOND;
+const RETRY: Millis = waitingPeriod(15 * SECOND);
 /** New oplog is withheld this long at most, unless it cannot be read. A backlog must not prevent a restore, which checks its own oplog anyway. */
 const WITHHOLD_LIMIT: Millis = MINUTE;
 

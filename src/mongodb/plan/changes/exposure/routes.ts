@@ -1,5 +1,6 @@
 /** Makes each member's public route match the admitted allowlist. Deleting a runtime ends its route without a step. */
 
+import { waitingPeriod } from '../../../../base/periods.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { ExposureFacts } from '../../../../protocol/exposure.ts';
@@ -24,7 +25,7 @@ import { deferringWindow, holdsOffer, isPublic, sameList } from './policy.ts';
 import type { ExposureStep } from './types.ts';
 
 /** The time for a route request to finish and appear in the agent's report. */
-const ROUTE_GRACE: Millis = 10 * SECOND;
+const ROUTE_GRACE: Millis = waitingPeriod(10 * SECOND);
 
 const NOT_STARTED: ReadonlySet<string> = new Set(['planned', 'imported', 'deployed']);
 

@@ -1,5 +1,6 @@
 /** Updates `state.backup` from an observation. */
 
+import { waitingPeriod } from '../../../../base/periods.ts';
 import { CLOCK_TOLERANCE } from '../../../../base/uncertainTimes.ts';
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
 import { onlySnapshotsText } from '../../../../model/kinds/backupsOnly.ts';
@@ -32,7 +33,7 @@ import type { BackupRequest, BackupStatus } from './types.ts';
 /** A queued backup that still cannot start after this long fails. */
 const START_DEADLINE: Millis = 2 * HOUR;
 /** A retry that is this overdue belongs to a step that is no longer planned. */
-const ABANDONED_RETRY: Millis = 5 * MINUTE;
+const ABANDONED_RETRY: Millis = waitingPeriod(5 * MINUTE);
 const RESTORES_KEPT = 100;
 
 const UPDATES = [

@@ -1,6 +1,7 @@
 /** Reconciles the Backups that no database does: those whose source is gone, and deleted ones that their database has released. */
 
 import { asBelayError } from '../../../../../base/error.ts';
+import { waitingPeriod } from '../../../../../base/periods.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
@@ -34,7 +35,7 @@ import {
 import { failuresOf, updateMarks } from './restoreMarks.ts';
 import { recordExpiry } from './retentionEvents.ts';
 
-const RETRY: Millis = 15 * SECOND;
+const RETRY: Millis = waitingPeriod(15 * SECOND);
 const DELETE_LIMIT: Millis = 5 * MINUTE;
 
 export const detachedBackups = (deps: ReconcilerDeps): Reconciler => ({

@@ -1,6 +1,7 @@
 /** Checks that a BackupStorage is writable and still holds its backups: when it changes, after a backup, and periodically. */
 
 import { asBelayError } from '../../../../../base/error.ts';
+import { waitingPeriod } from '../../../../../base/periods.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
@@ -37,7 +38,7 @@ import {
   withoutMarker,
 } from './storages.ts';
 
-const RETRY_INTERVAL: Millis = 15 * SECOND;
+const RETRY_INTERVAL: Millis = waitingPeriod(15 * SECOND);
 /** The agent remembers what a listing has read, so the next attempt continues from there. */
 const LIST_LIMIT: Millis = 5 * MINUTE;
 /** A check waits this long for all its listings. After that, it only spaces their starts. */

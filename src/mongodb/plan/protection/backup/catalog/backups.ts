@@ -1,5 +1,6 @@
 /** The database's Backup objects, and the results of each schedule. */
 
+import { waitingPeriod } from '../../../../../base/periods.ts';
 import { CLOCK_TOLERANCE, type Period } from '../../../../../base/uncertainTimes.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import type { BackupStorage } from '../../../../../model/index.ts';
@@ -240,7 +241,7 @@ export const awaitsBaseCheck = (input: PlannerInput): boolean =>
   hasBase(input) && (backupState(input.state).base?.attempts ?? 0) > 0;
 
 /** The least time between two attempts at a base backup. */
-export const BASE_RETRY: Millis = MINUTE;
+export const BASE_RETRY: Millis = waitingPeriod(MINUTE);
 
 /** How long a queued backup has had its turn. */
 export const waitedFor = ({ state, now }: PlannerInput, { createdAt }: BackupRequest): Millis =>

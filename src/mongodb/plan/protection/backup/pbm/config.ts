@@ -1,6 +1,7 @@
 /** Keeps PBM's config equal to the spec: one main storage with the oplog, and a profile for each other storage. */
 
 import { equalValues } from '../../../../../base/equal.ts';
+import { waitingPeriod } from '../../../../../base/periods.ts';
 import { hash } from '../../../../../base/rng.ts';
 import { MINUTE } from '../../../../../base/units.ts';
 import { withoutPbmText } from '../../../../../model/kinds/storageTypes.ts';
@@ -27,7 +28,7 @@ import { inventoryOf, usesPbm } from './agents.ts';
 import type { PbmConfig, PbmTask } from './types.ts';
 
 /** The least time between two repairs of an unchanged config. */
-const REPAIR_INTERVAL = MINUTE;
+const REPAIR_INTERVAL = waitingPeriod(MINUTE);
 
 /** Why PBM cannot write to a storage until a spec changes. */
 export function pbmStorageRefusal(input: PlannerInput, name?: string): ProblemDraft | null {
