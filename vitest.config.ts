@@ -36,7 +36,16 @@ export default defineConfig({
       },
       ...WITH_SERVERS.map((name) => ({
         extends: true as const,
-        test: { name, include: [`test/${name}/**/*.test.ts`], testTimeout: 600_000, hookTimeout: 600_000 },
+        test: {
+          name,
+          include: [`test/${name}/**/*.test.ts`],
+          globalSetup: 'test/support/build.ts',
+          setupFiles: 'test/all/setup.ts',
+          // Node loads the source itself and caches the result, which takes a fraction of Vite's CPU time.
+          experimental: { viteModuleRunner: false, nodeLoader: false },
+          testTimeout: 600_000,
+          hookTimeout: 600_000,
+        },
       })),
     ],
   },

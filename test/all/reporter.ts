@@ -37,7 +37,10 @@ export default class Recorder implements Reporter {
       passed: count('passed'),
       failed,
       skipped: count('skipped'),
-      seconds: Math.round(module.diagnostic().duration / 1000),
+      failedTests: [...module.children.allTests('failed')].map(({ fullName }) => fullName),
+      hasRemainingTests: ['skipped', 'pending'].includes(
+        [...module.children.allTests()].at(-1)?.result().state ?? '',
+      ),
       errors: [...errorsOf(module), ...describe('unhandled error', unhandled)],
     });
   }

@@ -1,15 +1,11 @@
-/** Prepares a Vitest run: installs the MongoDB builds of the selected files, and starts the longest files first. */
+/** Prepares a Vitest run: installs the MongoDB builds of the selected files, and starts the files with servers first. */
 import { readFileSync } from 'node:fs';
-import path from 'node:path';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { buildsNamedIn, installMongodb, isInstalled } from '../support/installMongodb.ts';
-import { ROOT, secondsOf } from './files.ts';
 
-const chosen = process.env['BELAY_TEST_VERSION']?.split(',') ?? [];
 const isUnit = ({ project }: TestSpecification): boolean => project.name === 'unit';
 const buildsOf = (file: TestSpecification): readonly string[] =>
-  isUnit(file) ? [] : [...buildsNamedIn(readFileSync(file.moduleId, 'utf8')), ...chosen];
-const seconds = ({ moduleId }: TestSpecification): number => secondsOf(path.relative(ROOT, moduleId));
+  isUnit(file) ? [] : buildsNamedIn(readFileSync(file.moduleId, 'utf8'));
 
 export class Sequencer extends BaseSequencer {
   /** A global setup cannot do this: its failure would also stop the tests that need no server. */
@@ -18,7 +14,7 @@ export class Sequencer extends BaseSequencer {
     const runnable = files.filter((file) => buildsOf(file).every(isInstalled));
     if (failure) this.#failAtEnd(files.length - runnable.length, failure);
     // Unit files stay together, so that they share a worker's modules.
-    return runnable.sort((a, b) => Number(isUnit(a)) - Number(isUnit(b)) || seconds(b) - seconds(a));
+    return runnable.sort((a, b) => Number(isUnit(a)) - Number(isUnit(b)));
   }
 
   #failAtEnd(count: number, { message }: Error): void {

@@ -8,7 +8,7 @@ import { HostsPlatform } from '../../src/platforms/hosts/platform.ts';
 import { KubernetesPlatform } from '../../src/platforms/kubernetes/platform.ts';
 import { admitted, clusterKey, conditionOf, create, replicaSet, statusOf } from '../support/effects/rig.ts';
 import { freePort } from '../support/engine/freePort.ts';
-import { MONGODB_8 } from '../support/mongodb.ts';
+import { MONGODB } from '../support/mongodb.ts';
 import { desired, observed } from '../support/plan/fixtures.ts';
 import { attempt, TestMember, testConformance } from '../support/platforms/conformance.ts';
 import { podPlatform } from '../support/platforms/pods.ts';
@@ -125,7 +125,7 @@ describe('a pod-like platform', () => {
   test('a database becomes Ready without any prior agent, resumes at the same addresses and is deleted', async () => {
     const { store, agents } = site.plane;
     const key = clusterKey('orders');
-    const spec = replicaSet({ platform: 'kubernetes', version: MONGODB_8 });
+    const spec = replicaSet({ platform: 'kubernetes', version: MONGODB });
     const status = (): Promise<MongoDBStatus | null> => statusOf(store, 'orders');
     expect(agents.hosts()).toEqual([]);
     await create(store, 'MongoDB', 'orders', spec);
@@ -137,7 +137,7 @@ describe('a pod-like platform', () => {
     expect(created.toSorted()).toEqual(['orders-0', 'orders-1', 'orders-2']);
 
     // The platform is chosen per database: this one needs a machine, and there is none.
-    await create(store, 'MongoDB', 'other', replicaSet({ version: MONGODB_8 }));
+    await create(store, 'MongoDB', 'other', replicaSet({ version: MONGODB }));
     await expect
       .poll(async () => conditionOf(await statusOf(store, 'other'), 'Blocked')?.reason, WAIT)
       .toBe('NoHosts');

@@ -7,7 +7,7 @@ import { openStore } from '../../src/store/open.ts';
 import { mongosh, noMongosh, noPymongo, python } from '../support/clients.ts';
 import { Database } from '../support/database.ts';
 import { killChild, storedOn } from '../support/hosts.ts';
-import { MONGODB_8 } from '../support/mongodb.ts';
+import { MONGODB } from '../support/mongodb.ts';
 import { changeAsPlanned } from '../support/plan.ts';
 import { Stack } from '../support/stack.ts';
 
@@ -16,7 +16,7 @@ let db: Database;
 
 beforeAll(async () => {
   stack = await Stack.start();
-  db = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, version: MONGODB_8 });
+  db = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, version: MONGODB });
 });
 afterAll(() => stack?.stop());
 
@@ -27,7 +27,7 @@ test('A4.2 A5.1 A5.2 A7.4 a document becomes a Ready replica set that requires T
   const status = await db.ready();
   expect(status.connectionString).toContain('replicaSet=orders&tls=true');
   expect(status.members?.map((m) => m.health)).toEqual(['healthy', 'healthy', 'healthy']);
-  expect(await db.command({ buildInfo: 1 })).toMatchObject({ version: MONGODB_8 });
+  expect(await db.command({ buildInfo: 1 })).toMatchObject({ version: MONGODB });
   await db.underWrites(async () => {
     const plain = stack.connect('orders', 'orders-app', { tls: false, serverSelectionTimeoutMS: 1500 });
     await expect(plain).rejects.toThrow();
@@ -139,7 +139,7 @@ test('A2.1 A2.2 A2.3 the stored state matches the replica set and the resources 
   for (const member of state.members)
     expect(member).toMatchObject({
       stage: 'active',
-      deployedVersion: MONGODB_8,
+      deployedVersion: MONGODB,
       activated: {
         tlsMode: parsed.net.tls.mode,
         cacheGb: parsed.storage.wiredTiger.engineConfig.cacheSizeGB,

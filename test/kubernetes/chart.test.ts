@@ -1,3 +1,4 @@
+// @module-tag exclusive
 /** The chart's options and its life cycle. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

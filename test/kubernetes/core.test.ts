@@ -8,7 +8,7 @@ import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb, primaryPod } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { follow, resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
-import { MONGODB_8 } from '../support/mongodb.ts';
+import { MONGODB } from '../support/mongodb.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 let belay: Installation;
@@ -110,7 +110,7 @@ test('B2.10 deleting a MongoDB keeps its volume', async () => {
 test('B2.3 B2.6 B3.4 B5.2 the driver reaches a ReplicaSet through the generated Secret, with and without SRV', async () => {
   await belay.apply(mongodb('orders'));
   await belay.phase('mdb/orders', 'Running');
-  expect(await belay.kubectl('get', 'mdb')).toMatch(new RegExp(`orders +Running +${MONGODB_8} +ReplicaSet`));
+  expect(await belay.kubectl('get', 'mdb')).toMatch(new RegExp(`orders +Running +${MONGODB} +ReplicaSet`));
   expect(await owned('statefulsets', 'orders')).toMatchObject([{ spec: { replicas: 3 } }]);
   const secret = await belay.addUser('orders');
   client = await belay.connect(secret);

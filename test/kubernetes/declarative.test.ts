@@ -1,3 +1,4 @@
+// @module-tag exclusive
 /** A release that only values and manifests configure. The tests build on each other. */
 import fs from 'node:fs';
 import path from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag exclusive
 // @module-tag health
 /** Mistakes and outages around one database. Webhooks are off, so that the reconciler sees invalid specs. */
 import { afterAll, beforeAll, expect, test } from 'vitest';

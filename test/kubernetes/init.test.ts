@@ -1,3 +1,4 @@
+// @module-tag exclusive
 // @module-tag manual
 /** Follows the manual from `belay init --kubernetes` to a database with backups, on three nodes. */
 import { writeFileSync } from 'node:fs';

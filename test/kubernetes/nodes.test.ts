@@ -1,3 +1,4 @@
+// @module-tag exclusive
 // @module-tag health
 /** Drains and node failures on three nodes, under a majority writer. Each test builds on the previous ones. */
 import fs from 'node:fs';

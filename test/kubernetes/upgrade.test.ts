@@ -1,3 +1,4 @@
+// @module-tag exclusive
 // @module-tag upgrade
 /** `helm upgrade` from the chart and image of a release, with the manual's commands. */
 import { randomBytes } from 'node:crypto';

@@ -1,3 +1,4 @@
+// @module-tag exclusive
 // @module-tag upgrade
 /** An installation of the second build of 0.2.0 is upgraded, moves to Vault and moves back. */
 import { randomBytes } from 'node:crypto';

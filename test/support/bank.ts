@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClientSession, type Document, type MongoClient, Timestamp } from 'mongodb';
 import { type Deployment, type ReplicaSet, withDeployment } from './comparison/deployment.ts';
 import type { Database, Fields } from './database.ts';
-import { MONGODB_8 } from './mongodb.ts';
+import { MONGODB } from './mongodb.ts';
 import { range } from './restores.ts';
 import { kill } from './stack.ts';
 
@@ -30,7 +30,7 @@ const MONGOD = {
 /** Two shards, each with this many members. */
 export const bankSpec = (members: number): Fields => ({
   type: 'ShardedCluster',
-  version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_8,
+  version: MONGODB,
   shardCount: 2,
   mongodsPerShardCount: members,
   configServerCount: members,

@@ -8,6 +8,7 @@ import { nextStepText } from '../../src/model/display/summary.ts';
 import type { MemberStatus } from '../../src/model/kinds/mongodbStatus.ts';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { user } from './documents.ts';
+import { MONGODB } from './mongodb.ts';
 import { commandOf, kill, type Stack } from './stack.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -31,7 +32,7 @@ export class Database {
   constructor(stack: Stack, name: string, spec: Fields) {
     this.stack = stack;
     this.name = name;
-    this.#spec = spec;
+    this.#spec = { version: MONGODB, ...spec };
   }
 
   /** Creates the database and its user `NAME-app`, and waits until both are Ready. */

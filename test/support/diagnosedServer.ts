@@ -27,8 +27,7 @@ export class DiagnosedServer {
   diagnostics: Diagnostics;
 
   static async start(): Promise<DiagnosedServer> {
-    const version = process.env['BELAY_TEST_VERSION'];
-    const set = await ExternalSet.start({ members: [{}], users: [MONITOR], ...(version && { version }) });
+    const set = await ExternalSet.start({ members: [{}], users: [MONITOR] });
     return new DiagnosedServer(set, await set.connect(ROOT, { appName: 'shop', heartbeatFrequencyMS: 500 }));
   }
 

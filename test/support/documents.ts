@@ -1,4 +1,6 @@
 /** Documents the journeys apply. */
+import { MONGODB } from './mongodb.ts';
+
 export const replicaSet = (
   name: string,
   spec: Readonly<Record<string, unknown>> = {},
@@ -6,7 +8,7 @@ export const replicaSet = (
   apiVersion: 'belay.dev/v1',
   kind: 'MongoDB',
   metadata: { name },
-  spec: { type: 'ReplicaSet', members: 3, ...spec },
+  spec: { type: 'ReplicaSet', members: 3, version: MONGODB, ...spec },
 });
 
 export const user = (cluster: string, name = 'app'): Readonly<Record<string, unknown>> => ({

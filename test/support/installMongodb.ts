@@ -1,16 +1,33 @@
 /** Installs the MongoDB builds that tests and benchmarks run, from the same sources as the product. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { MONGODB_6, MONGODB_6_EARLIER, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from './mongodb.ts';
+import { seriesIn } from '../all/header.ts';
+import {
+  buildOf,
+  MONGODB,
+  MONGODB_6,
+  MONGODB_6_EARLIER,
+  MONGODB_7,
+  MONGODB_8,
+  MONGODB_8_3,
+  MONGODB_DIR,
+} from './mongodb.ts';
 
-/** A test file with servers gets the default build, and each other build that it names by its constant or as a `version`. */
+/** A test file with servers gets 7.0 and 8.0, and each other build that it names in its header, by its constant or as a `version`. */
 export function buildsNamedIn(source: string): readonly string[] {
-  const named = Object.entries({ MONGODB_6, MONGODB_7, MONGODB_8_3 }).filter(
+  const named = Object.entries({ MONGODB_6, MONGODB_8_3 }).filter(
     ([constant, version]) =>
       source.includes(constant) || source.includes(`version: '${version.slice(0, 3)}'`),
   );
   const earlier = source.includes('MONGODB_6_EARLIER') ? [MONGODB_6_EARLIER] : [];
-  return [MONGODB_8, ...named.map(([, version]) => version), ...earlier];
+  return [
+    MONGODB,
+    MONGODB_7,
+    MONGODB_8,
+    ...seriesIn(source).map(buildOf),
+    ...named.map(([, version]) => version),
+    ...earlier,
+  ];
 }
 
 export const isInstalled = (version: string): boolean =>

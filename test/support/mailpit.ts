@@ -31,13 +31,15 @@ export interface Mailpit {
   close(): void;
 }
 
+export const installMailpit = (): Promise<string> => installFromConda('mailpit');
+
 /** With `tls`, it requires encryption and the login. It accepts only recipients at example.com. */
 export async function startMailpit(tls?: {
   readonly mode: 'starttls' | 'tls';
   readonly ca: TestCertificate;
   readonly name?: string;
 }): Promise<Mailpit> {
-  const prefix = await installFromConda('mailpit');
+  const prefix = await installMailpit();
   const cwd = mkdtempSync(path.join(os.tmpdir(), 'belay-mailpit-'));
   const [address, api] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
   const args = [

@@ -3,7 +3,7 @@ import type { DestructiveWrites } from '../../src/api/oplogSearch.ts';
 import { windowPolicy } from './archive.ts';
 import { nextSecond } from './bank.ts';
 import { Database, type Fields } from './database.ts';
-import { MONGODB_7 } from './mongodb.ts';
+import { MONGODB } from './mongodb.ts';
 import { range } from './restores.ts';
 import { nextBackup } from './snapshotRestores.ts';
 import type { Stack } from './stack.ts';
@@ -23,7 +23,7 @@ export const MISTAKES: readonly Partial<Found>[] = [
 export async function searchableDatabase(stack: Stack, topology: Fields): Promise<Database> {
   const db = await Database.create(stack, 'shop', {
     ...topology,
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed' },
     ...windowPolicy(),
   });

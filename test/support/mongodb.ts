@@ -23,6 +23,20 @@ export const MONGODB_6_EARLIER = '6.0.12';
 /** Only as the source of a migration. */
 export const MONGODB_5 = '5.0.3';
 
+const BY_SERIES: Readonly<Record<string, string>> = {
+  '6.0': MONGODB_6,
+  '7.0': MONGODB_7,
+  '8.0': MONGODB_8,
+  '8.3': MONGODB_8_3,
+};
+export const buildOf = (seriesOrVersion: string): string => BY_SERIES[seriesOrVersion] ?? seriesOrVersion;
+
+/**
+ * The build of a test that needs no particular one. conda-forge's later builds are debug builds, which take more CPU time.
+ * A file chooses others with a line such as `// @builds 7.0 8.0`.
+ */
+export const MONGODB: string = buildOf(process.env['BELAY_TEST_VERSION'] ?? '7.0');
+
 /** Belay's installation cache, laid out as `VERSION/bin/mongod`. */
 export const MONGODB_DIR =
   process.env['BELAY_INSTALL_DIR'] ??

@@ -1,5 +1,5 @@
 /**
- * Network namespaces as hosts. The test file runs again inside private network, mount and PID namespaces, which hold the
+ * Network namespaces as hosts. The test file runs inside private network, mount and PID namespaces, which hold the
  * bridge, the host names and every process. The machine sees none of them, and the kernel removes them when the run ends.
  */
 import { execFileSync, spawn } from 'node:child_process';
@@ -8,14 +8,13 @@ import { writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { hasNamespaces, INSIDE, sandbox } from '../all/sandbox.ts';
 import { has, ROOT } from './stack.ts';
 
 export const HOSTS = ['db1', 'db2', 'db3'] as const;
 /** Where the hosts reach the control plane and the test's clients: the bridge. */
 export const CONTROL = 'control';
 
-const INSIDE = 'BELAY_TEST_IN_NAMESPACES';
-const UNSHARE = ['--net', '--mount', '--pid', '--mount-proc', '--kill-child'];
 const TIME_LIMIT = 2_400_000;
 
 const NAMES: readonly string[] = [CONTROL, ...HOSTS];
@@ -24,12 +23,13 @@ const addressOf = (name: string): string => `192.0.2.${NAMES.indexOf(name) + 1}`
 function missingRequirement(): string | null {
   if (process.getuid?.() !== 0) return 'network namespaces need root';
   if (!has('ip', '-V') || !has('nft', '--version')) return 'iproute2 and nftables must be installed';
-  return has('unshare', ...UNSHARE, 'true') ? null : 'this environment does not allow new namespaces';
+  return hasNamespaces() ? null : 'this environment does not allow new namespaces';
 }
 
 /**
- * Declares one test that runs `suite`, the tests of `file`, in isolation. Where that is impossible it skips, except in CI.
- * `prepare` runs first and can download; it returns environment variables for the suite.
+ * Declares `suite`, the tests of `file`. Outside the namespaces of `npm run test:all`, it declares one test that runs the
+ * file again inside such namespaces. Where that is impossible it skips, except in CI. `prepare` runs before that
+ * and can download; it returns environment variables for the suite.
  */
 export function isolated(
   title: string,
@@ -37,12 +37,12 @@ export function isolated(
   suite: () => void,
   prepare?: () => Promise<NodeJS.ProcessEnv>,
 ): void {
-  if (process.env[INSIDE] !== undefined) {
+  const missing = missingRequirement();
+  if (process.env[INSIDE] !== undefined && missing === null) {
     suite();
     return;
   }
   test(title, { timeout: TIME_LIMIT }, async ({ skip }) => {
-    const missing = missingRequirement();
     if (missing !== null && !process.env['CI']) skip(missing);
     expect(missing).toBeNull();
     const vitest = [
@@ -50,19 +50,15 @@ export function isolated(
       path.join(ROOT, 'node_modules/vitest/vitest.mjs'),
       'run',
       '--reporter=verbose',
-      '--bail=1',
       file,
     ];
-    // The shell stays as process 1 and reaps the members of killed agents.
-    const child = spawn(
-      'setpriv',
-      ['--pdeathsig', 'KILL', 'unshare', ...UNSHARE, 'sh', '-c', '"$@"; exit $?', 'sh', ...vitest],
-      {
-        cwd: ROOT,
-        env: { ...process.env, ...(await prepare?.()), [INSIDE]: '1' },
-        stdio: ['ignore', 'inherit', 'inherit'],
-      },
-    );
+    const { prefix, env } = sandbox([]);
+    const [program = '', ...args] = [...prefix, ...vitest];
+    const child = spawn(program, args, {
+      cwd: ROOT,
+      env: { ...process.env, ...(await prepare?.()), ...env },
+      stdio: ['ignore', 'inherit', 'inherit'],
+    });
     onTestFinished(() => void child.kill('SIGKILL'));
     const [code] = await once(child, 'exit');
     expect(code, 'exit code of the isolated tests, whose report is above').toBe(0);
@@ -78,7 +74,7 @@ export const onHost = (host: string): readonly string[] => ['nsenter', `--net=/r
 
 /** Creates the bridge, the hosts and their names. */
 export function createNetwork(): void {
-  if (Object.keys(os.networkInterfaces()).length > 0)
+  if (process.env[INSIDE] === undefined || Object.keys(os.networkInterfaces()).some((name) => name !== 'lo'))
     throw new Error('createNetwork must run inside isolated()');
   run(['mount', '-t', 'tmpfs', 'tmpfs', '/run']);
   writeFileSync(

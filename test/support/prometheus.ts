@@ -39,6 +39,8 @@ function executable(name: 'prometheus' | 'promtool'): string {
   return join(root, 'usr/bin', name);
 }
 
+export const installPrometheus = (): string => executable('prometheus');
+
 export function promtool(args: readonly string[], input = ''): { code: number | null; output: string } {
   const run = spawnSync(executable('promtool'), args, { input, cwd: ROOT, encoding: 'utf8' });
   return { code: run.status, output: run.stdout + run.stderr };

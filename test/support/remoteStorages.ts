@@ -87,8 +87,8 @@ async function serve(
   throw new Error(`${program} did not start`);
 }
 
-async function startAzure(directory: string): Promise<Service> {
-  const root = await installed('azurite', '3.35.0', () => ({
+export const installAzurite = (): Promise<string> =>
+  installed('azurite', '3.35.0', () => ({
     name: 'npm',
     maxAge: 0,
     versions: async () => ['3.35.0'],
@@ -97,6 +97,9 @@ async function startAzure(directory: string): Promise<Service> {
       await run('npm', ['install', `--prefix=${target}`, ...flags, `azurite@${version}`]);
     },
   }));
+
+async function startAzure(directory: string): Promise<Service> {
+  const root = await installAzurite();
   const [port, credential] = [await freePort(), randomBytes(64).toString('base64')];
   const args = [
     join(root, 'node_modules/.bin/azurite-blob'),
@@ -117,12 +120,14 @@ async function startAzure(directory: string): Promise<Service> {
   };
 }
 
+export function installFakeGcs(): Promise<string> {
+  const builds = new Map([['1.56.1', ['github.com/fsouza/fake-gcs-server@v1.56.1']]]);
+  return installed('fake-gcs-server', '1.56.1', (cache) => goSource(builds, process.env, join(cache, '.go')));
+}
+
 /** fake-gcs-server checks no tokens and issues none, so the key names a token endpoint in this process. */
 async function startGcs(directory: string): Promise<Service> {
-  const builds = new Map([['1.56.1', ['github.com/fsouza/fake-gcs-server@v1.56.1']]]);
-  const root = await installed('fake-gcs-server', '1.56.1', (cache) =>
-    goSource(builds, process.env, join(cache, '.go')),
-  );
+  const root = await installFakeGcs();
   const tokens = createServer(({ url }, response) =>
     response
       .writeHead(url === '/valid' ? 200 : 400)

@@ -6,14 +6,14 @@ import type { Restore } from '../../src/model/kinds/backup.ts';
 import type { BackupStatus } from '../../src/mongodb/plan/protection/backup/types.ts';
 import { applyS3Storage, Backups, documentOf, untilStatus } from './backups.ts';
 import { Database, type Fields } from './database.ts';
-import { MONGODB_8 } from './mongodb.ts';
+import { MONGODB } from './mongodb.ts';
 import { pbmEnvironment } from './pbm.ts';
 import { startS3, type TestS3 } from './s3.ts';
 import { Stack } from './stack.ts';
 
 type RestoreStatus = Partial<NonNullable<Restore['status']>>;
 
-export const ONE_MEMBER = { type: 'ReplicaSet', members: 1, version: MONGODB_8 };
+export const ONE_MEMBER = { type: 'ReplicaSet', members: 1, version: MONGODB };
 export const WITH_PITR = { backup: { storage: 's3', pitr: { enabled: true, oplogSpan: '3s' } } };
 
 export const restoreDocument = (db: Database, name: string, spec: Fields): Fields =>

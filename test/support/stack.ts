@@ -20,7 +20,8 @@ import { freePort } from './engine/freePort.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-export const BELAY = path.join(ROOT, 'bin/belay');
+/** Tests run the package that `buildBelay` has built. Benchmarks run the source. */
+export const BELAY = path.join(process.env['BELAY_TEST_BUILD'] ?? ROOT, 'bin/belay');
 
 /** Real clocks run in journeys; this is only how long a broken one may take to fail. */
 export const PATIENCE = 200_000;
@@ -356,8 +357,8 @@ export class Stack {
     const end = start + patience;
     while (!(await condition())) {
       if (Date.now() > end) throw new Error(`not reached: ${typeof what === 'string' ? what : what()}`);
-      // Long waits poll less often; the delay stays near 1 % of the wait.
-      await new Promise((resolve) => setTimeout(resolve, 50 + (Date.now() - start) / 100));
+      // Long waits poll less often, because each request costs both processes CPU time.
+      await new Promise((resolve) => setTimeout(resolve, Math.min(50 + (Date.now() - start) / 20, 1000)));
     }
   }
 

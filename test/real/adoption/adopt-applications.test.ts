@@ -6,10 +6,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { adopt } from '../../support/external/adopt.ts';
 import { Adoption } from '../../support/external/adoption.ts';
 import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
-const VERSION = process.env['BELAY_TEST_VERSION'] ?? MONGODB_8;
+const VERSION = MONGODB;
 const WINDOW_MILLIS = 45_000;
 /** Only the seed and one new member are in b, so writes would stall while that member restarts. */
 const TAGS = ['b', 'a', 'a'].map((dc) => ({ tags: { dc } }));

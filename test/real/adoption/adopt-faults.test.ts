@@ -14,11 +14,11 @@ import {
 } from '../../support/external/adoption.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
 import { killChild, killHost } from '../../support/hosts.ts';
-import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_7 } from '../../support/mongodb.ts';
 import { createNetwork, HOSTS, isolated, onHost } from '../../support/namespaces.ts';
 import type { Stack } from '../../support/stack.ts';
 
-const VERSION = process.env['BELAY_TEST_VERSION'] ?? MONGODB_8;
+const VERSION = MONGODB;
 /** One new member is enough where the votes do not move. */
 const ON_DB3 = { members: 1, placement: { hosts: ['db3'] } };
 /** Holds the takeover before the first vote moves. */

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 // @module-tag core
 /** Takes over two data members and an arbiter. The tests build on each other. */
 import { writeFileSync } from 'node:fs';

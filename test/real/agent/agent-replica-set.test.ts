@@ -1,3 +1,4 @@
+// @module-tag real-periods
 import {
   existsSync,
   mkdirSync,

@@ -9,7 +9,7 @@ import { Backups } from '../../support/backups.ts';
 import { BUSY_MEMBER, BusyWorkload } from '../../support/comparison/busy.ts';
 import { EQUAL, restoreAndCompare, SEED } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { SNAPSHOT } from '../../support/snapshots.ts';
 
@@ -24,7 +24,7 @@ test('the first and the last time after a snapshot under writes equal the source
     mongodsPerShardCount: 1,
     configServerCount: 1,
     mongosCount: 1,
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed' },
     ...BUSY_MEMBER,
     ...windowPolicy(),

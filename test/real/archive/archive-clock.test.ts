@@ -9,7 +9,7 @@ import { Backups } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { type ClockedStack, startWithClocks } from '../../support/clocks.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, ONE_MEMBER } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -40,7 +40,7 @@ beforeAll(async () => {
   ({ stack, shiftClock } = await startWithClocks());
   db = await Database.create(stack, 'shop', {
     ...ONE_MEMBER,
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed' },
     ...windowPolicy(),
   });

@@ -11,7 +11,7 @@ import { compareWithOplog, segmentsIn, startWithoutPbm, windowPolicy } from '../
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killChild, killHost, startHost } from '../../support/hosts.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { ENCRYPTION, fillOplog, PASSWORD, shrinkOplogs } from '../../support/snapshots.ts';
@@ -20,7 +20,7 @@ import type { Stack } from '../../support/stack.ts';
 const HOSTS = ['db1', 'db2', 'db3'];
 const OUTAGE = Number(process.env['BELAY_OUTAGE_SECONDS'] ?? 15) * SECOND;
 const CANARY = 'canary-Zq83hXk1';
-const SPEC = { type: 'ReplicaSet', members: 3, version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7 };
+const SPEC = { type: 'ReplicaSet', members: 3, version: MONGODB };
 
 let s3: TestS3;
 let stack: Stack;

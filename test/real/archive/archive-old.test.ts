@@ -12,7 +12,7 @@ import { nextSecond } from '../../support/bank.ts';
 import { EQUAL, restoreAndCompare, stateOf, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { killChild } from '../../support/hosts.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { type CountingProxy, OLD_BACKUPS, startCountingProxy } from '../../support/oldStorage.ts';
 import { insert, ONE_MEMBER, range } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
@@ -59,7 +59,7 @@ test.for(Object.entries(TOPOLOGIES))(
     const db = await Database.create(stack, type.toLowerCase(), {
       ...spec,
       type,
-      version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+      version: MONGODB,
       maintenance: { interruption: 'Allowed' },
       ...windowPolicy('s3', { recoveryWindow: '1100d' }),
     });

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** Three members keep uploading while listings hang, and archive their last writes when they stop. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -11,7 +11,7 @@ import { Backups } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { restoreAndCompare, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { rehearsalStatus, underQueries } from '../../support/rehearsals.ts';
 import {
   contents,
@@ -37,7 +37,7 @@ beforeAll(async () => {
   stack = await startWithoutPbm();
   db = await Database.create(stack, 'shop', {
     ...ONE_MEMBER,
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed' },
     ...windowPolicy(),
   });

@@ -14,7 +14,6 @@ import { s3Client } from '../../../src/backup/storage/s3.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { PACKAGE_HOME } from '../../../src/cli/features/setup/system.ts';
 import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
-import { condaSource } from '../../../src/install/conda.ts';
 import { rcloneExecutable } from '../../../src/install/rclone.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
@@ -23,9 +22,10 @@ import { nextSecond } from '../../support/bank.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { freePort } from '../../support/engine/freePort.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { installMongoTools } from '../../support/migration/install.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { read } from '../../support/pages.ts';
-import { installed, installRclone } from '../../support/remoteStorages.ts';
+import { installRclone } from '../../support/remoteStorages.ts';
 import { resticBuild } from '../../support/restic.ts';
 import { insert, ONE_MEMBER } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
@@ -95,9 +95,7 @@ async function write(client: MongoClient): Promise<void> {
 
 beforeAll(async () => {
   await installRclone();
-  const tools = await installed('mongo-tools', '100.13.0', (cache) =>
-    condaSource('mongo-tools', process.env, join(cache, '.conda')),
-  );
+  const tools = await installMongoTools();
   [s3, stack] = await Promise.all([startS3(), startWithoutPbm()]);
   const client = s3Client(s3.storage());
   await client.createBucket({ Bucket, ObjectLockEnabledForBucket: true });
@@ -111,7 +109,7 @@ beforeAll(async () => {
   await applyS3Storage(stack, s3, 'locked', { bucket: Bucket, ...ENCRYPTION });
   const db = await Database.create(stack, 'shop', {
     ...ONE_MEMBER,
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed' },
     ...windowPolicy('locked'),
   });
@@ -134,7 +132,7 @@ beforeAll(async () => {
   copy = join(stack.dir, 'copy', backup.prefix!);
   files = directoryFiles(copy, new AbortController().signal);
   env = {
-    PATH: [`${ROOT}/bin`, `${tools}/bin`, ...programs.map(dirname), process.env['PATH']].join(':'),
+    PATH: [`${ROOT}/bin`, `${tools}`, ...programs.map(dirname), process.env['PATH']].join(':'),
     SHELL: '/bin/bash',
     BELAY_SERVER: stack.server.url,
     BELAY_TOKEN: stack.server.token,

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DrillStatus } from '../../../src/model/kinds/drill.ts';
 import { Backups, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { backUp, insert, ONE_MEMBER, range, startWithStorage } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -73,7 +73,7 @@ test.concurrent('a cancelled drill, a bad query and a damaged backup all clean u
 test.concurrent('a scheduled drill validates a sharded cluster, and its backup can be imported', async () => {
   const db = await Database.create(stack, 'events', {
     type: 'ShardedCluster',
-    version: MONGODB_8,
+    version: MONGODB,
     shardCount: 1,
     mongodsPerShardCount: 1,
     configServerCount: 1,

@@ -11,7 +11,7 @@ import {
   SERVER_OPTIONS,
 } from '../../../src/model/mongodb/serverOptions.ts';
 import type { Loose } from '../../../src/model/schema/paths.ts';
-import { MONGODB_8, MONGODB_DIR } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_DIR } from '../../support/mongodb.ts';
 
 const dir = mkdtempSync(path.join(os.tmpdir(), 'belay-options-'));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -64,9 +64,9 @@ test.each(
 
 test('Community rejects the options that admission reserves for Percona Server, and a runtime-only parameter', async () => {
   for (const key of [...PERCONA_OPTIONS, 'setParameter.wiredTigerEngineRuntimeConfig']) {
-    expect(isAdmitted(MONGODB_8, 'mongod', { [key]: true }), key).toBe(false);
+    expect(isAdmitted(MONGODB, 'mongod', { [key]: true }), key).toBe(false);
     expect
-      .soft(String(await objection(MONGODB_8, 'mongod', { [key]: true })), key)
+      .soft(String(await objection(MONGODB, 'mongod', { [key]: true })), key)
       .toMatch(/Unrecognized option|--setParameter/);
   }
 });

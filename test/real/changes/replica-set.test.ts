@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** Changes and operations on a replica set across three hosts, under a majority writer. Each test builds on the one before. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { certificateSerials } from '../../support/clients.ts';

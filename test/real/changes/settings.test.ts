@@ -6,7 +6,7 @@ import { MIB } from '../../../src/base/units.ts';
 import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import { isRuntimeParameter, RUNTIME_PARAMETERS } from '../../../src/model/mongodb/runtimeSettings.ts';
 import { Database, type Fields } from '../../support/database.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { changeAsPlanned, operateAsPlanned } from '../../support/plan.ts';
 import { commandOf, Stack } from '../../support/stack.ts';
 
@@ -25,7 +25,7 @@ const DEFAULTS = [100, 1, 0, 600_000, true, 60, -1, 256, 0];
 
 beforeAll(async () => {
   stack = await Stack.start();
-  const spec = { type: 'ReplicaSet', members: 3, version: MONGODB_8, additionalMongodConfig: INITIAL };
+  const spec = { type: 'ReplicaSet', members: 3, version: MONGODB, additionalMongodConfig: INITIAL };
   db = await Database.create(stack, 'orders', spec);
 });
 afterAll(() => stack?.stop());
@@ -61,9 +61,7 @@ const primary = async (): Promise<string> => (await db.member({ state: 'PRIMARY'
 test('the table of run-time parameters agrees with the server', async () => {
   const all = await db.command({ getParameter: { showDetails: true, allParameters: true } });
   const configured = ['transactionLifetimeLimitSeconds', 'shutdownTimeoutMillisForSignaledShutdown'];
-  const known = [...RUNTIME_PARAMETERS].filter(
-    ([name]) => name in all && isRuntimeParameter(name, MONGODB_8),
-  );
+  const known = [...RUNTIME_PARAMETERS].filter(([name]) => name in all && isRuntimeParameter(name, MONGODB));
   expect(known.length).toBeGreaterThan(300);
   for (const [name, value] of known) {
     const hasDefault = value !== null && !configured.includes(name);

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { makeCertificate, tlsFiles } from '../../support/certificates.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 import { secretOf } from '../../support/suppliedCertificates.ts';
 
@@ -27,7 +27,7 @@ test('B1.3 supplied certificates, client certificates and the memory limit take 
     metadata: { name: 'orders' },
     spec: {
       type: 'Standalone',
-      version: MONGODB_8,
+      version: MONGODB,
       podSpec: { memory: '1536Mi' },
       security: {
         certsSecretPrefix: 'prod',
@@ -62,7 +62,7 @@ test('the output of belay convert uses the certificate Secrets if they exist, an
   await stack.apply(secretOf('mdb-supplied-cert', files));
   const usesOwnCa = async (name: string): Promise<boolean> => {
     const security = { certsSecretPrefix: 'mdb', tls: { ca: 'converted-ca' } };
-    const spec = { type: 'Standalone', version: MONGODB_8, security };
+    const spec = { type: 'Standalone', version: MONGODB, security };
     const resource = { apiVersion: 'mongodb.com/v1', kind: 'MongoDB', metadata: { name }, spec };
     const { out } = await stack.belay(['convert', '-f', '-'], JSON.stringify(resource));
     expect(await stack.belay(['apply', '-f', '-', '--wait'], out)).toMatchObject({ code: 0 });

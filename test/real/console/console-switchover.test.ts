@@ -1,3 +1,4 @@
+// @module-tag real-periods
 import { expect, onTestFinished, test } from 'vitest';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';

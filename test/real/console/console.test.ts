@@ -12,7 +12,7 @@ import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { freePort } from '../../support/engine/freePort.ts';
 import { processesOn, startHost } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { startOidcProvider } from '../../support/oidc.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { kill, PATIENCE, Stack } from '../../support/stack.ts';
@@ -100,7 +100,7 @@ test('a one-time link signs in, and leaves no credential for scripts', async () 
 
 test('the form creates a replica set and a user who can connect', async () => {
   await link('New database').click();
-  await page.getByLabel('Version').fill(MONGODB_8);
+  await page.getByLabel('Version').fill(MONGODB);
   await page.getByLabel('Name', { exact: true }).fill('orders');
   await sees('Provision', region('Plan'));
   await check('new');

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** Two control planes on PostgreSQL, whose clocks are a minute fast and a minute slow. */
 
 import { execFileSync } from 'node:child_process';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { commandsOf } from '../../support/markdown.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { read } from '../../support/pages.ts';
 import { Stack } from '../../support/stack.ts';
 
@@ -33,7 +33,7 @@ test('a restored control plane adopts later changes, restarts no member and dele
   const spec = {
     type: 'ReplicaSet',
     members: 1,
-    version: MONGODB_8,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed' },
   };
   const orders = await Database.create(stack, 'orders', { ...spec, members: 3 });

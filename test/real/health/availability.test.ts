@@ -10,7 +10,7 @@ import { MEMBER_SETTLE } from '../../../src/maintenance/availability/index.ts';
 import { Database } from '../../support/database.ts';
 import { type OracleCase, oracleCases } from '../../support/maintenance/oracleCases.ts';
 import { ELECTION_MILLIS, type Member, OracleSet, run } from '../../support/maintenance/oracleSet.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
 const TASKS = '/api/v1/maintenance/tasks';
@@ -37,7 +37,7 @@ beforeAll(async () => {
   orders = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
-    version: MONGODB_8,
+    version: MONGODB,
     security,
   });
   set = new OracleSet(orders);

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import { Database } from '../../support/database.ts';
 import { replicaSet } from '../../support/documents.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -21,14 +21,14 @@ const count = (log: string, text: string): number => log.split(text).length - 1;
 const stepUps = (): number => count(logs().join(), 'Starting an election due to step up request');
 
 test('a new or resumed set elects its primary without waiting for the election timeout', async () => {
-  await stack.apply(replicaSet('early', { version: MONGODB_8 }));
+  await stack.apply(replicaSet('early', { version: MONGODB }));
   await stack.untilReady('early');
   expect(stepUps()).toBeGreaterThan(0);
 
-  await stack.apply(replicaSet('early', { version: MONGODB_8, suspend: true }));
+  await stack.apply(replicaSet('early', { version: MONGODB, suspend: true }));
   await stack.untilPhase('early', 'Suspended');
   expect(stepUps()).toBe(0);
-  await stack.apply(replicaSet('early', { version: MONGODB_8, suspend: false }));
+  await stack.apply(replicaSet('early', { version: MONGODB, suspend: false }));
   await stack.untilReady('early');
   expect(stepUps()).toBeGreaterThan(0);
 });

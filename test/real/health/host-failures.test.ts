@@ -4,7 +4,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { BROKEN_BUILD, killHost, startHost, storedOn, withBrokenBuild } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
 const HOSTS = ['db1', 'db2', 'db3'];
@@ -15,7 +15,7 @@ beforeAll(async () => {
   stack = await Stack.start({ agents: [] });
   const builds = withBrokenBuild(stack);
   for (const host of HOSTS) await startHost(stack, host, builds);
-  db = await Database.create(stack, 'live', { type: 'ReplicaSet', members: 3, version: MONGODB_8 });
+  db = await Database.create(stack, 'live', { type: 'ReplicaSet', members: 3, version: MONGODB });
 });
 afterAll(() => stack?.stop());
 
@@ -41,7 +41,7 @@ test('STK-04 A8.1 S1 a build that fails to start blocks the rollout at the first
     await db.apply({ version: BROKEN_BUILD });
     expect(await db.blocked('ProcessFailing')).toContain('this build is broken');
     expect(await db.status()).toMatchObject({ phase: 'Degraded', readyMembers: 2 });
-    await db.change({ version: MONGODB_8 });
+    await db.change({ version: MONGODB });
     await expectThreeVoters();
     expect(stack.mongods().filter((pid) => before.includes(pid))).toHaveLength(2);
   }));

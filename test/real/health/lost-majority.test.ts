@@ -10,7 +10,7 @@ import { Site } from '../../support/damage/site.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { Adoption } from '../../support/external/adoption.ts';
 import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import {
   type ControlPlane,
   expectOutageReported,
@@ -53,7 +53,7 @@ const controlPlane = (): ControlPlane => ({
 async function onNewHosts(): Promise<Fields> {
   const hosts = range(3).map(() => `db${++hostCount}`);
   await Promise.all(hosts.map((host) => site.startAgent(host)));
-  return { type: 'ReplicaSet', members: 3, version: MONGODB_8, placement: { hosts } };
+  return { type: 'ReplicaSet', members: 3, version: MONGODB, placement: { hosts } };
 }
 
 const create = async (name: string, spec: Fields = {}): Promise<Database> =>

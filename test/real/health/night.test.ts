@@ -1,3 +1,4 @@
+// @module-tag real-periods
 // @module-tag console
 /** A night of faults on five hosts, and what the CLI, the console and the mailbox show in the morning. */
 

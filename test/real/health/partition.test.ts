@@ -9,7 +9,7 @@ import { ActionState_ActionStatus, AvailabilityMode } from '../../../src/server/
 import { Database } from '../../support/database.ts';
 import { MaintenanceClient } from '../../support/grpc/client.ts';
 import { killHost } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import {
   CONTROL,
   createNetwork,
@@ -87,7 +87,7 @@ isolated('a replica set on three hosts survives network partitions', import.meta
     ];
     stack = await Stack.start({ agents: [], server: { args } });
     await Promise.all(HOSTS.map(startHost));
-    orders = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, version: MONGODB_8 });
+    orders = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, version: MONGODB });
   });
   afterAll(() => stack?.stop());
 

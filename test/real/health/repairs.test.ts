@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Site } from '../../support/damage/site.ts';
 import { Database } from '../../support/database.ts';
 import { processesOn, storedOn } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -21,7 +21,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'live', {
     type: 'ReplicaSet',
     members: 3,
-    version: MONGODB_8,
+    version: MONGODB,
     additionalMongodConfig,
   });
 });

@@ -11,8 +11,8 @@ import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
 import { preservedDocuments, problemsWith } from '../../support/integrity.ts';
-import { installFromConda } from '../../support/kubernetes/tools.ts';
 import { commandsOf, missingLines } from '../../support/markdown.ts';
+import { installMongoTools } from '../../support/migration/install.ts';
 import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { read } from '../../support/pages.ts';
 import { freePorts, kill, Stack } from '../../support/stack.ts';
@@ -26,7 +26,7 @@ let db: Database;
 let tools: string;
 
 beforeAll(async () => {
-  tools = await installFromConda('mongo-tools');
+  tools = await installMongoTools();
   stack = await Stack.start({ agents: [] });
   await Promise.all(['db1', 'db2', 'db3'].map((host) => startHost(stack, host)));
   const security = { tls: { mode: 'disabled' } };
@@ -85,7 +85,7 @@ async function followManual(heading: string, { details }: StatusProblem): Promis
       .split('\n## ')
       .find((text) => text.startsWith(heading)) ?? '';
   const { connectionString } = await db.login('databaseAdmin');
-  const PATH = `${tools}/bin:${MONGODB_DIR}/${MONGODB_7}/bin:${process.env['PATH']}`;
+  const PATH = `${tools}:${MONGODB_DIR}/${MONGODB_7}/bin:${process.env['PATH']}`;
   const env = { PATH, FILES: details?.path, URI: connectionString };
   const [port] = await freePorts(1);
   expect(commandsOf(section)).not.toEqual([]);

@@ -3,7 +3,7 @@ import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { StatusProblem } from '../../../src/model/kinds/statusProblem.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { LONG, Stack } from '../../support/stack.ts';
 import { runQuotedCommand, untilNoProblem, untilProblems } from '../../support/statusProblems.ts';
 
@@ -16,7 +16,7 @@ beforeAll(async () => {
   stack = await Stack.start();
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     members: 3,
     memberConfig: [{ priority: 2 }, {}, {}],
   });

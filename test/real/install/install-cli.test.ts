@@ -1,3 +1,4 @@
+// @module-tag downloads
 /** `belay install`, `demo` and `up` for a user without a writable home directory. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** An agent with an empty cache installs from a mirror on loopback, and checks changes before it stops a member. */
 import { globSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';

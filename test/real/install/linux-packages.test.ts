@@ -1,3 +1,4 @@
+// @module-tag downloads
 /** Builds the files of a release and inspects them. It installs nothing; test/systemd installs the .deb. */
 import fs from 'node:fs';
 import os from 'node:os';

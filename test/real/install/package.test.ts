@@ -1,3 +1,4 @@
+// @module-tag downloads
 /** Installs the package as users do and runs the demo from it. Under root, the commands run as `nobody`. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag downloads
 /** The README's two commands in a copy without git history, with an empty HOME and no conda client. */
 import { execFile } from 'node:child_process';
 import { cpSync, globSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';

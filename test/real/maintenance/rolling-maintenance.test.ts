@@ -1,10 +1,11 @@
+// @module-tag real-periods
 /** Host maintenance for three replica sets that overlap on five hosts, each under a majority writer. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { processesOn, startHost } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { LONG, Stack } from '../../support/stack.ts';
 
 const HOSTS = ['db1', 'db2', 'db3', 'db4', 'db5'];
@@ -21,7 +22,7 @@ beforeAll(async () => {
     Database.create(stack, name, {
       type: 'ReplicaSet',
       members: 3,
-      version: MONGODB_8,
+      version: MONGODB,
       placement: { hosts: PLACEMENT[name] },
     });
   [alpha, beta, gamma] = await Promise.all([create('alpha'), create('beta'), create('gamma')]);

@@ -10,8 +10,8 @@ import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { documentOf } from '../../support/backups.ts';
 import { adopt, blockersOf } from '../../support/external/adopt.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
-import { installFromConda } from '../../support/kubernetes/tools.ts';
 import { commandsOf } from '../../support/markdown.ts';
+import { installMongoTools } from '../../support/migration/install.ts';
 import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { createNetwork, isolated } from '../../support/namespaces.ts';
 import { BACKUPS_ONLY, expectCommandsToRun, read } from '../../support/pages.ts';
@@ -20,7 +20,7 @@ import { Stack, terminate } from '../../support/stack.ts';
 
 const URI = 'mongodb://localhost:27017/';
 // The first run of this file installs them, before it starts the second in the namespace.
-const [tools, restic] = await Promise.all([installFromConda('mongo-tools'), resticEnvironment()]);
+const [tools, restic] = await Promise.all([installMongoTools(), resticEnvironment()]);
 let stack: Stack;
 let set: ExternalSet;
 let home: string;
@@ -28,7 +28,7 @@ let home: string;
 /** Runs the commands of the section that starts with these words. */
 function follow(start: string, ...only: readonly string[]): Promise<void> {
   const page = read(BACKUPS_ONLY);
-  const variables = `${commandsOf(page)[0]?.text} URI=${URI} PATH="${tools}/bin:$PATH"`;
+  const variables = `${commandsOf(page)[0]?.text} URI=${URI} PATH="${tools}:$PATH"`;
   const commands = commandsOf(page.split('\n## ').find((text) => text.startsWith(start)) ?? '')
     .filter(({ text }) => only.length === 0 || only.some((words) => text.startsWith(words)))
     .map((shown) => ({ ...shown, text: `${variables}; ${shown.text}` }));

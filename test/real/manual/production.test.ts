@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** The production page on three agents and S3. test/systemd has the commands that install and set up the services. */
 import { exec } from 'node:child_process';
 import { renameSync, rmSync, writeFileSync } from 'node:fs';

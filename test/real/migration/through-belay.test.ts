@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** One migration into a replica set on three hosts, under a writer and through faults. The tests build on each other. */
 import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';

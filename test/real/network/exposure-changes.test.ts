@@ -17,7 +17,7 @@ import {
   startWithPublicNetwork,
 } from '../../support/exposure/network.ts';
 import { killChild } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { isolated, onHost } from '../../support/namespaces.ts';
 import type { Stack } from '../../support/stack.ts';
 
@@ -27,7 +27,7 @@ let inside: Client;
 let outside: Client;
 
 const exposedOn = (host: string) => ({
-  version: MONGODB_8,
+  version: MONGODB,
   exposure: { cidrs: INSIDE_CIDRS },
   placement: { hosts: [host] },
 });
@@ -52,7 +52,7 @@ isolated('A10.1 exposure follows changes of hosts and members', import.meta.file
       type: 'ReplicaSet',
       members: 1,
       port: 27_017,
-      version: MONGODB_8,
+      version: MONGODB,
       maintenance: { interruption: 'Allowed' },
     };
     orders = await Database.create(stack, 'orders', spec);

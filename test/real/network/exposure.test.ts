@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** An exposed replica set on three hosts. The agent of db2 lacks CAP_NET_ADMIN and uses the proxy; the others use nftables. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { MongoDBStatus } from '../../../src/model/kinds/mongodbStatus.ts';
@@ -17,7 +18,7 @@ import {
   startWithPublicNetwork,
 } from '../../support/exposure/network.ts';
 import { killChild, processesOn } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { HOSTS, isolated, onHost } from '../../support/namespaces.ts';
 import { changeAsPlanned } from '../../support/plan.ts';
 import { kill, type Stack } from '../../support/stack.ts';
@@ -70,7 +71,7 @@ isolated('A10.1 external clients reach a replica set only from its allowlist', i
     stack.patience = 50_000;
     [inside, outside] = [startClient('inside'), startClient('outside')];
     await Promise.all(HOSTS.map(startHost));
-    orders = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, version: MONGODB_8 });
+    orders = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, version: MONGODB });
   });
   afterAll(() => stack?.stop());
 

@@ -19,6 +19,7 @@ import { createNetwork, isolated } from '../../support/namespaces.ts';
 import { resticBuild } from '../../support/restic.ts';
 import { XfsDisk } from '../../support/xfs.ts';
 
+const restic = await resticBuild();
 const [DATA, BACKUPS, FILE, SECRETS] = ['/run/data', '/run/backups', '/run/belay.yaml', '/run/secrets'];
 const CA = '/run/ca.pem';
 const ARGS = ['--container', '--address', 'db1', '--data', DATA, '--apply', FILE];
@@ -135,7 +136,7 @@ function suite(): void {
     createNetwork();
     mountCheckout();
     mount(path.join(MONGODB_DIR, MONGODB_7), path.join(IMAGE.mongodb, MONGODB_7));
-    mount(path.dirname(process.env['BELAY_TEST_RESTIC'] ?? ''), IMAGE.bin);
+    mount(path.dirname(restic.executable), IMAGE.bin);
     scratch = fs.mkdtempSync('/var/tmp/belay-container-');
     mount(ownedDirectory(path.join(scratch, 'data')), DATA);
     mount(ownedDirectory(new XfsDisk(path.join(scratch, 'backups')).path), BACKUPS);
@@ -316,6 +317,4 @@ function suite(): void {
   });
 }
 
-isolated('a container serves one database', import.meta.filename, suite, async () => ({
-  BELAY_TEST_RESTIC: (await resticBuild()).executable,
-}));
+isolated('a container serves one database', import.meta.filename, suite);

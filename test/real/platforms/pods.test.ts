@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** One replica set's life in pods, without Kubernetes. Each test continues from the previous one. */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { runtimeName } from '../../../src/platforms/zerops/names.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { CONTROL, isolated } from '../../support/namespaces.ts';
 import { ROOT } from '../../support/stack.ts';
 import { useFakeZerops } from '../../support/zerops/site.ts';
@@ -20,7 +20,7 @@ isolated('conformance of the Zerops platform', import.meta.filename, () => {
       '--public-url',
       `https://${CONTROL}:7719`,
       '--mongodb',
-      MONGODB_8,
+      MONGODB,
     ];
     const { stdout } = await promisify(execFile)('npm', args, {
       cwd: ROOT,

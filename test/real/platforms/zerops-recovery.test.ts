@@ -6,7 +6,7 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { runtimeName } from '../../../src/platforms/zerops/names.ts';
 import { applyS3Storage, Backups, documentOf, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { isolated } from '../../support/namespaces.ts';
 import { pbmBuild } from '../../support/pbm.ts';
 import { installWeed, startS3 } from '../../support/s3.ts';
@@ -31,7 +31,7 @@ function unpackPackage(directory: string): string {
 
 isolated('recovery on Zerops', import.meta.filename, () => {
   const site = useZerops(unpackPackage);
-  const common = { platform: 'zerops', version: MONGODB_8 };
+  const common = { platform: 'zerops', version: MONGODB };
   const service = (suffix = '') =>
     site.fake.service(site.fake.find(runtimeName('orders-0') + suffix)?.id ?? '');
   const write = (target: Database) =>

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** Slow queries, unused indexes and current operations on a real replica set. The tests build on each other. */
 import { once } from 'node:events';
 import { renameSync } from 'node:fs';
@@ -29,12 +30,10 @@ let shop: Db;
 
 beforeAll(async () => {
   stack = await Stack.start();
-  const version = process.env['BELAY_TEST_VERSION'];
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
     additionalMongodConfig: PROFILING,
-    ...(version && { version }),
   });
   client = await stack.connect('orders', 'orders-app', { appName: 'shop', retryReads: false });
   shop = client.db('shop');

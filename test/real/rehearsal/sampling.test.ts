@@ -14,7 +14,7 @@ import {
 } from '../../../src/agent/features/rehearsal/sampling/sample.ts';
 import { setProfilingMode } from '../../../src/agent/features/settings/serverSettings.ts';
 import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { SamplerProcess } from '../../support/rehearsal/sampler.ts';
 import { CANARY } from '../../support/rehearsal/workload.ts';
 
@@ -22,7 +22,7 @@ const DATABASES = ['plain', 'filtered', 'profiled'];
 /** No query of this test is slow, even on a loaded machine. */
 const SLOWMS = 60_000;
 
-describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => {
+describe(`sampling on ${MONGODB}`, () => {
   let set: ExternalSet;
   let app: MongoClient;
   let agents: [MongoClient, MongoClient];
@@ -81,7 +81,7 @@ describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => 
 
   beforeAll(async () => {
     set = await ExternalSet.start({
-      version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_8,
+      version: MONGODB,
       members: [{}, { config: { priority: 0, votes: 0 } }],
       // Without compression, the canary can be found in data files.
       args: `--slowms ${SLOWMS} --slowOpSampleRate 0.5 --wiredTigerCollectionBlockCompressor none`.split(' '),

@@ -1,4 +1,5 @@
 /** Backups that are taken under the busy workload restore exactly. BELAY_SEEDS=20 runs that many seeds, from BELAY_SEED on. */
+
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { type MongoClient, Timestamp } from 'mongodb';
@@ -10,6 +11,7 @@ import { Backups } from '../../support/backups.ts';
 import { BUSY_MEMBER, BusyWorkload } from '../../support/comparison/busy.ts';
 import { EQUAL, restoreAndCompare, SEED } from '../../support/comparison/restores.ts';
 import { Database, type Fields } from '../../support/database.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { usesArchive } from '../../support/pbm.ts';
 import { ONE_MEMBER, range } from '../../support/restores.ts';
 import { snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
@@ -18,7 +20,7 @@ import type { Stack } from '../../support/stack.ts';
 const TYPES = usesArchive() ? ['snapshot'] : ['snapshot', 'logical'];
 const COMPRESSIONS = ['none', 's2', 'lz4', 'snappy', 'zstd', 'gzip'];
 const SEEDS = range(Number(process.env['BELAY_SEEDS'] ?? 1)).map((n) => SEED + n);
-const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
+const version = MONGODB;
 const SPEC = { ...ONE_MEMBER, ...BUSY_MEMBER, version, maintenance: { interruption: 'Allowed' } };
 
 type Point = readonly [restore: Fields, expected: RecordedState];

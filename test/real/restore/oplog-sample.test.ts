@@ -11,38 +11,36 @@ import { differenceFrom, sampleOf } from '../../support/oplogSample.ts';
 type Items = Collection<Document & { _id: NonNullable<unknown> }>;
 type Change = (items: Items) => Promise<unknown>;
 
-describe.each(process.env['BELAY_TEST_VERSION']?.split(',') ?? [MONGODB_8, MONGODB_6])(
-  'MongoDB %s',
-  (version) => {
-    let set: ExternalSet;
-    let client: MongoClient;
-    let collections = 0;
+describe.each([MONGODB_8, MONGODB_6])('MongoDB %s', (version) => {
+  let set: ExternalSet;
+  let client: MongoClient;
+  let collections = 0;
 
-    beforeAll(async () => {
-      set = await ExternalSet.start({ version, auth: false, members: [{}] });
-      client = await set.connect();
-    });
-    afterAll(async () => {
-      await client?.close();
-      await set?.stop();
-    });
+  beforeAll(async () => {
+    set = await ExternalSet.start({ version, auth: false, members: [{}] });
+    client = await set.connect();
+  });
+  afterAll(async () => {
+    await client?.close();
+    await set?.stop();
+  });
 
-    /** Samples the oplog after `source`, then applies `afterwards` and compares. */
-    async function compare(options: Document, source: Change, afterwards?: Change): Promise<string | null> {
-      const items: Items = await client.db('cases').createCollection(`c${++collections}`, options);
-      await source(items);
-      const sample = await sampleOf(client);
-      await afterwards?.(items);
-      return differenceFrom(client, sample).finally(() => items.drop());
-    }
+  /** Samples the oplog after `source`, then applies `afterwards` and compares. */
+  async function compare(options: Document, source: Change, afterwards?: Change): Promise<string | null> {
+    const items: Items = await client.db('cases').createCollection(`c${++collections}`, options);
+    await source(items);
+    const sample = await sampleOf(client);
+    await afterwards?.(items);
+    return differenceFrom(client, sample).finally(() => items.drop());
+  }
 
-    const inTransaction = (work: (options: Document) => Promise<unknown>): Promise<unknown> =>
-      client.withSession((session) => session.withTransaction(() => work({ session })));
-    const many = (length: number): Document[] => Array.from({ length }, (_, _id) => ({ _id, n: 0 }));
-    const removeAll: Change = (items) => items.deleteMany({});
+  const inTransaction = (work: (options: Document) => Promise<unknown>): Promise<unknown> =>
+    client.withSession((session) => session.withTransaction(() => work({ session })));
+  const many = (length: number): Document[] => Array.from({ length }, (_, _id) => ({ _id, n: 0 }));
+  const removeAll: Change = (items) => items.deleteMany({});
 
-    // biome-ignore format: one case a line
-    test.each<[string, Change, Change, string]>([
+  // biome-ignore format: one case a line
+  test.each<[string, Change, Change, string]>([
     ['a lost insert', (c) => c.insertMany(many(50) as never), (c) => c.deleteOne({ _id: 7 } as never), 'is missing'],
     ['a lost insert without retries', (c) => c.db.command({ insert: c.collectionName, documents: many(50) }), (c) => c.deleteOne({ _id: 7 } as never), 'is missing'],
     ['a lost delete', (c) => c.insertMany(many(50) as never).then(() => removeAll(c)), (c) => c.insertOne({ _id: 7 }), 'was deleted in the source'],
@@ -54,9 +52,9 @@ describe.each(process.env['BELAY_TEST_VERSION']?.split(',') ?? [MONGODB_8, MONGO
     expect(await compare({}, source, damage)).toContain(text);
   });
 
-    const old = { _id: new Date(), at: new Date() };
-    // biome-ignore format: one case a line
-    test.each<[string, Document, Change, Change?]>([
+  const old = { _id: new Date(), at: new Date() };
+  // biome-ignore format: one case a line
+  test.each<[string, Document, Change, Change?]>([
     ['expiry by an index', {}, (c) => c.insertOne(old).then(() => c.createIndex({ at: 1 }, { expireAfterSeconds: 3600 })), removeAll],
     ['expiry of a clustered collection', { clusteredIndex: { key: { _id: 1 }, unique: true }, expireAfterSeconds: 1e9 }, (c) => c.insertOne(old), removeAll],
     ['the limit of a capped collection', { capped: true, size: 4096, max: 1 }, (c) => c.insertOne({ _id: 1 }), (c) => c.insertOne({ _id: 2 })],
@@ -70,20 +68,19 @@ describe.each(process.env['BELAY_TEST_VERSION']?.split(',') ?? [MONGODB_8, MONGO
     expect(await compare(options, source, afterwards)).toBeNull();
   });
 
-    test('no operation of the comparison workload raises an alarm', async () => {
-      // MongoDB 6.0.16 crashes when these are applied to a view.
-      const operations = Object.entries(OPERATIONS).filter(
-        ([name]) => version !== MONGODB_6 || !name.startsWith('collMod capped'),
-      );
-      const differences: unknown[] = [];
-      const check = async (): Promise<unknown> =>
-        differences.push(await differenceFrom(client, await sampleOf(client)));
-      await new Workload(client, SEED, Object.fromEntries(operations)).round((done) =>
-        done % 40 === 0 ? check() : undefined,
-      );
-      await check();
-      expect(differences.filter(Boolean)).toEqual([]);
-      expect((await sampleOf(client)).documents.length).toBeGreaterThan(500);
-    });
-  },
-);
+  test('no operation of the comparison workload raises an alarm', async () => {
+    // MongoDB 6.0.16 crashes when these are applied to a view.
+    const operations = Object.entries(OPERATIONS).filter(
+      ([name]) => version !== MONGODB_6 || !name.startsWith('collMod capped'),
+    );
+    const differences: unknown[] = [];
+    const check = async (): Promise<unknown> =>
+      differences.push(await differenceFrom(client, await sampleOf(client)));
+    await new Workload(client, SEED, Object.fromEntries(operations)).round((done) =>
+      done % 40 === 0 ? check() : undefined,
+    );
+    await check();
+    expect(differences.filter(Boolean)).toEqual([]);
+    expect((await sampleOf(client)).documents.length).toBeGreaterThan(500);
+  });
+});

@@ -16,13 +16,13 @@ import {
   RESET_TO_SPEC,
   runRestore,
 } from '../../support/longLived/restores.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { writePhysicalBackup } from '../../support/physicalBackup.ts';
 import { backUp, startWithDisk, WITH_PITR } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
-const version = process.env['BELAY_TEST_VERSION'] ?? MONGODB_7;
+const version = MONGODB;
 let stack: Stack;
 let db: Database;
 /** The first has a custom default write concern, and the second has `majority`. */

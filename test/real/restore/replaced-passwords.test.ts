@@ -6,7 +6,7 @@ import type { Backup } from '../../../src/model/kinds/backup.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { withDeployment } from '../../support/comparison/deployment.ts';
 import { Database, type Fields } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { writePhysicalBackup } from '../../support/physicalBackup.ts';
 import { backUp, contents, insert, restore } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
@@ -58,7 +58,7 @@ beforeAll(async () => {
   stack = await startWithPassword();
   // A physical restore starts mongod several times, beside the clients.
   stack.patience *= 2;
-  const version = process.env['BELAY_TEST_VERSION'] ?? MONGODB_7;
+  const version = MONGODB;
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,

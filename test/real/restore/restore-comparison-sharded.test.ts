@@ -6,7 +6,7 @@ import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { startWithStorage, WITH_PITR } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
 import { SHARDED_OPERATIONS } from '../../support/shardedOperations.ts';
@@ -24,7 +24,7 @@ beforeAll(async () => {
   stack.patience *= 2;
   db = await Database.create(stack, 'orders', {
     type: 'ShardedCluster',
-    version: MONGODB_8,
+    version: MONGODB,
     shardCount: 2,
     mongodsPerShardCount: 1,
     configServerCount: 1,

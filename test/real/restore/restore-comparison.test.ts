@@ -5,11 +5,12 @@ import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, stateOf, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { backUp, ONE_MEMBER, startWithStorage, WITH_PITR } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
 import type { Stack } from '../../support/stack.ts';
 
-const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
+const version = MONGODB;
 const SPEC = { ...ONE_MEMBER, version, resources: { memory: '4Gi' } };
 let stack: Stack;
 let s3: TestS3;

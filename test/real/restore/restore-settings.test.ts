@@ -1,7 +1,9 @@
 /** The settings record on one member. The long-lived tests compare every setting. */
+
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import {
   backUp,
   contents,
@@ -29,7 +31,7 @@ beforeAll(async () => {
   stack = await startWithDisk();
   db = await Database.create(stack, 'orders', {
     ...ONE_MEMBER,
-    version: process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version,
+    version: MONGODB,
     memberConfig: [{ tags: { dc: 'a' } }],
     backup: { storage: 'disk' },
   });

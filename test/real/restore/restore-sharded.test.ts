@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import {
   backUp,
   clone,
@@ -23,7 +23,7 @@ import type { Stack } from '../../support/stack.ts';
 
 const SHARDED = {
   type: 'ShardedCluster',
-  version: MONGODB_8,
+  version: MONGODB,
   shardCount: 2,
   mongodsPerShardCount: 1,
   configServerCount: 1,

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** Restores and clones of a replica set. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 // @module-tag adoption
 /** One short scenario of a replica set that Belay only backs up. `npm run life -- --backups-only` plays others. */
 import { expect, test } from 'vitest';

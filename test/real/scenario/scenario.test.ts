@@ -1,3 +1,4 @@
+// @module-tag real-periods
 // @module-tag core
 // @module-tag archive
 /** One short scenario on every commit. `npm run life` plays others. */

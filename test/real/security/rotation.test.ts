@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** Certificates, CAs and system passwords are rotated under majority writes, and no member restarts. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';

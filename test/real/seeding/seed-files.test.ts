@@ -8,9 +8,9 @@ import type { Mode } from '../../../src/agent/jobs/scratchConfig.ts';
 import { withMongod } from '../../../src/agent/jobs/scratchMongod.ts';
 import { GIB } from '../../../src/base/units.ts';
 import { type ExternalMember, ExternalSet } from '../../support/external/replicaSet.ts';
-import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_DIR } from '../../support/mongodb.ts';
 
-const version = process.env['BELAY_TEST_VERSION'] ?? MONGODB_7;
+const version = MONGODB;
 const OPTIONS = { version, members: [{}], tlsMode: 'requireTLS' } as const;
 const NEWCOMER = 'localhost:1';
 const PATIENT = { timeout: 60_000, interval: 200 };

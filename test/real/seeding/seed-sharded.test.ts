@@ -4,7 +4,7 @@ import { startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { internalCluster } from '../../support/clusterAuth.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, range } from '../../support/restores.ts';
 import { expectMethod, SEEDED } from '../../support/seeding.ts';
 import { SNAPSHOT } from '../../support/snapshots.ts';
@@ -16,7 +16,7 @@ test('a seeded shard member and config server take over with X.509, after a chun
     ...SEEDED,
     ...internalCluster('X509'),
     type: 'ShardedCluster',
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     shardCount: 2,
     mongodsPerShardCount: 1,
     configServerCount: 1,

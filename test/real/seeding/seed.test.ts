@@ -1,9 +1,10 @@
+// @module-tag real-periods
 /** Members are seeded from a snapshot that has old passwords, and in which the first member is the only voter. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { expectSkipped } from '../../support/oplogFile.ts';
 import { insert, ONE_MEMBER, range } from '../../support/restores.ts';
 import { expectEqualMembers, expectMethod, SEEDED } from '../../support/seeding.ts';
@@ -16,7 +17,7 @@ let db: Database;
 
 beforeAll(async () => {
   stack = await startWithoutPbm();
-  const version = process.env['BELAY_TEST_VERSION'] ?? MONGODB_7;
+  const version = MONGODB;
   db = await Database.create(stack, 'shop', { ...ONE_MEMBER, version, ...SEEDED });
   await insert(db, 'shop.orders', range(1000));
   await new Backups(db).take('first', SNAPSHOT);

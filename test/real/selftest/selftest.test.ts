@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** `belay selftest` on hosts: the command of the production checklist, two faulty installations, and interruptions. */
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -12,7 +13,7 @@ import { Database } from '../../support/database.ts';
 import { faultyPbm } from '../../support/faultyPbm.ts';
 import { killChild } from '../../support/hosts.ts';
 import { commandsOf, missingLines } from '../../support/markdown.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { canMount, Mounts } from '../../support/mounts.ts';
 import { read } from '../../support/pages.ts';
 import { pbmBuild, pbmEnvironment } from '../../support/pbm.ts';
@@ -21,7 +22,7 @@ import { PASSED, resultsOf } from '../../support/selftest.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import { lineOf, Stack } from '../../support/stack.ts';
 
-const SELFTEST = ['selftest', '--storage', 'disk', '--version', MONGODB_8];
+const SELFTEST = ['selftest', '--storage', 'disk', '--version', MONGODB];
 const HOSTS = ['db1', 'db2', 'db3'];
 const timeout = 1_200_000;
 
@@ -76,7 +77,7 @@ test.for(['without PBM', 'for all types'])(
     const member = {
       architecture: os.machine(),
       agent: version,
-      mongodb: MONGODB_8,
+      mongodb: MONGODB,
       mongodbCommit: expect.stringMatching(/^\w+$/),
       pbm: all ? version : null,
       restic: version,

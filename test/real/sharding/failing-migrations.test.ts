@@ -3,7 +3,7 @@ import type { Collection, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { bankSpec } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { LONG, Stack } from '../../support/stack.ts';
 import { untilNoProblem, untilProblems } from '../../support/statusProblems.ts';
 
@@ -18,7 +18,7 @@ beforeAll(async () => {
   stack = await Stack.start({ agents: ['local'] });
   db = await Database.create(stack, 'shop', {
     ...bankSpec(1),
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     shard: { additionalMongodConfig: { setParameter: { orphanCleanupDelaySecs: 0 } } },
   });
   stack.patience = 240_000;

@@ -6,7 +6,7 @@ import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { bankSpec, nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -20,7 +20,7 @@ beforeAll(async () => {
   stack = await startWithoutPbm();
   db = await Database.create(stack, 'bank', {
     ...bankSpec(1),
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed', shardRemoval: 'Allowed' },
     ...windowPolicy('disk', { archiveInterval: '8s' }),
   });

@@ -8,13 +8,13 @@ import { withDeployment } from '../../support/comparison/deployment.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { killHost, startHost, storedOn } from '../../support/hosts.ts';
 import { runRestore } from '../../support/longLived/restores.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 vi.stubEnv('BELAY_TEST_ARCHIVE', process.env['BELAY_TEST_ARCHIVE'] ?? '1');
 
-const version = process.env['BELAY_TEST_VERSION'] ?? MONGODB_7;
+const version = MONGODB;
 const SPEC = { ...bankSpec(1), version, shardCount: 3, placement: { hosts: ['db3'] } };
 const maintenance = { interruption: 'Allowed', shardRemoval: 'Allowed' };
 

@@ -7,7 +7,7 @@ import { type Books, bankSpec, nextSecond, openBank, readBooks, transfer } from 
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { runRestore } from '../../support/longLived/restores.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { usesArchive } from '../../support/pbm.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -37,7 +37,7 @@ beforeAll(async () => {
   stack = await startWithPassword();
   db = await Database.create(stack, 'bank', {
     ...bankSpec(1),
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed', shardRemoval: 'Allowed' },
   });
   backups = new Backups(db);

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { LONG, Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -17,7 +17,7 @@ test('B1.3 a shard has its own members and options, and changes without the othe
   ];
   const database = await Database.create(stack, 'uneven', {
     type: 'ShardedCluster',
-    version: MONGODB_8,
+    version: MONGODB,
     shardCount: 2,
     mongodsPerShardCount: 1,
     configServerCount: 1,

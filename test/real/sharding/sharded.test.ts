@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /**
  * Changes and operations on a sharded cluster, under a majority writer on a sharded collection. Each test builds on the
  * one before; those that restart every process come first, while the cluster is small.

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** Measuring, checking and dropping a large database take longer than a member gets to answer. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { admin, type CommandContext } from '../../../src/agent/core/database/commandContext.ts';

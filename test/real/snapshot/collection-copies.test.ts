@@ -24,11 +24,10 @@ import { recordData } from '../../../src/selftest/state.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
 import { SEED } from '../../support/comparison/restores.ts';
 import { ROOT, Source } from '../../support/migration/source.ts';
-import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { range } from '../../support/restores.ts';
 import { stateUnder } from '../../support/tenants.ts';
 
-const version = process.env['BELAY_TEST_VERSION'];
 const SERIES = { timeseries: { timeField: 'at', metaField: 'sensor' } };
 const measurements = (count: number): Document[] =>
   range(count).map((n) => ({ at: new Date(1e12 + n * 1_000), sensor: { id: n % 4 }, n }));
@@ -138,7 +137,7 @@ afterEach(async () => {
 
 describe('a replica set', () => {
   beforeAll(async () => {
-    servers = await Source.start({ version: version ?? MONGODB_7 });
+    servers = await Source.start({ version: MONGODB });
     client = await servers.connect();
     await fillTenant(client.db('tenant'));
   });
@@ -309,7 +308,7 @@ describe('a sharded cluster', () => {
   };
 
   beforeAll(async () => {
-    servers = await Source.start({ version: version ?? MONGODB_8, topology: 'sharded' });
+    servers = await Source.start({ version: MONGODB, topology: 'sharded' });
     client = await servers.connect();
     const auth = { username: '__system', password: readFileSync(`${servers.dir}/keyfile`, 'utf8') };
     const options = { auth, authSource: 'local', tls: true, ca: servers.caPem, directConnection: true };

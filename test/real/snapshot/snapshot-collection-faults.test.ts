@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killChild } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { range, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { snapshotPolicy, spareDirectories, startWithPassword } from '../../support/snapshotRestores.ts';
 import { applyPassword } from '../../support/snapshots.ts';
@@ -24,7 +24,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
-    version: MONGODB_8,
+    version: MONGODB,
     security: { tls: { mode: 'requireTLS' } },
     ...snapshotPolicy('disk', false),
   });

@@ -1,11 +1,13 @@
 // @module-tag restore
 /** Getting one collection back under another name. The tests share one database and one snapshot. */
+
 import { type Db, type MongoClient, Timestamp } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type RecordedState, recordState } from '../../../src/selftest/state.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { ONE_MEMBER, range, untilRestore } from '../../support/restores.ts';
 import {
   nextBackup,
@@ -15,7 +17,7 @@ import {
 } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
-const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
+const version = MONGODB;
 const YEARS = 1_000_000_000;
 let stack: Stack;
 let db: Database;

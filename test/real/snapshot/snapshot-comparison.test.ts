@@ -1,11 +1,13 @@
 // @module-tag restore
 /** The seeded comparison on snapshots. No restore may be refused. */
+
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { ONE_MEMBER, range } from '../../support/restores.ts';
 import {
   initialSyncs,
@@ -15,7 +17,7 @@ import {
 } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
-const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
+const version = MONGODB;
 const SPEC = {
   ...ONE_MEMBER,
   version,

@@ -9,7 +9,7 @@ import { namedSecret, systemPasswordSecret } from '../../../src/mongodb/effects/
 import { documentOf } from '../../support/backups.ts';
 import type { Fields } from '../../support/database.ts';
 import { freePort } from '../../support/engine/freePort.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { PodSite, type TestPod } from '../../support/pods.ts';
 import { ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
@@ -77,7 +77,7 @@ beforeAll(async () => {
   await create('MongoDB', 'orders', {
     type: 'ReplicaSet',
     members: HOSTS.length,
-    version: MONGODB_8,
+    version: MONGODB,
     platform: 'kubernetes',
     security: { tls: { mode: 'disabled' } },
     backup: { storage: 'disk' },

@@ -11,7 +11,7 @@ import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/t
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { dataDirectoryOf, killChild, killHost, startHost } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { range, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import { addBlobs, CLONE_PASS, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
@@ -76,7 +76,7 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
     db = await Database.create(stack, 'orders', {
       type: 'ReplicaSet',
       members: 3,
-      version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_8,
+      version: MONGODB,
       backup: { storage: 'disk' },
     });
     backups = new Backups(db);

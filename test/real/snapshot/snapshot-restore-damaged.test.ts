@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, range, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
 import {
   initialSyncs,
@@ -27,7 +27,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
-    version: MONGODB_8,
+    version: MONGODB,
     ...snapshotPolicy('disk', false),
   });
   await insert(db, 'shop.orders', range(100));

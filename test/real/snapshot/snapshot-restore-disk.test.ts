@@ -8,7 +8,7 @@ import { MIB, SECOND } from '../../../src/base/units.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killChild } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, range, timeBetweenMarks } from '../../support/restores.ts';
 import {
   nextBackup,
@@ -32,7 +32,7 @@ test.skipIf(process.getuid?.() !== 0)(
     await stack.startAgent('local');
     const db = await Database.create(stack, 'orders', {
       type: 'Standalone',
-      version: MONGODB_8,
+      version: MONGODB,
       maintenance: { interruption: 'Allowed' },
       ...snapshotPolicy('disk', false),
     });

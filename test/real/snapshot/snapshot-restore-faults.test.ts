@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { crashControlPlane, killChild } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, range, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { snapshotPolicy, spareDirectories, startWithPassword } from '../../support/snapshotRestores.ts';
 import { applyPassword, resticProcesses } from '../../support/snapshots.ts';
@@ -20,7 +20,7 @@ beforeAll(async () => {
   stack = await startWithPassword();
   db = await Database.create(stack, 'orders', {
     type: 'Standalone',
-    version: MONGODB_8,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed' },
     ...snapshotPolicy('disk', false),
   });

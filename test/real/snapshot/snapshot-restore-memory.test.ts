@@ -8,7 +8,7 @@ import { MIB } from '../../../src/base/units.ts';
 import { JOB_MEMORY, MEMORY_RESERVE } from '../../../src/protocol/recovery.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { restoreDocument, timeBetweenMarks, untilRestore } from '../../support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import { resticProcesses, suspendRestic } from '../../support/snapshots.ts';
@@ -72,7 +72,7 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
     await stack.startAgent('local', { prefix: ['sh', '-c', 'echo $$ >"$0"/cgroup.procs; exec "$@"', GROUP] });
     db = await Database.create(stack, 'orders', {
       type: 'Standalone',
-      version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_8,
+      version: MONGODB,
       maintenance: { interruption: 'Allowed' },
       ...snapshotPolicy('disk', true),
     });

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { applyS3Storage } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { contents, range, restoreDocument, timeBetweenMarks, untilRestore } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
@@ -41,7 +41,7 @@ beforeAll(async () => {
   await applyS3Storage(stack, s3, 's3', { ...ENCRYPTION, endpointUrl });
   db = await Database.create(stack, 'orders', {
     type: 'Standalone',
-    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    version: MONGODB,
     maintenance: { interruption: 'Allowed' },
     ...snapshotPolicy('s3', true),
   });

@@ -10,7 +10,7 @@ import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { contents, insert, ONE_MEMBER, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { kill, type Stack } from '../../support/stack.ts';
@@ -95,7 +95,7 @@ test('with a member down, the plan and the result say that later writes are unpr
   const three = await Database.create(stack, 'three', {
     type: 'ReplicaSet',
     members: 3,
-    version: MONGODB_8,
+    version: MONGODB,
     ...windowPolicy(),
   });
   const base = await nextBackup(three);

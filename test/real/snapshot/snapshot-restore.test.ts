@@ -3,7 +3,7 @@
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { expectSkipped } from '../../support/oplogFile.ts';
 import {
   contents,
@@ -31,7 +31,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
-    version: MONGODB_8,
+    version: MONGODB,
     ...snapshotPolicy('disk', true),
   });
   base = await nextBackup(db);

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** Snapshots of a three-member replica set on S3, with real restic and PBM. The tests build on each other. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,4 @@
+// @module-tag real-periods
 // @module-tag core
 // @module-tag restore
 /** Opens what Belay 0.3.0 added to the stored data: storage markers, settings records, sharded snapshots and rehearsals. The tests run in order. */

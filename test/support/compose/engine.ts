@@ -7,7 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { pipeline } from 'node:stream';
 import { clusterPid, isolate, stopCluster, untilStarted } from '../kubernetes/cluster.ts';
-import { loadDockerImage } from '../kubernetes/image.ts';
+import { installImageLayers, loadDockerImage } from '../kubernetes/image.ts';
 import { installContainerd, installFromConda, run, TOOLS, unpackFromDebian } from '../kubernetes/tools.ts';
 
 const DEBIAN = [
@@ -90,11 +90,16 @@ async function forward(directory: string, onHost: readonly string[], url: string
   return `${protocol}//${HOST_ADDRESS}:${port}`;
 }
 
-/** The engine has the image of this checkout, and cannot outlive this process. */
-export async function startEngine(): Promise<Engine> {
+export async function installEngine(): Promise<void> {
   await installContainerd();
   await unpackFromDebian('docker-engine', DEBIAN);
   await installFromConda('docker-compose', ['docker-compose=5.5.1']);
+  await installImageLayers();
+}
+
+/** The engine has the image of this checkout, and cannot outlive this process. */
+export async function startEngine(): Promise<Engine> {
+  await installEngine();
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'belay-docker-'));
   const plugins = path.join(directory, 'client/cli-plugins');
   fs.mkdirSync(plugins, { recursive: true });

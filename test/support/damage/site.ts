@@ -5,7 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import type { Rng } from '../../../src/base/rng.ts';
 import { killChild, processesOn, storedOn } from '../hosts.ts';
-import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
+import { MONGODB, MONGODB_DIR } from '../mongodb.ts';
 import { commandOf, kill, type Stack } from '../stack.ts';
 import type { Damage } from './cases.ts';
 
@@ -26,7 +26,7 @@ export class Site {
     // An agent runs every build that it finds when it starts.
     this.#binDir = path.join(stack.dir, 'builds');
     mkdirSync(this.#binDir);
-    symlinkSync(path.join(MONGODB_DIR, MONGODB_8), path.join(this.#binDir, MONGODB_8));
+    symlinkSync(path.join(MONGODB_DIR, MONGODB), path.join(this.#binDir, MONGODB));
   }
 
   get hosts(): readonly string[] {

@@ -8,7 +8,7 @@ import type { Host } from '../../../src/model/kinds/host.ts';
 import { Backups, documentOf, untilStatus } from '../backups.ts';
 import { Database } from '../database.ts';
 import { crashControlPlane, processesOn, storedOn } from '../hosts.ts';
-import { MONGODB_8 } from '../mongodb.ts';
+import { MONGODB } from '../mongodb.ts';
 import { pbmEnvironment } from '../pbm.ts';
 import { restoreDocument } from '../restores.ts';
 import { Stack } from '../stack.ts';
@@ -58,7 +58,7 @@ async function create(site: Site, damageCase: DamageCase): Promise<Database> {
   const topology = sharded ? cluster : { type: 'ReplicaSet', members: 3 };
   return Database.create(site.stack, 'shop', {
     ...topology,
-    version: MONGODB_8,
+    version: MONGODB,
     ...(needsBackup(damageCase) && { backup: { storage: 'disk' } }),
   });
 }

@@ -10,7 +10,7 @@ import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { makeCertificate, type TestCertificate } from '../certificates.ts';
 import { freePort } from '../engine/freePort.ts';
 import { killChild } from '../hosts.ts';
-import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
+import { MONGODB, MONGODB_DIR } from '../mongodb.ts';
 import { onHost } from '../namespaces.ts';
 import { PATIENCE } from '../stack.ts';
 
@@ -120,7 +120,7 @@ export class ExternalSet {
 
   async #prepare(options: MemberOptions): Promise<ExternalMember> {
     const { namespace, hostname = namespace ?? 'localhost' } = options;
-    const { auth = true, tlsMode, attributes, version = MONGODB_8, args = [] } = this.#options;
+    const { auth = true, tlsMode, attributes, version = MONGODB, args = [] } = this.#options;
     const port = options.port ?? (await freePort());
     const directory = path.join(this.dir, String(port));
     const file = (name: string): string => path.join(directory, name);

@@ -5,6 +5,7 @@ import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { PbmBuild } from '../../../src/install/pbm/installer.ts';
 import type { ResticBuild } from '../../../src/install/restic.ts';
+import { buildBelay, sourceHash, unpackPackage } from '../build.ts';
 import { NEUTRAL_CATALOG } from '../catalog.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
@@ -153,28 +154,17 @@ function dependencies(source: string): Layer {
   };
 }
 
-async function unpackPackage(source: string, root: string): Promise<readonly string[]> {
-  const [scratch, target] = [path.dirname(root), path.join(root, 'opt/belay')];
-  // Packing rebuilds dist/, so concurrent test files take turns.
-  await run('flock', ['package.json', 'npm', 'pack', '--offline', '--pack-destination', scratch], {
-    cwd: source,
-  });
-  fs.mkdirSync(target, { recursive: true });
-  await run('tar', ['-xf', ...fs.globSync(`${scratch}/*.tgz`), '--strip-components=1', '-C', target]);
+async function addPackage(root: string, fill: (target: string) => Promise<void>): Promise<readonly string[]> {
+  await fill(path.join(root, 'opt/belay'));
   return [];
 }
 
-/** Packed again only when a file that a pod may use has changed. */
-function checkoutPackage(): Layer {
-  const hash = createHash('sha256');
-  const inputs = fs.globSync(['package*.json', '{bin,packaging,scripts,simulator,src}/**'], { cwd: ROOT });
-  for (const name of inputs.sort()) {
-    const file = path.join(ROOT, name);
-    if (!/^packaging\/helm|\.test\.tsx?$/.test(name) && fs.statSync(file).isFile())
-      hash.update(name).update(fs.readFileSync(file));
-  }
-  return { key: hash.digest('hex'), transient: true, fill: (root) => unpackPackage(ROOT, root) };
-}
+const checkoutPackage = (): Layer => ({
+  key: sourceHash(),
+  transient: true,
+  fill: (root) =>
+    addPackage(root, async (target) => fs.cpSync(await buildBelay(), target, { recursive: true })),
+});
 
 /** An installed release has no development dependencies, so the checkout's tools compile a copy of it. */
 const releasePackage = (source: string): Layer => ({
@@ -183,7 +173,9 @@ const releasePackage = (source: string): Layer => ({
     const copy = path.join(root, '../source');
     fs.cpSync(source, copy, { recursive: true, filter: (file) => path.basename(file) !== 'node_modules' });
     fs.symlinkSync(path.join(ROOT, 'node_modules'), path.join(copy, 'node_modules'));
-    return unpackPackage(copy, root).finally(() => fs.rmSync(copy, { recursive: true }));
+    return addPackage(root, (target) => unpackPackage(copy, target)).finally(() =>
+      fs.rmSync(copy, { recursive: true }),
+    );
   },
 });
 
@@ -198,7 +190,12 @@ function runtimeConfig(source: string): object {
     stage.match(new RegExp(`(?<=^${instruction} ).*`, 'gm')) ?? [];
   return {
     User: values('USER')[0],
-    Env: [...values('ENV'), 'BELAY_INSTALL_SOURCES=mirror,conda', `BELAY_CATALOG=${NEUTRAL_CATALOG}`],
+    Env: [
+      ...values('ENV'),
+      'BELAY_INSTALL_SOURCES=mirror,conda',
+      `BELAY_CATALOG=${NEUTRAL_CATALOG}`,
+      'BELAY_TEST_PERIODS=short',
+    ],
     Entrypoint: JSON.parse(values('ENTRYPOINT')[0] ?? ''),
   };
 }
@@ -222,10 +219,16 @@ async function writeLayer(layer: Layer, directory: string): Promise<string> {
   return directory;
 }
 
+const cacheLayer = (layer: Layer): Promise<string> =>
+  installOnce(idOf(layer), (cached) => writeLayer(layer, cached));
+
+/** The only layer that needs a download. */
+export const installImageLayers = (): Promise<string> => cacheLayer(mongosh);
+
 async function addBlob(layer: Layer, scratch: string, blobs: string): Promise<Descriptor> {
   const directory = await (layer.transient
     ? writeLayer(layer, path.join(scratch, idOf(layer)))
-    : installOnce(idOf(layer), (cached) => writeLayer(layer, cached)));
+    : cacheLayer(layer));
   const descriptor = JSON.parse(fs.readFileSync(path.join(directory, 'descriptor.json'), 'utf8'));
   fs.symlinkSync(path.join(directory, 'layer.tar'), path.join(blobs, descriptor.digest.split(':')[1]));
   return descriptor;

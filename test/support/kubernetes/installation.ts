@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { listAt, textAt } from '../../../src/model/schema/paths.ts';
-import { MONGODB_8 } from '../mongodb.ts';
+import { MONGODB } from '../mongodb.ts';
 import { helm, kubectl, setting, until } from './kubectl.ts';
 
 export const CHART: string = path.resolve(import.meta.dirname, '../../../packaging/helm/belay');
@@ -49,7 +49,7 @@ export const mongodb = (name: string, spec: Readonly<Record<string, unknown>> = 
   metadata: { name },
   spec: {
     ...((spec['type'] ?? 'ReplicaSet') === 'ReplicaSet' ? { type: 'ReplicaSet', members: 3 } : {}),
-    version: MONGODB_8,
+    version: MONGODB,
     opsManager: { configMapRef: { name: 'belay-project' } },
     credentials: 'belay-credentials',
     security: { authentication: { enabled: true, modes: ['SCRAM'] } },

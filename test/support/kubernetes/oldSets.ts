@@ -7,12 +7,12 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { type Document, MongoClient, type MongoClientOptions } from 'mongodb';
-import { MONGODB_8 } from '../mongodb.ts';
+import { MONGODB } from '../mongodb.ts';
 import { secretOf } from '../suppliedCertificates.ts';
 import type { Installation } from './installation.ts';
 import { helm, setting, until } from './kubectl.ts';
 
-const MONGOD = `/opt/mongodb/${MONGODB_8}/bin/mongod`;
+const MONGOD = `/opt/mongodb/${MONGODB}/bin/mongod`;
 const SMALL = '--wiredTigerCacheSizeGB 0.25 --setParameter shutdownTimeoutMillisForSignaledShutdown=100';
 const ROOT = { username: 'root', password: 'root-secret-1' };
 

@@ -8,7 +8,7 @@ import { dump } from '../comparison/dump.ts';
 import { untilSaved } from '../comparison/restores.ts';
 import { Database, type Fields } from '../database.ts';
 import { startHost } from '../hosts.ts';
-import { MONGODB_8 } from '../mongodb.ts';
+import { MONGODB } from '../mongodb.ts';
 import { startWithDisk } from '../restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../snapshotRestores.ts';
 import type { Stack } from '../stack.ts';
@@ -18,7 +18,7 @@ import { MECHANISMS, MEMBERS, mongodOptions, ROUTER_OPTIONS } from './options.ts
 export type Topology = 'ReplicaSet' | 'ShardedCluster';
 export type Method = 'logical' | 'snapshot';
 
-const version = process.env['BELAY_TEST_VERSION'] ?? MONGODB_8;
+const version = MONGODB;
 const COMMON = {
   version,
   security: { authentication: { modes: MECHANISMS } },

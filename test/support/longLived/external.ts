@@ -5,7 +5,7 @@ import path from 'node:path';
 import { MongoClient } from 'mongodb';
 import type { Deployment } from '../comparison/deployment.ts';
 import { ExternalSet, type UserOptions } from '../external/replicaSet.ts';
-import { MONGODB_8 } from '../mongodb.ts';
+import { MONGODB } from '../mongodb.ts';
 import { age } from './history.ts';
 import { MEMBERS, mongodOptions } from './options.ts';
 
@@ -30,7 +30,7 @@ export async function withExternalDeployment<T>(
 }
 
 export async function startLongLivedSet(): Promise<ExternalSet> {
-  const version = process.env['BELAY_TEST_VERSION'] ?? MONGODB_8;
+  const version = MONGODB;
   const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-options-'));
   const file = path.join(directory, 'mongod.conf');
   writeFileSync(file, JSON.stringify(mongodOptions(version)));

@@ -7,7 +7,7 @@ import { type Document, MongoClient } from 'mongodb';
 import { parse } from 'yaml';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
 import type { Database } from '../database.ts';
-import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
+import { MONGODB, MONGODB_DIR } from '../mongodb.ts';
 import { commandOf, freePorts, kill } from '../stack.ts';
 import { type Fault, isDelayed, type OracleCase, SETTINGS } from './oracleCases.ts';
 
@@ -80,7 +80,7 @@ export class OracleSet {
       };
       const args = Object.entries(options).map(([key, value]) => `--${key}=${value}`);
       this.#children.push(
-        spawn(path.join(MONGODB_DIR, MONGODB_8, 'bin/mongod'), [...args, '--nounixsocket'], {
+        spawn(path.join(MONGODB_DIR, MONGODB, 'bin/mongod'), [...args, '--nounixsocket'], {
           stdio: 'ignore',
         }),
       );

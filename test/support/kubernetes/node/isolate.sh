@@ -34,13 +34,14 @@ connect_to_first_node() {
 
 # The new cgroups are children of the current ones, whose limits therefore still apply.
 join_cgroups() {
-  local memberships
+  # Test files in different PID namespaces can have the same process id.
+  local memberships id=$$$RANDOM
   memberships=$(cat /proc/self/cgroup)
   while IFS=: read -r _ controller current; do
     controller=${controller#name=}
     controller=${controller:-unified}
     local parent=/sys/fs/cgroup/$controller${current%/}
-    local child=$parent/belay-test-$$
+    local child=$parent/belay-test-$id
     mkdir "$child"
     echo "$controller $child" >>cgroups
     if [ "$controller" = cpuset ]; then

@@ -1,0 +1,50 @@
+/** Decides which slow test file starts next. */
+import { type Cost, costOf } from './costs.ts';
+import type { TestFile } from './files.ts';
+
+export interface Machine {
+  readonly cores: number;
+  readonly memoryMiB: number;
+  /** The cores that were unused in the last few seconds. */
+  readonly spareCores: number;
+}
+
+type Files = readonly TestFile[];
+
+/** A file's load is an average, and files rarely peak together. */
+const OVERCOMMIT = 1.25;
+/** The rest is for the page cache and the Kubernetes cluster. */
+const MEMORY_SHARE = 0.7;
+/** The recorded loads may be too low, so a busy machine gets no further file. */
+const LEAST_SPARE_CORES = 0.1;
+
+const usesCluster = ({ suite }: TestFile): boolean => suite === 'kubernetes';
+const isExclusive = ({ tags }: TestFile): boolean => tags.includes('exclusive');
+
+/** The Kubernetes files come first, because their cluster uses CPU time until the last has ended. Then the longest. */
+export const startOrder = (files: Files, cost: (file: TestFile) => Cost = costOf): Files =>
+  files.toSorted(
+    (a, b) => Number(usesCluster(b)) - Number(usesCluster(a)) || cost(b).seconds - cost(a).seconds,
+  );
+
+/** Returns the first of the waiting files that fits beside the running ones. Any file fits an empty machine. */
+export function nextFile(
+  waiting: Files,
+  running: Files,
+  machine: Machine,
+  cost: (file: TestFile) => Cost = costOf,
+): TestFile | undefined {
+  if (running.length === 0) return waiting[0];
+  if (machine.spareCores < LEAST_SPARE_CORES) return undefined;
+  return waiting.find((file) => {
+    const files = [...running, file];
+    const sum = (value: (cost: Cost) => number): number =>
+      files.reduce((total, each) => total + value(cost(each)), 0);
+    const inCluster = files.filter(usesCluster);
+    return (
+      sum(({ cpuSeconds, seconds }) => cpuSeconds / seconds) <= machine.cores * OVERCOMMIT &&
+      sum(({ memoryMiB }) => memoryMiB) <= machine.memoryMiB * MEMORY_SHARE &&
+      (inCluster.length <= 1 || !inCluster.some(isExclusive))
+    );
+  });
+}
