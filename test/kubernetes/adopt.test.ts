@@ -20,7 +20,7 @@ import { Installation } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { bitnamiSet, communitySet, type OldSet, x509Set } from '../support/kubernetes/oldSets.ts';
 import { follow, runSection } from '../support/kubernetes/recovery.ts';
-import { MONGODB_7 } from '../support/mongodb.ts';
+import { MONGODB_8 } from '../support/mongodb.ts';
 import { read } from '../support/pages.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
 
@@ -86,8 +86,8 @@ describe.each([
       await untilStatus(belay, name, /SpecDiffers: the replica set differs from spec.replicaSetName/);
       await expect(belay.get(`sts/${name}`)).rejects.toThrow('not found');
 
-      await belay.apply(manifest({ version: MONGODB_7, members: 1 }));
-      expect(await untilStatus(belay, name, /but spec.version is 7/)).toMatchObject({
+      await belay.apply(manifest({ version: MONGODB_8, members: 1 }));
+      expect(await untilStatus(belay, name, /but spec.version is 8/)).toMatchObject({
         adoption: { stage: 'Checking' },
       });
       await operate(belay, name, 'AbortAdoption');

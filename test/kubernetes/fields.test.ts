@@ -3,17 +3,19 @@
  * Reads the effect of each row of the field table back from mongod or the pod. A row without a check fails. The fields
  * share a few databases, which run one after another, with two operator replicas.
  */
+
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { fieldRows } from '../../src/model/convert/fieldEffects.ts';
 import { operatorMongodbSpec } from '../../src/model/convert/mongodbComSchema.ts';
+import { seriesOf } from '../../src/model/mongodb/series.ts';
 import type { Loose } from '../../src/model/schema/paths.ts';
 import { schemaAt, typeName } from '../../src/model/schema/shapes.ts';
 import { makeCertificate, type TestCertificate, tlsFiles } from '../support/certificates.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { setting, until } from '../support/kubernetes/kubectl.ts';
 import { run } from '../support/kubernetes/tools.ts';
-import { MONGODB_8 } from '../support/mongodb.ts';
+import { MONGODB, MONGODB_8 } from '../support/mongodb.ts';
 import type { Document } from '../support/opsManager.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
 
@@ -112,7 +114,7 @@ describe('B2.2 B2.6 a replica set with supplied certificates', () => {
       { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'my-ca' }, data: { 'ca-pem': ca.cert } },
       mongodb('rs', {
         topology: 'SingleCluster',
-        featureCompatibilityVersion: '8.0',
+        featureCompatibilityVersion: seriesOf(MONGODB),
         members: 2,
         memberConfig: [
           { priority: '2.5', tags: { dc: 'a' } },
@@ -162,8 +164,8 @@ describe('B2.2 B2.6 a replica set with supplied certificates', () => {
     expect((await members()).map(({ host }) => host)).toEqual([address(), `${fqdn('rs-1.front')}:27100`]);
   });
   field('version featureCompatibilityVersion', async () => {
-    expect((await command({ buildInfo: 1 })).version).toBe(MONGODB_8);
-    expect(await parameter('featureCompatibilityVersion')).toEqual({ version: '8.0' });
+    expect((await command({ buildInfo: 1 })).version).toBe(MONGODB);
+    expect(await parameter('featureCompatibilityVersion')).toEqual({ version: seriesOf(MONGODB) });
   });
   field('memberConfig memberConfig.priority memberConfig.tags', async () => {
     expect((await members())[0]).toMatchObject({ priority: 2.5, tags: { dc: 'a' } });
@@ -542,7 +544,7 @@ describe('B1.4 the webhook', () => {
 
   test.each([
     [{ featureCompatibilityVersion: '4.0' }, /denied.*cannot run with feature compatibility version 4.0/],
-    [{ featureCompatibilityVersion: '7.0' }, /denied.*a new database starts with/],
+    [{ version: MONGODB_8, featureCompatibilityVersion: '7.0' }, /denied.*a new database starts with/],
     [{ externalAccess: {} }, /Warning: spec.externalAccess: members advertise only their internal names/],
     [{ members: 1 }, /Warning: .*drain/],
   ])('answers %j with %s', async (spec, expected) => {

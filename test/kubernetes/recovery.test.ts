@@ -1,5 +1,6 @@
 // @module-tag restore
 /** Restores, drills and the loss of the whole cluster, with kubectl and Helm alone. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Remedy, remedyCommand } from '../../src/model/remedies/remedy.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
@@ -14,6 +15,7 @@ import {
   s3Keys,
   s3Storage,
 } from '../support/kubernetes/recovery.ts';
+import { MONGODB, MONGODB_8 } from '../support/mongodb.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -141,6 +143,7 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
       file
         .replace('https://s3.example.com', s3.endpointUrl)
         .replace('belay-backups', s3.bucket)
+        .replace(MONGODB_8, MONGODB)
         .replace('members: 3', 'members: 1'),
     );
     secret = await belay.addUser('orders');

@@ -1,3 +1,4 @@
+// @builds 8.0
 // @module-tag changes
 /** Applies and reverts every field. A quota keeps the pods from being created, so only the generated objects change. */
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -14,7 +14,7 @@ import {
 } from '../../support/external/adoption.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
 import { killChild, killHost } from '../../support/hosts.ts';
-import { MONGODB, MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_6 } from '../../support/mongodb.ts';
 import { createNetwork, HOSTS, isolated, onHost } from '../../support/namespaces.ts';
 import type { Stack } from '../../support/stack.ts';
 
@@ -76,7 +76,7 @@ isolated('a failed or aborted adoption leaves a working replica set', import.met
   afterAll(() => Promise.all([stack?.stop(), set?.stop()]));
 
   test('checks: a wrong key and a wrong version create nothing, and can be corrected', async () => {
-    const orders = adoption({ ...ON_DB3, ...CLOSED_WINDOW, version: MONGODB_7 });
+    const orders = adoption({ ...ON_DB3, ...CLOSED_WINDOW, version: MONGODB_6 });
     await orders.storeKey('anotherKey');
     await orders.apply({});
     expect(await orders.blocked('CannotAdopt')).toContain('rejects the key');

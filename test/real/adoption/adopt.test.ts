@@ -1,3 +1,4 @@
+// @builds 7.0 8.0 8.3
 // @module-tag real-periods
 // @module-tag core
 /** Takes over two data members and an arbiter. The tests build on each other. */
@@ -9,7 +10,7 @@ import type { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { adopt } from '../../support/external/adopt.ts';
 import { Adoption, onEachHost, startSite } from '../../support/external/adoption.ts';
 import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
-import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_6 } from '../../support/mongodb.ts';
 import { createNetwork, isolated } from '../../support/namespaces.ts';
 import type { Stack } from '../../support/stack.ts';
 
@@ -32,7 +33,7 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
       ExternalSet.start({ setName: 'Shop_Prod.1', members, users: [BACKUP] }),
     ]);
     await set.command({ createRole: 'explainRole', privileges: [], roles: ['read'] });
-    orders = new Adoption(stack, set, { version: MONGODB_8 });
+    orders = new Adoption(stack, set, { version: MONGODB });
     writer = await set.writer();
   });
   afterAll(() => Promise.all([writer?.close(), stack?.stop(), set?.stop()]));
@@ -46,8 +47,8 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
     await orders.storeKey('anotherKey');
     expect(await plan()).toContain(`${set.member(0).host} rejects the key in Secret orders-old-key`);
     await orders.storeKey();
-    const refusals = await plan({ version: MONGODB_7, storage: { size: '1Ki' } });
-    expect(refusals).toContain(`runs ${MONGODB_8}, but spec.version is ${MONGODB_7}`);
+    const refusals = await plan({ version: MONGODB_6, storage: { size: '1Ki' } });
+    expect(refusals).toContain(`runs ${MONGODB}, but spec.version is ${MONGODB_6}`);
     expect(refusals).toContain('of data, but spec.storage.size is');
   });
 

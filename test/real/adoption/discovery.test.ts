@@ -9,7 +9,7 @@ import { freePort } from '../../support/engine/freePort.ts';
 import { adopt, blockersOf, type Run } from '../../support/external/adopt.ts';
 import { ExternalSet, type ExternalSetOptions, MONITOR } from '../../support/external/replicaSet.ts';
 import { crashControlPlane, killChild } from '../../support/hosts.ts';
-import { MONGODB_6, MONGODB_8, MONGODB_DIR } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_6, MONGODB_DIR } from '../../support/mongodb.ts';
 import { createNetwork, isolated } from '../../support/namespaces.ts';
 import { lineOf, Stack } from '../../support/stack.ts';
 import { secretOf } from '../../support/suppliedCertificates.ts';
@@ -36,7 +36,7 @@ isolated('discovery explains what blocks an adoption', import.meta.filename, () 
   ])('%s', async (code, args) => {
     const [port, data] = [await freePort(), path.join(stack.dir, code)];
     mkdirSync(data);
-    const mongod = path.join(MONGODB_DIR, MONGODB_8, 'bin', 'mongod');
+    const mongod = path.join(MONGODB_DIR, MONGODB, 'bin', 'mongod');
     const child = spawn(mongod, ['--port', String(port), '--dbpath', data, '--nounixsocket', ...args]);
     onTestFinished(() => killChild(child));
     await lineOf(child, 'Waiting for connections');

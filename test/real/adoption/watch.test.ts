@@ -1,14 +1,17 @@
 /** Discovery of a primary-secondary-arbiter set with its own CA, then watching it. The tests build on each other. */
+
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
+import { seriesOf } from '../../../src/model/mongodb/series.ts';
 import { makeCertificate } from '../../support/certificates.ts';
 import { user } from '../../support/documents.ts';
 import { adopt, blockersOf } from '../../support/external/adopt.ts';
 import { ExternalSet, MONITOR } from '../../support/external/replicaSet.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { PATIENCE, Stack } from '../../support/stack.ts';
 
 const WAIT = { timeout: PATIENCE, interval: 200 };
@@ -126,7 +129,7 @@ test('the keyfile alone yields a document that can replace the watched one', asy
   const { code, out, err } = await adopt(stack, set.uri(null), 'orders', ...files);
   expect(code, err).toBe(0);
   expect(parse(out).spec).toMatchObject({
-    version: '8.0',
+    version: seriesOf(MONGODB),
     replicaSetName: 'Prod_0',
     members: 3,
     memberConfig: [{ priority: 2 }, { tags: { zone: 'b' } }],

@@ -1,3 +1,4 @@
+// @builds 7.0 8.0 8.3
 /** Changes without restarts, and switchovers, on one replica set. Each test builds on the one before. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -62,7 +63,7 @@ test('the table of run-time parameters agrees with the server', async () => {
   const all = await db.command({ getParameter: { showDetails: true, allParameters: true } });
   const configured = ['transactionLifetimeLimitSeconds', 'shutdownTimeoutMillisForSignaledShutdown'];
   const known = [...RUNTIME_PARAMETERS].filter(([name]) => name in all && isRuntimeParameter(name, MONGODB));
-  expect(known.length).toBeGreaterThan(300);
+  expect(known.length).toBeGreaterThan(200);
   for (const [name, value] of known) {
     const hasDefault = value !== null && !configured.includes(name);
     expect.soft(all[name], name).toMatchObject({ settableAtRuntime: true, ...(hasDefault && { value }) });

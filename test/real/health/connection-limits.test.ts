@@ -1,3 +1,4 @@
+// @module-tag real-periods
 /** Health as a new client sees it: members that refuse connections, and an agent that is too slow to tell. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';

@@ -1,6 +1,8 @@
 /** Notifications during maintenance with two control planes on PostgreSQL, and about a failed drill. */
+
 import { hostname } from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import type { TaskRow } from '../../../src/api/maintenance.ts';
 import { FIRE_AFTER, GROUP_WAIT } from '../../../src/server/features/notifications/limits.ts';
@@ -104,6 +106,8 @@ test('a new destination gets the existing problems in one request', { timeout: 2
   await stack.untilPhase('wide', 'Failed');
   await killHost(stack, 'local');
   await stack.untilPhase('orders', 'Degraded');
+  // Every problem has then lasted long enough for an alert.
+  await sleep(FIRE_AFTER);
   const receiver = await addReceiver(stack);
   await stack.until(() => receiver.requests.length > 0, 'a notification');
   const { alerts } = receiver.requests[0]!.body;

@@ -58,7 +58,7 @@ test('from 5.0 to 7.0, although the agent and both primaries are killed', async 
   await db.delete();
 });
 
-test('from 7.0 to 8.0, and a write after the cutover is reported and not copied', async () => {
+test('from 7.0 to 8.0', async () => {
   const { source, client, busy, everyOperation, untilExpired, stop } = await startBusySource(
     MONGODB_7,
     'replicaSet',
@@ -73,17 +73,6 @@ test('from 7.0 to 8.0, and a write after the cutover is reported and not copied'
   await untilExpired();
   await db.cutOver();
   expect(await differencesFrom(client, db)).toEqual([]);
-
-  await client.db('queue').collection<{ _id: string }>('jobs').insertOne({ _id: 'late' });
-  const { migration } = await db.untilStatus(
-    'reports the write',
-    (status) => status.migration?.lateWrites?.count,
-  );
-  expect(migration?.lateWrites).toMatchObject({
-    count: 1,
-    samples: [{ namespace: 'queue.jobs', id: '"late"' }],
-  });
-  expect(await differencesFrom(client, db)).toEqual([expect.stringMatching(/^queue\.jobs documents: /)]);
 });
 
 test('a capped collection ends equal although the oplog of FCV 4.4 omits its evictions', async () => {

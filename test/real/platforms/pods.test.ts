@@ -1,18 +1,20 @@
 // @module-tag real-periods
 /** One replica set's life in pods, without Kubernetes. Each test continues from the previous one. */
+
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
+import { seriesOf } from '../../../src/model/mongodb/series.ts';
 import { KEPT_ANNOTATION, systemPasswordSecret } from '../../../src/mongodb/effects/core/names.ts';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { makeCertificate, tlsFiles } from '../../support/certificates.ts';
 import { admitted, clusterKey, conditionOf, create, statusOf } from '../../support/effects/rig.ts';
 import { freePort } from '../../support/engine/freePort.ts';
 import { keysBelow } from '../../support/keyfiles.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { PodSite, type TestPod } from '../../support/pods.ts';
 
 const WAIT = { timeout: 180_000, interval: 200 };
@@ -34,7 +36,7 @@ const primary = async (): Promise<number> => Number((await status()).primary?.at
 const spec = (listed = ALL) => ({
   type: 'ReplicaSet',
   members: listed.length,
-  version: MONGODB_8,
+  version: MONGODB,
   platform: 'kubernetes',
   kubernetes: {
     project,
@@ -112,7 +114,7 @@ afterAll(async () => {
 
 test('B2.4 B4.5 pods that start in order become ready, and use the build and the certificate files they have', async () => {
   await mountCertificate();
-  await create(plane().store, 'MongoDB', 'orders', { ...spec(), version: '8.0' });
+  await create(plane().store, 'MongoDB', 'orders', { ...spec(), version: seriesOf(MONGODB) });
   for (const i of ALL) {
     await start(i);
     await expect.poll(() => pods[i]!.probe('/readyz'), WAIT).toBe('ok');

@@ -1,10 +1,11 @@
+// @builds 7.0 8.0 8.3
 /** Users and roles, read back from real servers. */
 import { type Document, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { statusOf } from '../../../src/cli/core/display/status.ts';
 import { replicaSet } from '../../support/documents.ts';
-import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
 const WAIT = { timeout: 120_000, interval: 200 };
@@ -72,7 +73,7 @@ describe('replica set', () => {
     stack.apply(
       replicaSet('shop', {
         members: 1,
-        version: MONGODB_8,
+        version: MONGODB,
         maintenance: { interruption: 'Allowed' },
         security: { authentication: { modes }, roles: [...roles, ...ROLES] },
       }),
@@ -282,7 +283,7 @@ describe('sharded cluster whose routers cache users for a day', () => {
       metadata: { name: 'wide' },
       spec: {
         type: 'ShardedCluster',
-        version: MONGODB_7,
+        version: MONGODB,
         shardCount: 1,
         mongodsPerShardCount: 1,
         configServerCount: 1,

@@ -1,11 +1,8 @@
-// @module-tag restore
-/** The nearest real equivalent of `belay selftest --version 9.0`: from 8.0 to 8.3 with the feature flags of 9.0's collections. */
-import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { listAll } from '../../../src/cli/core/connection/client.ts';
 import { startWithoutPbm } from '../../support/archive.ts';
 import { FEATURES_OF_9_0, MONGODB_8, MONGODB_8_3 } from '../../support/mongodb.ts';
-import { PASSED, resultsOf } from '../../support/selftest.ts';
+import { finish, PASSED, resultsOf, start } from '../../support/selftest.ts';
 
 test('the self-test upgrades, drills and restores viewless time series', { timeout: 1_200_000 }, async () => {
   const stack = await startWithoutPbm();
@@ -14,14 +11,7 @@ test('the self-test upgrades, drills and restores viewless time series', { timeo
     ...['selftest', '--storage', 'disk', '--recovery-window', '--version', MONGODB_8_3],
     ...['--upgrade-from', MONGODB_8, ...FEATURES_OF_9_0.flatMap((flag) => ['--set-parameter', flag])],
   ];
-  const child = stack.spawn(args, { BELAY_SERVER: stack.server.url, BELAY_TOKEN: stack.server.token });
-  let out = '';
-  for (const stream of [child.stdout, child.stderr])
-    stream?.on('data', (chunk) => {
-      out += chunk;
-      if (process.env['BELAY_TEST_TRANSCRIPT']) process.stderr.write(chunk);
-    });
-  const [code] = await once(child, 'close');
+  const { code, out } = await finish(start(stack, args));
   expect.soft(resultsOf(out), out).toEqual({
     ...PASSED,
     'backup-logical': 'skipped',

@@ -1,3 +1,4 @@
+// @builds 8.0
 /** Moves an unsharded collection off a shard while an application reuses a unique key. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';

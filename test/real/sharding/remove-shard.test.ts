@@ -1,3 +1,4 @@
+// @builds 8.0
 // @module-tag archive
 /** Removes a shard of the long-lived cluster under the busy workload. `BELAY_TEST_VERSION` chooses the release. */
 import type { MongoClient } from 'mongodb';

@@ -1,10 +1,12 @@
 /** Steps that the tests of adoptions into pods share. */
+
 import { expect, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import type { Loose } from '../../../src/model/schema/paths.ts';
 import { merge } from '../../../src/operator/plan/merge.ts';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { filesOf } from '../markdown.ts';
+import { MONGODB, MONGODB_8 } from '../mongodb.ts';
 import { read } from '../pages.ts';
 import type { Installation } from './installation.ts';
 import { until } from './kubectl.ts';
@@ -24,6 +26,7 @@ export const forCommunity = (text: string): string =>
 export const adapted = ({ namespace }: Installation, text: string): string =>
   text
     .replace('.mongodb.svc', `.${namespace}.svc`)
+    .replace(MONGODB_8, MONGODB)
     .replace('minOplogWindow: 1h', 'minOplogWindow: 5s')
     .replace('minReadySeconds: 60', 'minReadySeconds: 5');
 

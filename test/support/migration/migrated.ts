@@ -2,7 +2,6 @@
 import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { Database, type Fields } from '../database.ts';
 import { user } from '../documents.ts';
-import { MONGODB_7 } from '../mongodb.ts';
 import type { Stack } from '../stack.ts';
 import type { Source } from './source.ts';
 
@@ -20,7 +19,7 @@ export const isCaughtUp = ({ conditions = [] }: Status): boolean =>
 
 export class MigratedDatabase extends Database {
   /**
-   * Applies the Secret, the user `NAME-app` and the database, by default one member of MongoDB 7.0. It does not wait.
+   * Applies the Secret, the user `NAME-app` and the database, by default one member. It does not wait.
    * `migration` has further fields of `spec.migration`.
    */
   static async start(
@@ -30,7 +29,7 @@ export class MigratedDatabase extends Database {
     spec: Fields = { type: 'ReplicaSet', members: 1 },
     migration: Fields = {},
   ): Promise<MigratedDatabase> {
-    const database = new MigratedDatabase(stack, name, { version: MONGODB_7, ...spec });
+    const database = new MigratedDatabase(stack, name, spec);
     await stack.apply(sourceSecret(name, source.uri(), source.caPem));
     await stack.apply(user(name));
     await database.setMigration(migration);
