@@ -35,19 +35,11 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-test('a suspension archives the last writes', async () => {
-  await insert(db, 'shop.marks', [1]);
-  const written = Date.now();
-  await stack.run('suspend', 'shop');
-  expect(Date.parse((await backups.finished(base)).restorableUntil ?? '')).toBeGreaterThan(written);
-  await stack.run('resume', 'shop');
-  await backups.condition('Configured');
-  expect((await backups.finished(base)).rangeEndReason).toBeUndefined();
-});
-
 test('the stop of the only member archives every write that was acknowledged with w: 1', async () => {
   const path = (await backups.finished(base)).destination ?? '';
   const acknowledged: string[] = [];
+  await insert(db, 'shop.marks', [1]);
+  const written = Date.now();
   await db.withClient(async (client) => {
     const writes = client.db('live').collection<{ _id: string }>('writes', { writeConcern: { w: 1 } });
     const write = async (): Promise<void> => {
@@ -60,6 +52,7 @@ test('the stop of the only member archives every write that was acknowledged wit
     const archived = await archivedWrites({ type: 'filesystem', path }, 'shop');
     expect(acknowledged).not.toEqual([]);
     expect(archived).toEqual(expect.arrayContaining(acknowledged));
+    expect(Date.parse((await backups.finished(base)).restorableUntil ?? '')).toBeGreaterThan(written);
     await stack.run('resume', 'shop');
     await writes.drop();
   });

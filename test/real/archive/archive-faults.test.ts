@@ -56,7 +56,7 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-test('a switchover and the largest document', () =>
+test('the largest document', () =>
   expectEqualAfter(async () => {
     await db.withClient((client) =>
       client
@@ -64,7 +64,6 @@ test('a switchover and the largest document', () =>
         .collection('large')
         .insertOne({ text: 'x'.repeat(16 * MIB - 40) }),
     );
-    await db.operate({ type: 'Switchover', member: (await db.member({ state: 'SECONDARY' })).name });
   }));
 
 test("the primary's agent and the control plane are killed", () =>

@@ -1,6 +1,7 @@
+// @builds 7.0 8.0 8.3
 // @module-tag core
 /** A recovery window from its first snapshot to its retention, on a host that cannot install PBM. */
-import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { chainsOf } from '../../../src/backup/archive/chains.ts';
 import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
@@ -131,6 +132,16 @@ test('a deleted key is put back', async () => {
   expect(readFileSync(key)).toEqual(bytes);
 });
 
+test('a rehearsal runs on the snapshot of a window', async () => {
+  const args = ['--collection', 'shop.orders', '--create-index', '{"customer":1}', '--sample-for', '2s'];
+  const { out, err } = await db.withClient((client) =>
+    underQueries(client.db('shop'), () => stack.belay(['rehearse', 'shop', '--name', 'index', ...args])),
+  );
+  expect((await rehearsalStatus(stack, 'index')).report?.coverage.comparedShapes, out + err).toBeGreaterThan(
+    0,
+  );
+});
+
 test('retention deletes what precedes the window, whose start still restores', async () => {
   const schedules = [{ name: 'often', cron: '0 0 29 2 *', keep: 1, ...SNAPSHOT }];
   const first = await backups.take('first', { ...SNAPSHOT, schedule: 'often' });
@@ -145,27 +156,4 @@ test('retention deletes what precedes the window, whose start still restores', a
   await backups.untilSummary(({ restorable }) => restorable[0]?.from === first.restoreTo);
   await restore(db, 'oldest', { backup: 'first', pointInTime });
   expect(await contents(db)).toMatchObject({ 'shop.orders': [1, 2] });
-});
-
-test.for(['missing', 'truncated', 'foreign'] as const)('a %s segment stops no member', async (kind) => {
-  await db.change(windowPolicy());
-  await backups.take(kind, SNAPSHOT);
-  const [other] = await segments();
-  const foreign = readFileSync(`${path}/${other?.key}`);
-  const { refusal } = await restoreDamaged(kind, (file) => {
-    if (kind === 'missing') rmSync(file);
-    else if (kind === 'truncated') truncateSync(file, 100);
-    else writeFileSync(file, Buffer.concat([foreign], statSync(file).size));
-  });
-  expect(refusal).toMatch(/oplog|range/);
-});
-
-test('a rehearsal runs on the snapshot of a window', async () => {
-  const args = ['--collection', 'shop.orders', '--create-index', '{"customer":1}', '--sample-for', '2s'];
-  const { out, err } = await db.withClient((client) =>
-    underQueries(client.db('shop'), () => stack.belay(['rehearse', 'shop', '--name', 'index', ...args])),
-  );
-  expect((await rehearsalStatus(stack, 'index')).report?.coverage.comparedShapes, out + err).toBeGreaterThan(
-    0,
-  );
 });

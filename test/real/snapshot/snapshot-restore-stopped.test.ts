@@ -1,7 +1,8 @@
 // @module-tag restore
-/** Snapshot restores of a database whose members are suspended, slow to stop or down. */
+// @module-tag archive
+/** Restores with a recovery window: members that are suspended, slow to stop or down, and the safety snapshot. */
 import { spawn } from 'node:child_process';
-import { globSync } from 'node:fs';
+import { globSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -11,7 +12,14 @@ import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
 import { MONGODB } from '../../support/mongodb.ts';
-import { contents, insert, ONE_MEMBER, restoreDocument, untilRestore } from '../../support/restores.ts';
+import {
+  contents,
+  insert,
+  ONE_MEMBER,
+  restore,
+  restoreDocument,
+  untilRestore,
+} from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
@@ -87,6 +95,31 @@ test('a restore waits for a shutdown that hangs, as long as spec.timing.shutdown
   }
   expect(await untilRestore(stack, name)).toMatchObject({ state: 'Succeeded' });
   expect(await contents(db)).toEqual({});
+});
+
+test('prepared data that does not start is rolled back from a safety snapshot', async () => {
+  await new Backups(db).condition('Configured');
+  await insert(db, 'shop.marks', [1]);
+  await stack.apply(restoreDocument(db, 'broken', { backup, previousData: 'Backup' }));
+  await untilRestore(stack, 'broken', ({ stage }) => stage === 'takeSafetyBackup');
+  for (const file of globSync(`${stack.agentDir('db1')}/volumes/*/kept/[0-9]*/WiredTiger.wt`))
+    writeFileSync(file, 'corrupt');
+  const { state, message } = await untilRestore(stack, 'broken');
+  expect([state, message]).toEqual(['Failed', expect.stringContaining('rolled back to the previous data')]);
+  await db.ready();
+  // Unlike the system users, the application would notice a write block.
+  await db.withClient((client) =>
+    client.db('shop').collection<{ _id: number }>('marks').insertOne({ _id: 2 }),
+  );
+  expect(await contents(db)).toEqual({ 'shop.marks': [1, 2] });
+});
+
+test('a restore is undone from its safety snapshot', async () => {
+  await restore(db, 'back', { backup, previousData: 'Backup' });
+  expect((await untilRestore(stack, 'back')).message).not.toContain('not encrypted');
+  expect(await contents(db)).toEqual({});
+  await restore(db, 'undo', { undo: 'back' });
+  expect(await contents(db)).toEqual({ 'shop.marks': [1, 2] });
 });
 
 test('with a member down, the plan and the result say that later writes are unprotected', async () => {
