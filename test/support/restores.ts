@@ -15,6 +15,7 @@ type RestoreStatus = Partial<NonNullable<Restore['status']>>;
 
 export const ONE_MEMBER = { type: 'ReplicaSet', members: 1, version: MONGODB };
 export const WITH_PITR = { backup: { storage: 's3', pitr: { enabled: true, oplogSpan: '3s' } } };
+export const PITR_ON_DISK = { backup: { ...WITH_PITR.backup, storage: 'disk' } };
 
 export const restoreDocument = (db: Database, name: string, spec: Fields): Fields =>
   documentOf('Restore', name, { mongodbResourceRef: { name: db.name }, ...spec });

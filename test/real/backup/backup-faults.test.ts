@@ -72,70 +72,10 @@ async function expectComplete({ s3 }: Site, status: BackupStatus): Promise<void>
   expect(verified).toMatchObject({ ok: true, namespaces: expect.arrayContaining(['live.writes']) });
 }
 
-describe.concurrent('killed during a backup:', () => {
+describe.concurrent('mistakes and killed processes:', () => {
   const site = useSite();
   const stored = async (): Promise<number> =>
     (await site.s3.keys()).filter((key) => key.endsWith('.pbm.json')).length;
-
-  test('A2.7 the control plane; the backup succeeds once', IN_ORDER, async () => {
-    const { stack, backups } = site;
-    const before = await stored();
-    await backups.request('server');
-    await backups.until('server', ({ state }) => state === 'Running');
-    stack.server.process.kill('SIGKILL');
-    await once(stack.server.process, 'exit');
-    stack.server = await stack.startServer('server');
-    await expectComplete(site, await backups.finished('server'));
-    expect(await stored()).toBe(before + 1);
-  });
-
-  test('BKP-08 pbm-agent; the backup fails with the cause, and the next one succeeds', IN_ORDER, async () => {
-    const { backups, database, s3 } = site;
-    await startAndStall(site, 'pbm');
-    for (const pid of await backups.agents()) kill(pid);
-    s3.freeze(false);
-    const failed = await backups.finished('pbm');
-    expect(failed.state).toBe('Failed');
-    expect(await backups.condition('LastBackupFailed')).toMatch(/pbm-agent.*SIGKILL/);
-    expect((await database.status()).phase).toBe('Ready');
-    await expectComplete(site, await backups.take('after-pbm'));
-    await backups.delete('pbm');
-    expect((await s3.keys()).join()).not.toContain(failed.pbmName);
-  });
-
-  test('A2.7 the agent; the backup succeeds once', IN_ORDER, async () => {
-    const { stack, backups } = site;
-    const before = await stored();
-    await backups.start('agent');
-    const agent = stack.agents.get('local')!;
-    agent.kill('SIGKILL');
-    await once(agent, 'exit');
-    await stack.startAgent('local');
-    await expectComplete(site, await backups.finished('agent'));
-    expect(await stored()).toBe(before + 1);
-  });
-
-  test('the storage; the backup fails, and the next one waits for the storage', IN_ORDER, async () => {
-    const { backups, s3 } = site;
-    await startAndStall(site, 'storage');
-    await s3.stop();
-    expect(await backups.finished('storage')).toMatchObject({
-      state: 'Failed',
-      message: expect.stringMatching(/connection refused/),
-    });
-    await backups.condition('StorageUnavailable');
-    await backups.request('after-storage');
-    await backups.until(
-      'after-storage',
-      ({ state, message = '' }) => state === 'Waiting' && message.includes('BackupStorage main'),
-    );
-    await s3.start();
-    await expectComplete(site, await backups.finished('after-storage'));
-  });
-});
-
-describe.concurrent('mistakes:', () => {
-  const site = useSite();
 
   test('A13.1 a running and a queued backup are cancelled', IN_ORDER, async () => {
     const { stack, backups, database, s3 } = site;
@@ -179,6 +119,70 @@ describe.concurrent('mistakes:', () => {
     await stack.run('maintenance', 'drop', 'kernel');
     await expectComplete(site, await backups.finished('after-task'));
   });
+
+  test('A2.7 the control plane is killed; the backup succeeds once', IN_ORDER, async () => {
+    const { stack, backups } = site;
+    const before = await stored();
+    await backups.request('server');
+    await backups.until('server', ({ state }) => state === 'Running');
+    stack.server.process.kill('SIGKILL');
+    await once(stack.server.process, 'exit');
+    stack.server = await stack.startServer('server');
+    await expectComplete(site, await backups.finished('server'));
+    expect(await stored()).toBe(before + 1);
+  });
+
+  test(
+    'BKP-08 pbm-agent is killed; the backup fails with the cause, and the next succeeds',
+    IN_ORDER,
+    async () => {
+      const { backups, database, s3 } = site;
+      await startAndStall(site, 'pbm');
+      for (const pid of await backups.agents()) kill(pid);
+      s3.freeze(false);
+      const failed = await backups.finished('pbm');
+      expect(failed.state).toBe('Failed');
+      expect(await backups.condition('LastBackupFailed')).toMatch(/pbm-agent.*SIGKILL/);
+      expect((await database.status()).phase).toBe('Ready');
+      await expectComplete(site, await backups.take('after-pbm'));
+      await backups.delete('pbm');
+      expect((await s3.keys()).join()).not.toContain(failed.pbmName);
+    },
+  );
+
+  test('A2.7 the agent is killed; the backup succeeds once', IN_ORDER, async () => {
+    const { stack, backups } = site;
+    const before = await stored();
+    await backups.start('agent');
+    const agent = stack.agents.get('local')!;
+    agent.kill('SIGKILL');
+    await once(agent, 'exit');
+    await stack.startAgent('local');
+    await expectComplete(site, await backups.finished('agent'));
+    expect(await stored()).toBe(before + 1);
+  });
+
+  test(
+    'the storage is killed; the backup fails, and the next one waits for the storage',
+    IN_ORDER,
+    async () => {
+      const { backups, s3 } = site;
+      await startAndStall(site, 'storage');
+      await s3.stop();
+      expect(await backups.finished('storage')).toMatchObject({
+        state: 'Failed',
+        message: expect.stringMatching(/connection refused/),
+      });
+      await backups.condition('StorageUnavailable');
+      await backups.request('after-storage');
+      await backups.until(
+        'after-storage',
+        ({ state, message = '' }) => state === 'Waiting' && message.includes('BackupStorage main'),
+      );
+      await s3.start();
+      await expectComplete(site, await backups.finished('after-storage'));
+    },
+  );
 
   test('wrong keys fail a backup with the reason, and lose no earlier one', IN_ORDER, async () => {
     const { stack, backups, s3 } = site;

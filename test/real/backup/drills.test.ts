@@ -7,6 +7,7 @@ import { applyS3Storage, Backups, untilStatus } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import {
+  backUp,
   contents,
   insert,
   ONE_MEMBER,
@@ -100,4 +101,61 @@ test('a new installation lists the bucket, imports it and clones to a point in t
   await run('delete mongodb orders --yes');
   await stack.run('backup', 'delete', ...listed.trim().split('\n'));
   expect(await s3.keys()).toEqual(expect.arrayContaining([...files]));
+});
+
+test('a cancelled drill, a bad query and a damaged backup all clean up', async () => {
+  db = await Database.create(stack, 'events', { ...ONE_MEMBER, backup: { storage: 'old' } });
+  await insert(db, 'shop.orders', range(5));
+  const { prefix } = await backUp(db, 'doomed');
+  const stored = await s3.keys(prefix);
+  const failure = async (...args: readonly string[]): Promise<string | undefined> => {
+    const { code, out, err } = await stack.belay([
+      'backup',
+      'drill',
+      'events',
+      '-o',
+      'json',
+      '--timeout',
+      '5m',
+      ...args,
+    ]);
+    expect(code, err).toBe(1);
+    const status: DrillStatus = JSON.parse(out).status;
+    expect(await stack.object('mongodb', String(status.scratch))).toBeNull();
+    expect(status.failure).not.toContain('delete this database');
+    return status.failure;
+  };
+
+  await stack.run('backup', 'drill', 'events', '--name', 'cancelled', '--no-wait');
+  const { scratch } = await untilDrill('cancelled', ({ message = '' }) => message.includes('restore '));
+  await stack.run('delete', 'drill', 'cancelled');
+  expect(await stack.run('get', 'mongodb,restores', '-o', 'name')).not.toContain(scratch);
+
+  expect(await failure('--collection', 'shop.orders', '--filter', '{"n": {"$nope": 1}}')).toMatch(
+    /querying shop.orders: .*\$nope/,
+  );
+  expect(await s3.keys(prefix)).toEqual(stored);
+
+  await s3.empty(String(stored.find((key) => key.includes('shop.orders'))));
+  expect(await failure()).toContain('shop.orders');
+  expect(await stack.run('describe', 'mongodb', 'events')).toMatch(
+    /^Last proven +never.*\nDrill failed .*shop.orders/m,
+  );
+});
+
+test('a scheduled drill validates the newest backup, with its time series', async () => {
+  await db.withClient(async (client) => {
+    const samples = await client.db('shop').createCollection('samples', { timeseries: { timeField: 'at' } });
+    await samples.insertOne({ at: new Date() });
+  });
+  await backUp(db, 'intact');
+  const drill = { cron: '* * * * *', query: { collection: 'shop.orders', minCount: 5 } };
+  await db.apply({ backup: { storage: 'old', drill } });
+  const { drills } = await new Backups(db).untilDatabase((status) => status.drills?.lastProven !== undefined);
+  expect(await untilDrill(String(drills?.lastProven?.name), () => false)).toMatchObject({
+    state: 'Succeeded',
+    backup: 'intact',
+    documents: 6,
+    matched: 5,
+  });
 });

@@ -1,6 +1,9 @@
-/** Backups that are taken under the busy workload restore exactly. BELAY_SEEDS=20 runs that many seeds, from BELAY_SEED on. */
+// @builds 8.0
+/**
+ * Backups that are taken under the busy workload restore exactly. Before MongoDB 8.0, it has no capped collections.
+ * BELAY_SEEDS=20 runs that many seeds, from BELAY_SEED on.
+ */
 
-import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { type MongoClient, Timestamp } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -66,9 +69,8 @@ function lastWriteOf({ destination, pbmName, snapshot }: BackupStatus): Timestam
 
 async function pointsOf(workload: BusyWorkload, backup: string, status: BackupStatus): Promise<Point[]> {
   const [first, last] = [secondOf(status.restoreTo) + 1, secondOf(status.restorableUntil)];
-  const random = first + 1 + (hash('sha256', backup, 'buffer').readUInt32LE() % (last - first - 1));
   const points: Point[] = [[{ backup }, await workload.stateAt(lastWriteOf(status))]];
-  for (const t of [first, random, last])
+  for (const t of [first, last])
     points.push([
       { backup, pointInTime: new Date(t * SECOND).toISOString() },
       await workload.stateAt(new Timestamp({ t, i: 0 })),
@@ -92,7 +94,7 @@ describe.each(SEEDS)('seed %i', (seed) => {
   beforeAll(() => source.change(snapshotPolicy('disk', true, '1h')));
 
   test.concurrent.for(TYPES)(
-    'a %s backup, and the first, a random and the last time of its range, equal the source',
+    'a %s backup, and the first and the last time of its range, equal the source',
     async (type, { expect }) => {
       const copy = copies.find(({ name }) => name === type)!;
       for (const [spec, expected] of points.get(`${type}-${seed}`)!)

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { type Collection, type Document, Long, type MongoClient } from 'mongodb';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Catalog } from '../../../src/backup/pbm/replay/catalog.ts';
 import { Corrections } from '../../../src/backup/pbm/replay/corrections.ts';
 import { documentKey, idOf } from '../../../src/backup/pbm/replay/documentId.ts';
@@ -11,7 +11,7 @@ import { RawDocument } from '../../../src/collections/rawDocument.ts';
 import { documentHashes } from '../../../src/selftest/state.ts';
 import { SEED } from '../../support/comparison/restores.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
-import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { range } from '../../support/restores.ts';
 
 type Write = (items: Collection<Document & { _id: string }>) => Promise<unknown>;
@@ -51,46 +51,44 @@ const CASES: [string, Document, Write[], padding?: number][] = [
   ...range(6).map((n): [string, Document, Write[]] => [`random updates ${SEED + n}`, {}, [update({ $set: { rows: [{}, {}, {}], c: { text: HALF.slice(-300_000) } } }), ...randomUpdates(SEED + n)]]),
 ];
 
-describe.each([MONGODB_7, MONGODB_8])('MongoDB %s', (version) => {
-  let set: ExternalSet;
-  let client: MongoClient;
+let set: ExternalSet;
+let client: MongoClient;
 
-  beforeAll(async () => {
-    set = await ExternalSet.start({ version, auth: false, members: [{}] });
-    client = await set.connect();
-  });
-  afterAll(async () => {
-    await client?.close();
-    await set?.stop();
-  });
+beforeAll(async () => {
+  set = await ExternalSet.start({ version: MONGODB, auth: false, members: [{}] });
+  client = await set.connect();
+});
+afterAll(async () => {
+  await client?.close();
+  await set?.stop();
+});
 
-  test.each(CASES)('%s', async (name, options, writes, padding = 300) => {
-    const items: Parameters<Write>[0] = await client.db('cases').createCollection(name, options);
-    const dumps = [];
-    for (const write of [insert('a', padding), ...writes]) {
-      await write(items);
-      dumps.push(await items.find().toArray());
+test.each(CASES)('%s', async (name, options, writes, padding = 300) => {
+  const items: Parameters<Write>[0] = await client.db('cases').createCollection(name, options);
+  const dumps = [];
+  for (const write of [insert('a', padding), ...writes]) {
+    await write(items);
+    dumps.push(await items.find().toArray());
+  }
+  const expected = await documentHashes(client.db('cases').collection(name));
+  const [first, ...entries] = await client
+    .db('local')
+    .collection('oplog.rs')
+    .find({ ns: items.namespace }, { raw: true })
+    .map((bytes) => new RawDocument(Buffer.from(bytes as never)))
+    .toArray();
+  const spec = RawDocument.from({ db: 'cases', name, uuid: first?.uuid('ui'), options, size: Long.ONE });
+  const corrections = new Corrections(new Catalog([spec], () => new Map()), false);
+  const large = padding > MIB ? [documentKey(first!.uuid('ui'), idOf(first!))] : [];
+  await corrections.superseded.read(() => Readable.from(entries), large);
+  const corrected = entries.flatMap((entry) => corrections.correct(entry, true));
+  for (const dump of dumps) {
+    await items.deleteMany({});
+    for (const document of dump) await items.insertOne(document);
+    for (const entry of corrected) {
+      const fields = [...entry.fields()].filter(([field]) => ['op', 'ns', 'o', 'o2'].includes(field));
+      await client.db('admin').command({ applyOps: [new Map(fields)], writeConcern: { w: 1 } });
     }
-    const expected = await documentHashes(client.db('cases').collection(name));
-    const [first, ...entries] = await client
-      .db('local')
-      .collection('oplog.rs')
-      .find({ ns: items.namespace }, { raw: true })
-      .map((bytes) => new RawDocument(Buffer.from(bytes as never)))
-      .toArray();
-    const spec = RawDocument.from({ db: 'cases', name, uuid: first?.uuid('ui'), options, size: Long.ONE });
-    const corrections = new Corrections(new Catalog([spec], () => new Map()), false);
-    const large = padding > MIB ? [documentKey(first!.uuid('ui'), idOf(first!))] : [];
-    await corrections.superseded.read(() => Readable.from(entries), large);
-    const corrected = entries.flatMap((entry) => corrections.correct(entry, true));
-    for (const dump of dumps) {
-      await items.deleteMany({});
-      for (const document of dump) await items.insertOne(document);
-      for (const entry of corrected) {
-        const fields = [...entry.fields()].filter(([field]) => ['op', 'ns', 'o', 'o2'].includes(field));
-        await client.db('admin').command({ applyOps: [new Map(fields)], writeConcern: { w: 1 } });
-      }
-      expect(await documentHashes(client.db('cases').collection(name))).toEqual(expected);
-    }
-  });
+    expect(await documentHashes(client.db('cases').collection(name))).toEqual(expected);
+  }
 });

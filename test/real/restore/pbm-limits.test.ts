@@ -12,7 +12,7 @@ import { BUSY_MEMBER, largest } from '../../support/comparison/busy.ts';
 import { EQUAL, restoreAndCompare, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
-import { ONE_MEMBER, range, startWithDisk, WITH_PITR } from '../../support/restores.ts';
+import { ONE_MEMBER, PITR_ON_DISK, range, startWithDisk } from '../../support/restores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 const SPEC = { ...ONE_MEMBER, ...BUSY_MEMBER, version: MONGODB_7 };
@@ -52,7 +52,7 @@ beforeAll(async () => {
   stack = await startWithDisk();
   let source: Database;
   [source, copy] = await Promise.all([
-    Database.create(stack, 'source', { ...SPEC, backup: { ...WITH_PITR.backup, storage: 'disk' } }),
+    Database.create(stack, 'source', { ...SPEC, ...PITR_ON_DISK }),
     Database.create(stack, 'copy', SPEC),
   ]);
   [backups, client] = [new Backups(source), await stack.connect('source', 'backup')];

@@ -18,7 +18,7 @@ import {
 } from '../../support/longLived/restores.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { writePhysicalBackup } from '../../support/physicalBackup.ts';
-import { backUp, startWithDisk, WITH_PITR } from '../../support/restores.ts';
+import { backUp, PITR_ON_DISK, startWithDisk } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
@@ -39,7 +39,7 @@ beforeAll(async () => {
     additionalMongodConfig: mongodOptions(version),
   });
   await withDeployment(db, age);
-  await db.apply({ backup: { ...WITH_PITR.backup, storage: 'disk' } });
+  await db.apply(PITR_ON_DISK);
   const logical = await nextBackup(db);
   // PBM begins to save the oplog from the newest backup, which must not be the second.
   await untilSaved(db, logical, await nextSecond());

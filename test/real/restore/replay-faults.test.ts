@@ -8,7 +8,7 @@ import { EQUAL, restoreAndCompare, untilSaved } from '../../support/comparison/r
 import { Database } from '../../support/database.ts';
 import { type Fault, faultyPbm } from '../../support/faultyPbm.ts';
 import { pbmBuild, pbmEnvironment } from '../../support/pbm.ts';
-import { insert, ONE_MEMBER, WITH_PITR } from '../../support/restores.ts';
+import { insert, ONE_MEMBER, PITR_ON_DISK } from '../../support/restores.ts';
 import { Stack } from '../../support/stack.ts';
 
 const bin = scratch();
@@ -27,7 +27,7 @@ beforeAll(async () => {
   );
   db = await Database.create(stack, 'orders', {
     ...ONE_MEMBER,
-    backup: { ...WITH_PITR.backup, storage: 'disk' },
+    ...PITR_ON_DISK,
   });
   backup = (await new Backups(db).untilSummary(({ pitr }) => pitr === 'Running')).lastSuccessful!.name;
   moment = await db.withClient(async (client) => {

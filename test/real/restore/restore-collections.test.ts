@@ -3,7 +3,7 @@ import type { Db } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_7 } from '../../support/mongodb.ts';
+import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import {
   backUp,
@@ -61,7 +61,7 @@ afterAll(() => stack?.stop());
 
 test('a backup of 7.0 is not cloned into 8.0', async () => {
   await expect(
-    startClone(stack, 'newer', { ...ONE_MEMBER, dataSource: { backup: 'first' } }),
+    startClone(stack, 'newer', { ...ONE_MEMBER, version: MONGODB_8, dataSource: { backup: 'first' } }),
   ).rejects.toMatchObject({
     problems: [{ path: 'spec.dataSource.backup', message: expect.stringContaining('version "7.0"') }],
   });

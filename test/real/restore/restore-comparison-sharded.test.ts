@@ -1,3 +1,4 @@
+// @builds 8.0
 // @module-tag sharding
 /** The restore comparison on two shards, where resharding ends the restorable range. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -7,20 +8,18 @@ import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
-import { startWithStorage, WITH_PITR } from '../../support/restores.ts';
-import type { TestS3 } from '../../support/s3.ts';
+import { PITR_ON_DISK, startWithDisk } from '../../support/restores.ts';
 import { SHARDED_OPERATIONS } from '../../support/shardedOperations.ts';
 import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
-let s3: TestS3;
 let db: Database;
 let backups: Backups;
 let backup: string;
 let moment: Moment;
 
 beforeAll(async () => {
-  ({ stack, s3 } = await startWithStorage());
+  stack = await startWithDisk();
   stack.patience *= 2;
   db = await Database.create(stack, 'orders', {
     type: 'ShardedCluster',
@@ -36,7 +35,7 @@ beforeAll(async () => {
   await db.withClient(async (client) => {
     const workload = new Workload(client, SEED, SHARDED_OPERATIONS);
     await workload.round();
-    await db.apply(WITH_PITR);
+    await db.apply(PITR_ON_DISK);
     backup = (await backups.untilSummary(({ lastSuccessful }) => lastSuccessful !== undefined))
       .lastSuccessful!.name;
     // This transaction does not fit the default cache.
@@ -47,7 +46,7 @@ beforeAll(async () => {
   }, 'backup');
   await untilSaved(db, backup, moment.time);
 });
-afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
+afterAll(() => stack?.stop());
 
 test('resharding ends the range and causes a new base backup', async () => {
   await db.command({ shardCollection: 'late.events', key: { a: 1 } });

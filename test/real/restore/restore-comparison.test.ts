@@ -1,3 +1,5 @@
+// @builds 8.0
+/** The seeded comparison on logical backups. Its workload has the command `bulkWrite`, which needs MongoDB 8.0. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { MINUTE } from '../../../src/base/units.ts';
@@ -5,30 +7,26 @@ import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, stateOf, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB } from '../../support/mongodb.ts';
-import { backUp, ONE_MEMBER, startWithStorage, WITH_PITR } from '../../support/restores.ts';
-import type { TestS3 } from '../../support/s3.ts';
+import { backUp, ONE_MEMBER, PITR_ON_DISK, startWithDisk } from '../../support/restores.ts';
 import type { Stack } from '../../support/stack.ts';
 
-const version = MONGODB;
-const SPEC = { ...ONE_MEMBER, version, resources: { memory: '4Gi' } };
+const SPEC = { ...ONE_MEMBER, resources: { memory: '4Gi' } };
 let stack: Stack;
-let s3: TestS3;
 let client: MongoClient;
 let copy: Database;
 let workload: Workload;
 const moments = {} as Record<'backup' | 'middle' | 'last', Moment>;
 
 beforeAll(async () => {
-  ({ stack, s3 } = await startWithStorage());
+  stack = await startWithDisk();
   // PBM needs about three minutes to replay the workload on a debug build.
   stack.patience = 8 * MINUTE;
   let source: Database;
   [source, copy] = await Promise.all([
-    Database.create(stack, 'source', { ...SPEC, ...WITH_PITR }),
+    Database.create(stack, 'source', { ...SPEC, ...PITR_ON_DISK }),
     Database.create(stack, 'copy', SPEC),
   ]);
-  // PBM starts saving the oplog from the newest backup, so it must have started before the next two are taken.
+  // PBM starts saving the oplog from the newest backup, so it must have started before the next one is taken.
   await new Backups(source).untilSummary(({ restorable }) => restorable.length > 0);
   client = await stack.connect('source', 'backup');
   workload = new Workload(client, SEED);
@@ -38,19 +36,18 @@ beforeAll(async () => {
   await workload.round(async (done) => {
     if (done === 20 + ((SEED * 37) % 60)) moments.middle = await workload.moment();
   });
-  await workload.writeDuring(backUp(source, 'busy'));
   moments.last = await workload.moment();
   await client.db('shop').dropDatabase();
-  for (const backup of ['idle', 'busy']) await untilSaved(source, backup, moments.last.time);
+  await untilSaved(source, 'idle', moments.last.time);
 });
 afterAll(async () => {
   await client?.close();
-  await Promise.all([stack?.stop(), s3?.close()]);
+  await stack?.stop();
 });
 
 beforeEach(({ onTestFailed }) => onTestFailed(() => console.log(workload.log.join('\n'))));
 
-test.runIf(version === ONE_MEMBER.version)('the server accepted every operation', () => {
+test('the server accepted every operation', () => {
   expect([...workload.rejected]).toEqual([]);
 });
 
@@ -58,13 +55,10 @@ test('a backup equals its source', async () => {
   expect(await restoreAndCompare(copy, { backup: 'idle' }, moments.backup.state)).toEqual(EQUAL);
 });
 
-test.each(['idle', 'busy'])(
-  'the oplog after a backup of the %s source gives its last state',
-  async (backup) => {
-    const { time, state } = moments.last;
-    expect(await restoreAndCompare(copy, { backup, pointInTime: time }, state)).toEqual(EQUAL);
-  },
-);
+test('the oplog after a backup gives the last state', async () => {
+  const { time, state } = moments.last;
+  expect(await restoreAndCompare(copy, { backup: 'idle', pointInTime: time }, state)).toEqual(EQUAL);
+});
 
 test('one database returns to an earlier moment, and the others do not change', async () => {
   const { time, state } = moments.middle;

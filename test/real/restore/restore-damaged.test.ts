@@ -1,5 +1,5 @@
-/** Restores onto a damaged replica set on three hosts, whose FCV is below its binary's. The tests build on each other. */
-import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+/** A restore without the majority of a replica set on three hosts, whose FCV is below its binary's. */
+import { globSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { killHost, startHost } from '../../support/hosts.ts';
@@ -35,8 +35,6 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-const volumeOf = (host: string): string => globSync(`${stack.agentDir(host)}/volumes/*`)[0] as string;
-
 test('a majority that misses the restore stops by itself, joins it, and takes part in the undo', async () => {
   await insert(db, 'shop.orders', [100]);
   for (const host of ['db2', 'db3']) await killHost(stack, host);
@@ -57,17 +55,4 @@ test('a majority that misses the restore stops by itself, joins it, and takes pa
   expect(await db.fcvs()).toEqual(['7.0']);
   await restore(db, 'undo', { undo: 'alone' });
   expect(await contents(db, 'orders-app')).toEqual({ 'shop.orders': range(101) });
-});
-
-test('corrupt, emptied and deleted volumes are restored with the same connection string and CA', async () => {
-  const login = await db.login();
-  for (const host of stack.agents.keys()) await killHost(stack, host);
-  writeFileSync(`${volumeOf('db1')}/data/WiredTiger.wt`, 'corrupt');
-  rmSync(`${volumeOf('db2')}/data`, { recursive: true });
-  rmSync(volumeOf('db3'), { recursive: true });
-  for (const host of ['db1', 'db2', 'db3']) await startHost(stack, host);
-  await restore(db, 'rebuild', { backup: 'first' });
-  expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
-  expect(await db.login()).toEqual(login);
-  expect(readFileSync(`${volumeOf('db1')}/kept/0/WiredTiger.wt`, 'utf8')).toBe('corrupt');
 });

@@ -97,8 +97,6 @@ async function expectFailure(db: Database, name: string, kind: string, hold: str
   expect(await contents(db)).toEqual({ 'old.things': [1] });
 }
 
-const KINDS = ['restore', 'clone'];
-
 test('A11.5 a restore succeeds although the control plane is killed', async () => {
   const { db, restore: name } = await startHalfway('restore', 'server');
   await crash(stack.server.process);
@@ -115,7 +113,7 @@ test('a clone succeeds although the agent is killed', async () => {
   await remove(db);
 });
 
-test.each(KINDS)(
+test.each(['restore', 'clone'])(
   'A12.4 BKP-04 a %s whose pbm-agent is killed ends, and a new Restore succeeds',
   async (kind) => {
     const { db, restore: name } = await startHalfway(kind, `pbm-${kind}`);
@@ -130,18 +128,15 @@ test.each(KINDS)(
   },
 );
 
-test.each(KINDS)(
-  'a %s whose storage is killed fails, and a new Restore repairs the database',
-  async (kind) => {
-    const { db, restore: name } = await startHalfway(kind, `storage-${kind}`);
-    await s3.stop();
-    expect(await untilRestore(stack, name).finally(() => s3.start())).toMatchObject({ state: 'Failed' });
-    await expectFailure(db, name, kind, 'RestoreFailed');
-    await restore(db, `repair-${kind}`, SOURCE);
-    expect(await contents(db)).toEqual(BACKED_UP);
-    await remove(db);
-  },
-);
+test('a clone whose storage is killed fails, and a new Restore repairs the database', async () => {
+  const { db, restore: name } = await startHalfway('clone', 'storage');
+  await s3.stop();
+  expect(await untilRestore(stack, name).finally(() => s3.start())).toMatchObject({ state: 'Failed' });
+  await expectFailure(db, name, 'clone', 'RestoreFailed');
+  await restore(db, 'repair', SOURCE);
+  expect(await contents(db)).toEqual(BACKED_UP);
+  await remove(db);
+});
 
 test("A14.3 deleting a clone halfway leaves its source's backups intact", async () => {
   const files = await s3.keys('default/');

@@ -1,3 +1,4 @@
+// @builds 8.0
 /** Backups and oplog that 0.2.0 saved, and restorable ranges across restores and undos. */
 import { once } from 'node:events';
 import { join } from 'node:path';

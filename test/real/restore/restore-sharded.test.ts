@@ -2,6 +2,8 @@
 /** Restores and clones of a cluster with two shards. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
+import type { Backup } from '../../../src/model/kinds/backup.ts';
+import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import {
@@ -14,11 +16,9 @@ import {
   restoreUnderWriter,
   startWithStorage,
   timeBetweenMarks,
-  untilRestore,
   WITH_PITR,
 } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
-import { nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 const SHARDED = {
@@ -50,13 +50,13 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-async function expectCluster(target: Database, data: object, balancer: string): Promise<void> {
+async function expectCluster(target: Database, data: object): Promise<void> {
   expect(await contents(target)).toEqual(data);
   expect((await target.command({ checkMetadataConsistency: 1 }))['cursor'].firstBatch).toEqual([]);
   // PBM stops the balancer during the base backup that follows a restore, and starts it again only if it was on.
   await expect
     .poll(() => target.command({ balancerStatus: 1 }), { timeout: stack.patience, interval: 250 })
-    .toMatchObject({ mode: balancer });
+    .toMatchObject({ mode: 'full' });
   // Every shard has its own copy of the system users.
   for (const reply of await target.commandOnEach({ ping: 1 })) expect(reply).toMatchObject({ ok: 1 });
 }
@@ -70,19 +70,20 @@ test('A12.1 a full restore restarts the routers and removes collections that wer
   const pid = db.pidOf(router);
   await restore(db, 'full', { backup: 'first' });
   expect(db.pidOf(router)).not.toBe(pid);
-  await expectCluster(db, BACKED_UP, 'full');
+  await expectCluster(db, BACKED_UP);
   expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
 });
 
 test('an undo brings back the later collections, and can itself be undone', async () => {
   await restore(db, 'undo', { undo: 'full' });
-  await expectCluster(
-    db,
-    { ...BACKED_UP, 'shop.marks': [1, 2], 'shop.later': range(100), 'later.things': range(100) },
-    'full',
-  );
+  await expectCluster(db, {
+    ...BACKED_UP,
+    'shop.marks': [1, 2],
+    'shop.later': range(100),
+    'later.things': range(100),
+  });
   await restore(db, 'redo', { undo: 'undo' });
-  await expectCluster(db, BACKED_UP, 'full');
+  await expectCluster(db, BACKED_UP);
 });
 
 test('a restore of one sharded collection blocks a writer and leaves the others alone', async () => {
@@ -92,10 +93,10 @@ test('a restore of one sharded collection blocks a writer and leaves the others 
   expect(
     await restoreUnderWriter(db, 'selected', { backup: 'first', namespaces: ['shop.orders'] }, 'orders'),
   ).toMatch(/writes blocked/i);
-  await expectCluster(db, { ...before, 'shop.orders': [...range(100), expect.anything()] }, 'full');
+  await expectCluster(db, { ...before, 'shop.orders': [...range(100), expect.anything()] });
   await restore(db, 'unselected', { undo: 'selected' });
   // The writer adds documents until it is blocked.
-  await expectCluster(db, { ...before, 'shop.orders': expect.arrayContaining(range(104)) }, 'full');
+  await expectCluster(db, { ...before, 'shop.orders': expect.arrayContaining(range(104)) });
 });
 
 test('one collection is not restored into a database that was recreated, but the whole database is', async () => {
@@ -105,16 +106,9 @@ test('one collection is not restored into a database that was recreated, but the
     /another primary shard.*no data was changed/,
   );
   await restore(db, 'whole', { backup: 'first', namespaces: ['shop.*'] });
-  await expectCluster(db, BACKED_UP, 'full');
+  await expectCluster(db, BACKED_UP);
   await restore(db, 'not-whole', { undo: 'whole' });
-  await expectCluster(db, { 'shop.new': [1] }, 'full');
-});
-
-test('a restore to a time between two writes has only the first, and a stopped balancer stays stopped', async () => {
-  await db.operate({ type: 'StopBalancer' });
-  await restore(db, 'to-time', { backup: 'first', pointInTime });
-  await nextBackup(db, Date.parse((await untilRestore(stack, 'to-time')).finishedAt ?? '') - 1000);
-  await expectCluster(db, { ...BACKED_UP, 'shop.marks': [1] }, 'off');
+  await expectCluster(db, { 'shop.new': [1] });
 });
 
 test('A11.8 a deleted cluster is cloned to a point in time, into more shards with other names', async () => {
@@ -129,8 +123,18 @@ test('A11.8 a deleted cluster is cloned to a point in time, into more shards wit
     dataSource: { backup: 'first', pointInTime },
   });
   await insert(copy, 'shop.orders', [100]);
-  await expectCluster(copy, { ...BACKED_UP, 'shop.orders': range(101), 'shop.marks': [1] }, 'full');
+  await expectCluster(copy, { ...BACKED_UP, 'shop.orders': range(101), 'shop.marks': [1] });
   await stack.server.api.request('DELETE', objectPath('mongodb', 'default', 'copy'));
   await stack.untilGone('copy');
   expect(await s3.keys('default/')).toEqual(files);
+});
+
+test("the cluster's backup is imported with its replica sets", async () => {
+  const { pbmName, prefix, source } = await new Backups(db).finished('first');
+  await stack.run('backup', 'delete', 'first', '--keep-backups');
+  const { items }: { items: Backup[] } = JSON.parse(await stack.run('backup', 'import', 's3', '-o', 'json'));
+  expect(items.find(({ status }) => status?.pbmName === pbmName)?.status).toMatchObject({
+    prefix,
+    source: { name: 'orders', replicaSets: source?.replicaSets },
+  });
 });

@@ -6,17 +6,15 @@ import { Database } from '../../support/database.ts';
 import {
   backUp,
   ONE_MEMBER,
+  PITR_ON_DISK,
   range,
   restore,
-  startWithStorage,
+  startWithDisk,
   timeBetweenMarks,
-  WITH_PITR,
 } from '../../support/restores.ts';
-import type { TestS3 } from '../../support/s3.ts';
 import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
-let s3: TestS3;
 let db: Database;
 let pointInTime: string;
 let indexes: unknown;
@@ -46,8 +44,8 @@ async function hideIndexes(client: MongoClient): Promise<void> {
 }
 
 beforeAll(async () => {
-  ({ stack, s3 } = await startWithStorage());
-  db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
+  stack = await startWithDisk();
+  db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...PITR_ON_DISK });
   await db.withClient(async (client) => {
     await client.db('shop').createCollection('metrics', { timeseries: { timeField: 'at' } });
     await hideIndexes(client);
@@ -59,7 +57,7 @@ beforeAll(async () => {
   }, 'backup');
   pointInTime = await timeBetweenMarks(db, 'first');
 });
-afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
+afterAll(() => stack?.stop());
 
 test('selecting it by name is refused, because PBM would skip its oplog', async () => {
   await expect(

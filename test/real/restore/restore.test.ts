@@ -1,3 +1,4 @@
+// @builds 7.0 8.0
 // @module-tag real-periods
 /** Restores and clones of a replica set. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -145,7 +146,6 @@ test('A11.5 A11.8 BKP-21 a deleted database is cloned to a point in time, with n
   await stack.apply(user('copy'));
   const copy = await clone(stack, 'copy', {
     ...ONE_MEMBER,
-    members: 3,
     dataSource: { backup: 'first', pointInTime },
   });
   expect(await contents(copy, 'copy-app')).toEqual({ ...BACKED_UP, 'shop.marks': [1] });

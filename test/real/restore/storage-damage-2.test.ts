@@ -1,3 +1,3 @@
 import { testDamage } from '../../support/damage/suite.ts';
 
-for (const seed of ['5', '9', '10']) testDamage(seed);
+for (const seed of ['13', '14', '15']) testDamage(seed);
