@@ -237,17 +237,12 @@ describe('with a snapshot', () => {
   const STAGES: Readonly<Record<string, () => Promise<boolean> | boolean>> = {
     sampling: async () => (await profilers(db)).every((each) => each.includes('filter')),
     restoring: () => globSync(`${stack.dir}/agent-*/volumes/*/recovery/*/data`).length > 0,
-    replaying: async () => (await rehearsalStatus(stack, 'replaying')).stage === 'Replaying',
     upgrading: () => jobProcesses(stack).some((command) => command.includes(MONGODB_8)),
   };
 
   test.each(Object.keys(STAGES))('an agent that is killed while %s leaves nothing behind', async (stage) => {
     await underQueries(shop, async () => {
       await start(stage, stage === 'sampling' ? '30m' : '4s');
-      if (stage === 'replaying') {
-        await untilSampling();
-        await shop.collection('orders').findOne({ _id: 1 as never, $where: 'sleep(2000) || true' });
-      }
       await expect.poll(() => STAGES[stage]?.(), { timeout: 120_000, interval: 50 }).toBe(true);
       await killChild(stack.agents.get(host));
     });

@@ -1,3 +1,4 @@
+// @builds 7.0 8.0 8.3
 // @module-tag real-periods
 /** Members are seeded from a snapshot that has old passwords, and in which the first member is the only voter. */
 import { afterAll, beforeAll, expect, test } from 'vitest';

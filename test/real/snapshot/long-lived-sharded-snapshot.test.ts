@@ -34,7 +34,6 @@ import {
   restoreToTime,
   undo,
 } from '../../support/longLived/restores.ts';
-import { restore } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { snapshotPolicy } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -100,18 +99,6 @@ test('a drill succeeds and leaves the source alone', async () => {
 
 test('belay restore clone names what it does not copy', async () => {
   expect(atRest(await cloneWithCommand(fixture, 'derived', 1))).toEqual([]);
-});
-
-test('a sharded collection is restored under another name', async () => {
-  const { db, backup, time: pointInTime } = fixture;
-  const copyOf = (name: string) => ({ backup, pointInTime, namespaces: [name], restoreAs: `${name}-old` });
-  await restore(db, 'accounts', copyOf('bank.accounts'));
-  expect(
-    await db.withClient(
-      (client) => client.db('bank').collection('accounts-old').find().sort({ _id: 1 }).toArray(),
-      'backup',
-    ),
-  ).toEqual(books.documents['accounts']);
 });
 
 test('a restore to the time equals the source, and so does its undo', async () => {

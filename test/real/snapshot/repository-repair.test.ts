@@ -1,4 +1,4 @@
-/** Damage to the files of a repository that hold no user data, and a full disk, on real restic. */
+/** The repair and deletion of a repository with damaged files or a full disk, on real restic. */
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
@@ -14,6 +14,7 @@ import {
   runUnlocked,
 } from '../../../src/backup/snapshots/repository.ts';
 import { directoryFiles } from '../../../src/backup/storage/files.ts';
+import { deleteBackups } from '../../../src/backup/stored/backups.ts';
 import { runStorageCommand } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { HOUR, MIB, MINUTE } from '../../../src/base/units.ts';
@@ -148,6 +149,23 @@ test("a snapshot's damaged file marks only that one, and its data stays until it
   expect([filesIn('data/*'), filesIn('snapshots').length]).toEqual([packs, 1]);
   expect(await remove('snapshot-a')).toMatchObject({ ok: true });
   expect([filesIn('data/*'), filesIn('snapshots')]).toEqual([[], []]);
+});
+
+test('changed bytes are found by reading the data, and the next snapshot replaces them', async () => {
+  const earlier = filesIn('data/*');
+  const id = await backUp('snapshot-c', restic, 3 * MIB);
+  const pack = filesIn('data/*').find((path) => !earlier.includes(path) && fs.statSync(path).size > MIB / 2)!;
+  fs.chmodSync(pack, 0o600);
+  fs.writeFileSync(pack, fs.readFileSync(pack).fill(0, 1_000, 1_100));
+
+  expect(await repairRepository(restic, false, run)).toBe(false);
+  expect(await repairRepository(restic, true, run)).toBe(true);
+  expect(await damagedSnapshots(restic, run)).toEqual([id.slice(0, 8)]);
+  await runRestic(restic, ['backup', '--force', data], run);
+  expect(await repairRepository(restic, true, run)).toBe(false);
+
+  await deleteBackups(directoryFiles(folder, run.signal));
+  expect(fs.globSync(`${folder}/*`)).toEqual([]);
 });
 
 test.runIf(canMount())(

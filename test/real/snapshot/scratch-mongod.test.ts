@@ -15,7 +15,7 @@ import { directoryFiles } from '../../../src/backup/storage/files.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { GIB, MIB, SECOND } from '../../../src/base/units.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
-import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../../support/mongodb.ts';
 import { resticBuild } from '../../support/restic.ts';
 
 const NEVER = new Promise<never>(() => {});
@@ -27,8 +27,8 @@ function contextOf(signal = new AbortController().signal): RecoveryContext {
   return {
     directory,
     restic: { executable: '', version: '' },
-    mongod: `${MONGODB_DIR}/${MONGODB_8}/bin/mongod`,
-    version: MONGODB_8,
+    mongod: `${MONGODB_DIR}/${MONGODB}/bin/mongod`,
+    version: MONGODB,
     environment: {},
     options: {},
     memory: () => 100 * MIB,

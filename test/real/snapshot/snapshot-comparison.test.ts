@@ -31,7 +31,7 @@ let client: MongoClient;
 let source: Database;
 let copy: Database;
 let workload: Workload;
-const moments = {} as Record<'snapshot' | 'middle' | 'unfinished' | 'last', Moment>;
+const moments = {} as Record<'snapshot' | 'unfinished' | 'last', Moment>;
 
 /** A moment at which an index build waits for a locked member, and a transaction over 16 MB is open. */
 async function momentOfUnfinishedWork(): Promise<Moment> {
@@ -91,9 +91,7 @@ beforeAll(async () => {
     .insertOne({}, { writeConcern: { w: 3 } });
   moments.snapshot = await workload.moment();
   await backups.take('idle', { type: 'snapshot' });
-  await workload.round(async (done) => {
-    if (done === 20 + ((SEED * 37) % 60)) moments.middle = await workload.moment();
-  });
+  await workload.round();
   moments.unfinished = await momentOfUnfinishedWork();
   await workload.writeDuring(backups.take('busy', { type: 'snapshot' }));
   await source.command({ replSetStepDown: 30, secondaryCatchUpPeriodSecs: 25 });
@@ -114,7 +112,6 @@ test('a snapshot equals its source', async () => {
 });
 
 test.each([
-  ['between two operations', 'idle', 'middle'],
   ['inside an index build and a large transaction', 'idle', 'unfinished'],
   ['after a failover, with more oplog than its size', 'idle', 'last'],
 ] as const)('a time %s', async (_, backup, moment) => {

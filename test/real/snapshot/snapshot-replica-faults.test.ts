@@ -122,3 +122,18 @@ test('when the storage dies during a prune or under the lock, nothing is lost', 
   expect(await s3.keys(`${prefix}/restic/snapshots/`)).toHaveLength(3);
   await checkRepository(stack, s3.storage(prefix));
 });
+
+test("a snapshot shows the storage's error, and continues when the storage is back", async () => {
+  await database.ready();
+  await backups.request('cut', SNAPSHOT);
+  const firstPass = await suspendRestic(stack, '--force');
+  await s3.stop();
+  kill(firstPass, 'SIGCONT');
+  await backups.until('cut', ({ message = '' }) => /retrying after a storage error: .*refused/.test(message));
+  await backups.condition('StorageUnavailable');
+  await s3.start();
+  const { state, message } = await backups.finished('cut');
+  expect(state, message).toBe('Succeeded');
+  await backups.condition('Configured');
+  await checkRepository(stack, s3.storage(prefix));
+});

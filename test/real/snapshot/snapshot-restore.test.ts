@@ -1,7 +1,9 @@
+// @builds 7.0 8.0 8.3
 // @module-tag restore
 /** Snapshot restores of three members, under a client that never reconnects. The tests build on each other. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB } from '../../support/mongodb.ts';
 import { expectSkipped } from '../../support/oplogFile.ts';
@@ -13,12 +15,7 @@ import {
   underWriteBlock,
   untilRestore,
 } from '../../support/restores.ts';
-import {
-  initialSyncs,
-  nextBackup,
-  snapshotPolicy,
-  startWithPassword,
-} from '../../support/snapshotRestores.ts';
+import { initialSyncs, nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -27,12 +24,12 @@ let client: MongoClient;
 let base: string;
 
 beforeAll(async () => {
-  stack = await startWithPassword();
+  stack = await startWithoutPbm();
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
     members: 3,
     version: MONGODB,
-    ...snapshotPolicy('disk', true),
+    ...windowPolicy(),
   });
   base = await nextBackup(db);
   await insert(db, 'shop.orders', range(100));

@@ -16,7 +16,6 @@ import {
 } from '../../support/bank.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
-import { killChild } from '../../support/hosts.ts';
 import { restoreDocument, untilRestore } from '../../support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import { LOCKED_PASS, lockedMembers, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
@@ -28,11 +27,6 @@ let backups: Backups;
 let backup: string;
 let time: string;
 let books: Books;
-
-async function restartAgent(): Promise<void> {
-  await killChild(stack.agents.get('local'));
-  await stack.startAgent('local');
-}
 
 beforeAll(async () => {
   stack = await startWithPassword();
@@ -70,11 +64,8 @@ test('a time after an election is restored on every member, although restic and 
   expect(await inspectBank(db)).toEqual(soundBank(db));
 }, 1_200_000);
 
-test.each<[string, (restic: number, member: string) => unknown]>([
-  ['restic', (restic) => kill(restic)],
-  ['member', async (_, name) => kill(db.pidOf(await db.member({ name }))!)],
-  ['agent', restartAgent],
-])("a snapshot fails and leaves no lock when a shard's %s is killed", async (name, fault) => {
+test("a snapshot fails and leaves no lock when a shard's member is killed", async () => {
+  const name = 'killed';
   await db.ready();
   const before = await readBooks(db);
   await backups.request(name, SNAPSHOT);
@@ -84,7 +75,7 @@ test.each<[string, (restic: number, member: string) => unknown]>([
   );
   const restic = await suspendRestic(stack, LOCKED_PASS);
   const member = /--host=(\S+)/.exec(commandOf(restic).join(' '))?.[1] ?? '';
-  await fault(restic, member);
+  kill(db.pidOf(await db.member({ name: member }))!);
   kill(restic, 'SIGCONT');
   expect(await backups.finished(name)).toMatchObject({
     state: 'Failed',

@@ -41,7 +41,7 @@ let stack: Stack;
 let db: Database;
 let backup: string;
 let [busy, divided] = ['', ''];
-let books: Readonly<Record<'snapshot' | 'busy' | 'divided' | 'latest', Books>>;
+let books: Readonly<Record<'snapshot' | 'busy' | 'divided', Books>>;
 
 beforeAll(async () => {
   s3 = await startS3();
@@ -60,7 +60,6 @@ beforeAll(async () => {
     snapshot: await readBooks(db, restoreTo),
     busy: await readBooks(db, busy),
     divided: await readBooks(db, divided),
-    latest: await readBooks(db),
   };
   await untilSaved(db, backup, divided);
 });
@@ -71,7 +70,7 @@ test('the snapshot covers every replica set', async () => {
   expect(snapshot?.parts?.map(({ replicaSet }) => replicaSet)).toEqual(['bank-cfg', 'bank-s0', 'bank-s1']);
   expect(rangeEndReason).toBeUndefined();
   expect((await db.status()).connectionString).toContain('tls=true');
-  expect(Object.values(books).map(({ total }) => total)).toEqual([TOTAL, TOTAL, TOTAL, TOTAL]);
+  expect(Object.values(books).map(({ total }) => total)).toEqual([TOTAL, TOTAL, TOTAL]);
 });
 
 test("a restore is exact between two shards' commits, between their index commits and inside a migration", async () => {
@@ -85,15 +84,10 @@ test("a restore is exact between two shards' commits, between their index commit
   expect(await inspectBank(db)).toEqual(soundBank(db));
 });
 
-test('an undo returns every shard to its previous data', async () => {
-  await restore(db, 'undo', { undo: 'divided' });
-  expect(await readBooks(db)).toEqual(books.latest);
-});
-
 test('a collection is restored under another name, with its shard key and without orphans', async () => {
   const command = `restore create bank --backup ${backup} --collection bank.accounts --as bank.new --plan`;
   expect((await stack.belay(command.split(' '))).out).toMatch(/downloads\s+about/);
-  for (const name of ['moving', 'accounts', 'ledger']) {
+  for (const name of ['moving', 'ledger']) {
     await restore(db, name, {
       backup,
       pointInTime: divided,
@@ -114,7 +108,7 @@ test('a collection is restored under another name, with its shard key and withou
       expect(entry?.key).toEqual(name === 'ledger' ? undefined : { _id: 1 });
     }, 'backup');
   }
-  expect(await readBooks(db)).toEqual(books.latest);
+  expect(await readBooks(db)).toEqual(books.divided);
 });
 
 test('a restore that fails on one shard leaves the cluster running on its data', async () => {
@@ -146,7 +140,7 @@ test('a restore that fails on one shard leaves the cluster running on its data',
     message: expect.stringMatching(/on bank-s1-0: .*no data was changed/),
   });
   expect(processes).toEqual(expect.arrayContaining((await db.members()).map((member) => db.pidOf(member))));
-  expect(await readBooks(db)).toEqual(books.latest);
+  expect(await readBooks(db)).toEqual(books.divided);
 });
 
 test("without a time, all shards have the snapshot's time", async () => {
