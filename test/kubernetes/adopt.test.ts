@@ -70,63 +70,66 @@ describe.each([
     expect(await set.objects()).toEqual(objects);
   }
 
-  test('mistakes create no pod, and an abort during Checking changes nothing', () =>
-    expectGivenBack(async () => {
-      const taken = set.hosts[0]?.replace(/-0\..*/, '') ?? '';
-      await belay.apply(manifest({}, { name: taken }));
-      await untilStatus(belay, taken, /NameConflict.*another name/);
-      await belay.kubectl('delete', `mdb/${taken}`);
-      const keyFileSecretRef = { name: 'wrong', key: 'keyfile' };
-      await belay.apply(
-        secretOf('wrong', { keyfile: 'anotherKey' }),
-        manifest({ adoption: { keyFileSecretRef } }),
-      );
-      await untilStatus(belay, name, /WrongKey/);
-      await belay.apply(manifest({ replicaSetName: null }));
-      await untilStatus(belay, name, /SpecDiffers: the replica set differs from spec.replicaSetName/);
-      await expect(belay.get(`sts/${name}`)).rejects.toThrow('not found');
+  // Giving a set back does not depend on its shape.
+  if (shape === 'Bitnami') {
+    test('mistakes create no pod, and an abort during Checking changes nothing', () =>
+      expectGivenBack(async () => {
+        const taken = set.hosts[0]?.replace(/-0\..*/, '') ?? '';
+        await belay.apply(manifest({}, { name: taken }));
+        await untilStatus(belay, taken, /NameConflict.*another name/);
+        await belay.kubectl('delete', `mdb/${taken}`);
+        const keyFileSecretRef = { name: 'wrong', key: 'keyfile' };
+        await belay.apply(
+          secretOf('wrong', { keyfile: 'anotherKey' }),
+          manifest({ adoption: { keyFileSecretRef } }),
+        );
+        await untilStatus(belay, name, /WrongKey/);
+        await belay.apply(manifest({ replicaSetName: null }));
+        await untilStatus(belay, name, /SpecDiffers: the replica set differs from spec.replicaSetName/);
+        await expect(belay.get(`sts/${name}`)).rejects.toThrow('not found');
 
-      await belay.apply(manifest({ version: MONGODB_8, members: 1 }));
-      expect(await untilStatus(belay, name, /but spec.version is 8/)).toMatchObject({
-        adoption: { stage: 'Checking' },
-      });
-      await operate(belay, name, 'AbortAdoption');
-      await untilStatus(belay, name, /AdoptionAborted/);
-      await remove();
-    }));
+        await belay.apply(manifest({ version: MONGODB_8, members: 1 }));
+        expect(await untilStatus(belay, name, /but spec.version is 8/)).toMatchObject({
+          adoption: { stage: 'Checking' },
+        });
+        await operate(belay, name, 'AbortAdoption');
+        await untilStatus(belay, name, /AdoptionAborted/);
+        await remove();
+      }));
 
-  test('during Moving, a lost volume and restarts of Belay are survived, and an abort gives the set back', () =>
-    expectGivenBack(async () => {
-      await belay.apply(manifest({ adoption: { minOplogWindow: '1h' } }));
-      await untilStatus(belay, name, /"stage":"Moving"/);
-      await belay.kubectl('delete', 'pods', '-l', 'app.kubernetes.io/instance=belay', '--wait=false');
-      const synced = async (): Promise<boolean> => {
-        const { members } = await set.command({ replSetGetStatus: 1 });
-        const own = members.filter((member: Loose) => textAt(member, 'name')?.startsWith(name));
-        return own.filter((member: Loose) => member['stateStr'] === 'SECONDARY').length === 3;
-      };
-      await until('the new members to sync', synced);
-      await belay.kubectl('delete', `pvc/data-${name}-1`, '--wait=false');
-      await belay.kubectl('delete', `pod/${name}-1`);
-      await until('the member to be missed', async () => !(await synced()));
-      await until('the member to sync again', synced);
-      await operate(belay, name, 'AbortAdoption');
-      await remove();
-    }));
+    test('during Moving, a lost volume and restarts of Belay are survived, and an abort gives the set back', () =>
+      expectGivenBack(async () => {
+        await belay.apply(manifest({ adoption: { minOplogWindow: '1h' } }));
+        await untilStatus(belay, name, /"stage":"Moving"/);
+        await belay.kubectl('delete', 'pods', '-l', 'app.kubernetes.io/instance=belay', '--wait=false');
+        const synced = async (): Promise<boolean> => {
+          const { members } = await set.command({ replSetGetStatus: 1 });
+          const own = members.filter((member: Loose) => textAt(member, 'name')?.startsWith(name));
+          return own.filter((member: Loose) => member['stateStr'] === 'SECONDARY').length === 3;
+        };
+        await until('the new members to sync', synced);
+        await belay.kubectl('delete', `pvc/data-${name}-1`, '--wait=false');
+        await belay.kubectl('delete', `pod/${name}-1`);
+        await until('the member to be missed', async () => !(await synced()));
+        await until('the member to sync again', synced);
+        await operate(belay, name, 'AbortAdoption');
+        await remove();
+      }));
 
-  test('deleting the resource during AwaitingFinish gives the set back first', () =>
-    expectGivenBack(async () => {
-      await belay.apply(manifest({}));
-      await belay.phase(`mdb/${name}`, 'Running');
-      await untilStatus(belay, name, /"stage":"AwaitingFinish"/);
-      await expect(belay.patch(`mdb/${name}`, { spec: { adoption: null } })).rejects.toThrow(
-        'cannot be removed',
-      );
-      await expect(belay.kubectl('delete', `mdb/${name}`, '--cascade=foreground')).rejects.toThrow(
-        'foreground',
-      );
-      await remove();
-    }));
+    test('deleting the resource during AwaitingFinish gives the set back first', () =>
+      expectGivenBack(async () => {
+        await belay.apply(manifest({}));
+        await belay.phase(`mdb/${name}`, 'Running');
+        await untilStatus(belay, name, /"stage":"AwaitingFinish"/);
+        await expect(belay.patch(`mdb/${name}`, { spec: { adoption: null } })).rejects.toThrow(
+          'cannot be removed',
+        );
+        await expect(belay.kubectl('delete', `mdb/${name}`, '--cascade=foreground')).rejects.toThrow(
+          'foreground',
+        );
+        await remove();
+      }));
+  }
 
   test(`the page moves the set with one election`, async () => {
     await set.untilPriorityTakeover();

@@ -1,6 +1,6 @@
 // @module-tag restore
 /** Two databases lose their volumes twice. One is applied again with `dataSource`, and one without. */
-import { describe, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { RECOVERY, Site } from '../support/kubernetes/deletions.ts';
 
@@ -25,5 +25,8 @@ describe.skipIf(ownCluster() === undefined)('a deleted namespace that has the re
   test('the earlier data outlasts three more scheduled backups', async () => {
     await Promise.all([plain.scheduledBackups(3), sourced.scheduledBackups(3)]);
     await Promise.all([plain.followAdvice(), sourced.restoreEarlierTime()]);
+    expect(await site.release.cli('events', '--limit=500', '-n', site.team.namespace)).toMatch(
+      /BackupExpired.*retention deletes backup \w+-(often|base)/,
+    );
   });
 });

@@ -158,20 +158,6 @@ test.skipIf(!ownCluster())('a rolling update finishes after the API server resta
   expect((await writer.stop()).lost).toBe(0);
 });
 
-test('B2.10 a deleted database returns with its data and users', async () => {
-  const before = await belay.connect(connection);
-  await before.db('shop').collection('kept').insertOne({ item: 'rope' });
-  await before.close();
-  await belay.kubectl('delete', 'mdb/db', '--timeout=100s');
-  await expectStatus('mdbu/db-app', 'Pending', 'does not exist');
-  await belay.apply(mongodb('db'));
-  await belay.phase('mdb/db', 'Running');
-  await belay.phase('mdbu/db-app', 'Updated');
-  const after = await belay.connect(connection);
-  expect(await after.db('shop').collection('kept').findOne()).toMatchObject({ item: 'rope' });
-  await after.close();
-});
-
 test('B2.10 B3.5 deletion works without the ConfigMap, and removes the volumes on request', async () => {
   await belay.kubectl('annotate', 'mdb/db', 'belay.dev/delete-volumes=true');
   await belay.kubectl('delete', 'configmap/belay-project', 'mdb/db', 'mdbu/db-app', '--timeout=100s');

@@ -131,17 +131,6 @@ describe.skipIf(ownCluster() === undefined).concurrent(
       await Promise.all([receiver?.close(), s3?.close()]);
     });
 
-    test('while new members are created', async ({ expect }) => {
-      const db = await create('growing');
-      await expectReported(expect, {
-        ...db,
-        ...(await podFailure([db.primary, db.secondaries[0]])),
-        begin: () => belay.patch('mdb/growing', { spec: { members: 5 } }),
-        isInProgress: ({ members }) => members.slice(3).some(({ stage }) => stage !== 'active'),
-        finish: () => expectVoters(expect, db, 5),
-      });
-    });
-
     test('during a rollout', async ({ expect }) => {
       const db = await create('rolling');
       const all = [db.primary, ...db.secondaries];

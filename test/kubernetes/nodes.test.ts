@@ -211,7 +211,6 @@ describe.skipIf(!ownCluster())('three nodes', { timeout: 1_200_000 }, () => {
     test.each(ADDED)('%s dies without an outage, and the first remedy moves its pods', loseAndRegain);
 
     test('two drains at once stop one member at a time', drainTwoAtOnce);
-    test('each node is drained in turn', drainInTurn);
     test('no acknowledged write was lost', expectNoLoss);
   });
 

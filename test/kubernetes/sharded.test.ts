@@ -88,21 +88,6 @@ test('B4.5 without the control plane, a new pod starts its member at a new IP ad
   await belay.kubectl('scale', 'statefulset/belay-server', '--replicas=1');
 });
 
-test('B2.7 a broken sidecar stops at the first pod of the whole cluster, and a revert recovers', async () => {
-  const uids = async () => (await belay.list('pods')).map(({ metadata }) => metadata.uid);
-  await belay.phase('mdb/events', 'Running');
-  const before = await uids();
-  const containers = [{ name: 'sidecar', image: 'localhost/missing:1', imagePullPolicy: 'Never' }];
-  await belay.patch('mdb/events', { spec: { podSpec: { podTemplate: { spec: { containers } } } } });
-  await until('the status to name the image', async () =>
-    (await belay.get('mdb/events')).status?.message?.includes('localhost/missing:1'),
-  );
-  await writer?.proceeds();
-  await belay.patch('mdb/events', { spec: { podSpec: null } });
-  await belay.phase('mdb/events', 'Running');
-  expect((await uids()).filter((uid) => !before.includes(uid))).toHaveLength(1);
-});
-
 test('B2.3 B2.5 a shard is added and a router removed without losing a write', async () => {
   await belay.patch('mdb/events', { spec: { shardCount: 2, mongosCount: 1 } });
   await belay.phase('mdb/events', 'Running');

@@ -1,15 +1,26 @@
 // @module-tag restore
-import { describe, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { RECOVERY, Site } from '../support/kubernetes/deletions.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { follow, runSection } from '../support/kubernetes/recovery.ts';
 
-describe.skipIf(ownCluster() === undefined)('a MongoDB that has started empty', () => {
+describe.skipIf(ownCluster() === undefined)('a MongoDB that is deleted and applied again', () => {
   const site = new Site('empty');
   const orders = site.database('orders');
 
-  test('it reports the missing data as the manual shows', async () => {
+  test('on its volumes it resumes, with and without dataSource', async () => {
+    await orders.save();
+    for (const fields of [{}, RECOVERY, RECOVERY]) {
+      const ids = await orders.ids();
+      await orders.delete();
+      await orders.start(fields);
+      expect(await orders.ids()).toEqual(expect.arrayContaining([...ids]));
+      expect(await orders.missing()).toBeUndefined();
+    }
+  });
+
+  test('without them it reports the missing data as the manual shows', async () => {
     await orders.save();
     await orders.delete({ claims: true });
     await orders.start();

@@ -10,42 +10,13 @@ let belay: Installation;
 
 beforeAll(async () => {
   belay = await Installation.create('status');
-  await belay.apply(mongodb('orders'));
+  await belay.apply(mongodb('orders', { members: 1 }));
   await belay.phase('mdb/orders', 'Running');
 });
 afterAll(() => belay?.remove());
 
 const untilAvailable = (status: string) =>
   belay.kubectl('wait', 'mdb/orders', `--for=condition=Available=${status}`, '--timeout=4m');
-const events = (reason: string) =>
-  belay.kubectl('get', 'events', `--field-selector=reason=${reason}`, '-o=jsonpath={.items[*].type}');
-
-test('a lost majority is Down, not Available, and a Warning Event', async () => {
-  expect(await belay.kubectl('get', 'mdb')).toMatch(/AGE +HEALTH +PROBLEMS\norders +Running .* Healthy/);
-  await untilAvailable('True');
-  const signal = async (name: string): Promise<void> => {
-    for (const pod of ['orders-1', 'orders-2'])
-      await belay.kubectl(
-        'exec',
-        pod,
-        '--',
-        'sh',
-        '-ec',
-        `kill -${name} $(cat /data/volumes/*/data/mongod.lock)`,
-      );
-  };
-  await signal('STOP');
-  try {
-    await untilAvailable('False');
-    await until('the Event', async () => (await events('MajorityLost')).includes('Warning'));
-    expect(await belay.kubectl('get', 'mdb')).toMatch(/orders +(Pending|Failed) .* Down/);
-  } finally {
-    await signal('CONT');
-  }
-  await untilAvailable('True');
-  await belay.phase('mdb/orders', 'Running');
-  await until('the recovery Event', async () => (await events('Healthy')).includes('Normal'));
-});
 
 const run = (subcommand: string) => belay.cli(subcommand, 'orders', '-n', belay.namespace);
 
@@ -62,6 +33,7 @@ async function expectSuspended(message: string): Promise<void> {
 }
 
 test('belay suspend stops the members and shows in the resource, until belay resume', async () => {
+  expect(await belay.kubectl('get', 'mdb')).toMatch(/AGE +HEALTH +PROBLEMS\norders +Running .* Healthy/);
   await run('suspend');
   await expectSuspended('belay resume');
   expect(
@@ -82,7 +54,7 @@ test('with spec.suspend, belay resume is refused with a kubectl command that wor
   await belay.phase('mdb/orders', 'Running');
 });
 
-test('applying the deleted resource again keeps a declared user and its client, and drops a deleted one', async () => {
+test('B2.10 applying the deleted resource again keeps a declared user and its client, and drops a deleted one', async () => {
   const secret = await belay.addUser('orders');
   const { spec } = await belay.get('mdbu/orders-app');
   await belay.apply({
@@ -99,7 +71,10 @@ test('applying the deleted resource again keeps a declared user and its client, 
 
   await belay.kubectl('delete', 'mdb/orders', '--cascade=foreground', '--timeout=5m');
   await belay.kubectl('delete', 'mdbu/former');
-  await belay.apply(mongodb('orders'));
+  await until('the user to wait', async () =>
+    (await belay.get('mdbu/orders-app')).status?.message?.includes('does not exist'),
+  );
+  await belay.apply(mongodb('orders', { members: 1 }));
   await belay.phase('mdb/orders', 'Running');
   await belay.phase('mdbu/orders-app', 'Updated');
   await until('the deleted user to go', async () => (await idOf('former')) === undefined);

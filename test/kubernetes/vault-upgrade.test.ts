@@ -34,7 +34,7 @@ test.runIf(ownCluster())(
         JSON.stringify({ ...SMALL, image, watchNamespaces: namespaces, projectNamespaces: namespaces }),
       ),
     ]);
-    await team.apply(mongodb('orders'));
+    await team.apply(mongodb('orders', { members: 1 }));
     const { status } = await team.phase('mdb/orders', 'Running');
     const agentKey = `${status?.['projectId']}-group-secret`;
     const connection = await team.addUser('orders');

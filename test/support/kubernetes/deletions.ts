@@ -4,7 +4,6 @@ import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
-import { MONGODB_7 } from '../mongodb.ts';
 import { startS3, type TestS3 } from '../s3.ts';
 import { Installation, mongodb, SMALL } from './installation.ts';
 import { kubectl, until } from './kubectl.ts';
@@ -92,9 +91,7 @@ class Database {
 
   async apply(fields: object = {}): Promise<void> {
     await this.stopWriter();
-    await this.#team.apply(
-      mongodb(this.#name, { version: MONGODB_7, backup: BACKUP, ...this.#spec, ...fields }),
-    );
+    await this.#team.apply(mongodb(this.#name, { backup: BACKUP, ...this.#spec, ...fields }));
   }
 
   async start(fields: object = {}): Promise<void> {
