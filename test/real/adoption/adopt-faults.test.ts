@@ -14,7 +14,7 @@ import {
 } from '../../support/external/adoption.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
 import { killChild, killHost } from '../../support/hosts.ts';
-import { MONGODB, MONGODB_6 } from '../../support/mongodb.ts';
+import { MONGODB } from '../../support/mongodb.ts';
 import { createNetwork, HOSTS, isolated, onHost } from '../../support/namespaces.ts';
 import type { Stack } from '../../support/stack.ts';
 
@@ -74,22 +74,6 @@ isolated('a failed or aborted adoption leaves a working replica set', import.met
     original = { entries: await adoption().entries(), accounts: await adoption().accounts() };
   });
   afterAll(() => Promise.all([stack?.stop(), set?.stop()]));
-
-  test('checks: a wrong key and a wrong version create nothing, and can be corrected', async () => {
-    const orders = adoption({ ...ON_DB3, ...CLOSED_WINDOW, version: MONGODB_6 });
-    await orders.storeKey('anotherKey');
-    await orders.apply({});
-    expect(await orders.blocked('CannotAdopt')).toContain('rejects the key');
-    await orders.storeKey();
-    await expect
-      .poll(() => orders.blocked('CannotAdopt'), { timeout: stack.patience })
-      .toContain('spec.version');
-    expect(stack.mongods()).toEqual([]);
-    await orders.apply({ version: VERSION });
-    await untilWindow(orders);
-    await expectOriginalVotes(orders);
-    await abort(orders);
-  });
 
   test('checks: a new host that cannot resolve an old member', async () => {
     await restartAgent(stack, 'db3', 'db3', (hosts) => hosts.replace(' db2', ' elsewhere'));

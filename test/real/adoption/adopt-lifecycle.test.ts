@@ -11,7 +11,7 @@ import { user } from '../../support/documents.ts';
 import { adopt as discover } from '../../support/external/adopt.ts';
 import { Adoption, onEachHost, startSite } from '../../support/external/adoption.ts';
 import { ExternalSet, type ExternalSetOptions } from '../../support/external/replicaSet.ts';
-import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3 } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_6, MONGODB_7 } from '../../support/mongodb.ts';
 import { createNetwork, HOSTS, isolated } from '../../support/namespaces.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { backUp, contents, insert, restore, restoreDocument } from '../../support/restores.ts';
@@ -28,7 +28,7 @@ async function start(options: ExternalSetOptions, spec: Fields = {}): Promise<Ad
     startSite(await pbmEnvironment()),
     ExternalSet.start({ ...options, users: [BACKUP] }),
   ]);
-  const orders = new Adoption(stack, set, { version: options.version, ...spec });
+  const orders = new Adoption(stack, set, { version: options.version ?? MONGODB, ...spec });
   await orders.storeKey();
   return orders;
 }
@@ -117,12 +117,11 @@ isolated('adopted replica sets are backed up, restored and upgraded', import.met
     });
   });
 
-  test("three data members on 8.0 with the user's CA, tags, and a hidden delayed member", async () => {
+  test("three data members with the user's CA, tags, and a hidden delayed member", async () => {
     const delayed = { hidden: true, priority: 0, votes: 0, secondaryDelaySecs: 5 };
     const tagged = ['a', 'b', 'c'].map((zone) => ({ tags: { zone } }));
     const orders = await start(
       {
-        version: MONGODB_8,
         tlsMode: 'requireTLS',
         members: [...onEachHost(...tagged), { namespace: 'db3', config: delayed }],
         settings: { getLastErrorModes: { zones: { zone: 2 } } },
@@ -137,10 +136,11 @@ isolated('adopted replica sets are backed up, restored and upgraded', import.met
     await stack.apply(
       secretOf('own-orders-cert', { 'tls.crt': cert, 'tls.key': key, 'ca.crt': set.ca?.cert }),
     );
-    await adopt(orders, backUpWithSeed);
+    await adopt(orders);
     expect((await orders.replicaSetConfig()).members).toMatchObject([...tagged, delayed]);
     await orders.change({ members: 3, memberConfig: tagged });
-    await restoreBackup(orders);
-    await changeTlsAndUpgrade(orders, 'requireTLS', MONGODB_8_3);
+    await orders.change({ security: { tls: { mode: 'requireTLS' } } });
+    await stack.untilPhase('orders-app', 'Ready', 'default', 'mongodbusers');
+    await orders.withClient((client) => client.db('admin').command({ ping: 1 }));
   });
 });

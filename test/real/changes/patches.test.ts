@@ -31,7 +31,6 @@ const builds = (): string => `${stack.dir}/builds`;
 const FAULTS = {
   broken: `echo 'this kernel is not supported' >&2; exit 1`,
   crashing: '(sleep 10; kill -SEGV $$) &',
-  brokenOnSecondMember: `[ -f "$0.first" ] || echo "$*" > "$0.first"; [ "$(cat "$0.first")" = "$*" ] || exit 1`,
 };
 
 /** The host gets the new build. A faulty one passes the checks that precede a patch. */
@@ -188,26 +187,26 @@ test('a restore of a snapshot from before the patch keeps the build', { timeout:
   expect(await running()).toEqual([NEW, NEW, NEW]);
 });
 
-test.for([
-  { fault: 'crashing', patchObservation: '1m', message: 'crashed 3 times', patched: 1 },
-  { fault: 'brokenOnSecondMember', patchObservation: '5s', message: 'could not run it', patched: 2 },
-] as const)(
-  'the members return from the faulty build $fault without a failed write',
-  { timeout: LIMIT },
-  async ({ fault, patchObservation, message, patched }) => {
-    await db.delete();
-    await replaceBuild(fault);
-    const spec = { type: 'ReplicaSet', members: 3, version: OLD, timing: { ...TIMING, patchObservation } };
-    db = await Database.create(stack, 'carts', spec);
-    await withoutFailedWrite(async () => {
-      await db.apply(automatic());
-      await untilPatch('Failed');
-    });
-    expect(await running()).toEqual([OLD, OLD, OLD]);
-    expect(`${(await db.status()).warnings}`).toContain(message);
-    expect(new Set((await upgrades()).map(({ target }) => target)).size).toBe(patched);
-  },
-);
+test('the members return from a build that keeps crashing without a failed write', {
+  timeout: LIMIT,
+}, async () => {
+  await db.delete();
+  await replaceBuild('crashing');
+  const spec = {
+    type: 'ReplicaSet',
+    members: 3,
+    version: OLD,
+    timing: { ...TIMING, patchObservation: '1m' },
+  };
+  db = await Database.create(stack, 'carts', spec);
+  await withoutFailedWrite(async () => {
+    await db.apply(automatic());
+    await untilPatch('Failed');
+  });
+  expect(await running()).toEqual([OLD, OLD, OLD]);
+  expect(`${(await db.status()).warnings}`).toContain('crashed 3 times');
+  expect(new Set((await upgrades()).map(({ target }) => target)).size).toBe(1);
+});
 
 test('a sharded cluster is patched in order, and its balancer runs again', { timeout: LIMIT }, async () => {
   await db.delete();

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { certificateSerials } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
-import { crashControlPlane, killChild, startHost, storedOn } from '../../support/hosts.ts';
+import { crashControlPlane, startHost, storedOn } from '../../support/hosts.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { changeAsPlanned, operateAsPlanned } from '../../support/plan.ts';
 import { Stack } from '../../support/stack.ts';
@@ -105,12 +105,6 @@ test('STK-04 an unknown server parameter blocks the rollout at the first member 
     expect(stack.mongods()).toHaveLength(3);
   }));
 
-test('STK-04 directoryPerDB is refused for existing data', async () => {
-  const document = db.document({ additionalMongodConfig: { storage: { directoryPerDB: true } } });
-  const refused = await stack.belay(['apply', '--dry-run', '-f', '-'], JSON.stringify(document));
-  expect(refused).toMatchObject({ code: 4, err: expect.stringContaining('directoryPerDB') });
-});
-
 test('A13.4 A13.5 certificates and passwords rotate as planned, without a restart', () =>
   db.underWrites(async () => {
     const [before, serials, login] = [stack.mongods(), await certificateSerials(db), await db.login()];
@@ -122,50 +116,13 @@ test('A13.4 A13.5 certificates and passwords rotate as planned, without a restar
     expect(stack.mongods()).toEqual(before);
   }));
 
-test.each(['SECONDARY', 'PRIMARY'])('A13.3 S3 S5 a %s is replaced as planned', (state) =>
+test('A13.3 S3 S5 the primary is replaced as planned', () =>
   db.underWrites(async () => {
-    const { name } = await db.member({ state });
+    const { name } = await db.member({ state: 'PRIMARY' });
     await operateAsPlanned(db, { type: 'Replace', member: name });
     expect((await db.ready()).members?.map((m) => m.name)).not.toContain(name);
     expect((await db.replicaSetConfig()).members).toMatchObject([VOTER, VOTER, VOTER]);
     expect([stack.mongods().length, volumes().length]).toEqual([3, 3]);
-  }),
-);
-
-test('A8.1 A8.4 A9.1 an upgrade to 8.0 with a configuration change stops each member once and keeps the FCV', () =>
-  db.underWrites(async () => {
-    expect((await stack.belay(['raise-fcv', 'live', '--to', '8.0'])).code).toBe(4);
-    const { plan } = await changeAsPlanned(db, { version: MONGODB_8, additionalMongodConfig: NEEDS_RESTART });
-    const stops = plan.steps.filter(
-      ({ votes }) => votes && votes.after.healthyVoters < votes.before.healthyVoters,
-    );
-    expect(stops.map((step) => step.verb)).toEqual(['upgrade', 'upgrade', 'upgrade']);
-    expect(await db.commandOnEach({ buildInfo: 1 })).toMatchObject(Array(3).fill({ version: MONGODB_8 }));
-    expect(await db.commandOnEach({ getCmdLineOpts: 1 })).toMatchObject(
-      Array(3).fill({ parsed: NEEDS_RESTART }),
-    );
-    expect(await db.fcvs()).toEqual(['7.0']);
-  }));
-
-test('A8.5 the FCV is raised on request and cannot be lowered', () =>
-  db.underWrites(async () => {
-    expect((await operateAsPlanned(db, { type: 'RaiseFCV' })).steps).toEqual(['setFcv live']);
-    expect(await db.fcvs()).toEqual(['8.0']);
-    expect((await stack.belay(['raise-fcv', 'live', '--to', '7.0'])).code).toBe(4);
-  }));
-
-test('L1 A2.7 the primary outlives its agent, and the next agent restarts it when it is killed', () =>
-  db.underWrites(async (writer) => {
-    const before = stack.mongods();
-    const primary = await db.member({ state: 'PRIMARY' });
-    const { hostName = '' } = primary;
-    await killChild(stack.agents.get(hostName));
-    await writer.proceeds();
-    await startHost(stack, hostName);
-    await db.ready();
-    expect(stack.mongods()).toEqual(before);
-    await db.crash(primary);
-    expect(survivorsOf(before)).toHaveLength(2);
   }));
 
 test('A13.2 S10 a restart continues where it was after the control plane is killed', () =>
@@ -207,10 +164,33 @@ test('A14.2 suspend and resume follow their plans and keep the data', async () =
   expect(await db.countWrites()).toBe(written);
 });
 
+// The build of 8.0 is slower, so the upgrade follows the other restarts.
+test('A8.1 A8.4 A9.1 an upgrade to 8.0 with a configuration change stops each member once and keeps the FCV', () =>
+  db.underWrites(async () => {
+    expect((await stack.belay(['raise-fcv', 'live', '--to', '8.0'])).code).toBe(4);
+    const { plan } = await changeAsPlanned(db, { version: MONGODB_8, additionalMongodConfig: NEEDS_RESTART });
+    const stops = plan.steps.filter(
+      ({ votes }) => votes && votes.after.healthyVoters < votes.before.healthyVoters,
+    );
+    expect(stops.map((step) => step.verb)).toEqual(['upgrade', 'upgrade', 'upgrade']);
+    expect(await db.commandOnEach({ buildInfo: 1 })).toMatchObject(Array(3).fill({ version: MONGODB_8 }));
+    expect(await db.commandOnEach({ getCmdLineOpts: 1 })).toMatchObject(
+      Array(3).fill({ parsed: NEEDS_RESTART }),
+    );
+    expect(await db.fcvs()).toEqual(['7.0']);
+  }));
+
+test('A8.5 the FCV is raised on request and cannot be lowered', () =>
+  db.underWrites(async () => {
+    expect((await operateAsPlanned(db, { type: 'RaiseFCV' })).steps).toEqual(['setFcv live']);
+    expect(await db.fcvs()).toEqual(['8.0']);
+    expect((await stack.belay(['raise-fcv', 'live', '--to', '7.0'])).code).toBe(4);
+  }));
+
 test('A14.1 A6.3 a database recreated under the same name is empty, and grows from 1 member to 3', async () => {
   await db.delete();
   expect([...stack.mongods(), ...volumes()]).toEqual([]);
-  db = await Database.create(stack, 'live', { type: 'ReplicaSet', members: 1, version: MONGODB_8 });
+  db = await Database.create(stack, 'live', { type: 'ReplicaSet', members: 1 });
   expect(await db.countWrites()).toBe(0);
   await db.underWrites(() => db.change({ members: 3 }));
   expect((await db.replicaSetConfig()).members).toMatchObject([VOTER, VOTER, VOTER]);

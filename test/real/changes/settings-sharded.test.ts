@@ -1,20 +1,20 @@
 // @module-tag sharding
-/** Changes without restarts on every kind of process, in the oldest and the newest tested series. */
+/** Changes without restarts on every kind of process, in the oldest series. settings.test.ts runs on the others. */
 import { expect, onTestFinished, test } from 'vitest';
 import { Database } from '../../support/database.ts';
-import { MONGODB_6, MONGODB_8_3 } from '../../support/mongodb.ts';
+import { MONGODB_6 } from '../../support/mongodb.ts';
 import { changeAsPlanned } from '../../support/plan.ts';
 import { LONG, Stack } from '../../support/stack.ts';
 
-test.each([MONGODB_6, MONGODB_8_3])(
-  'config servers, shards and routers of %s change their settings while they run',
-  async (version) => {
+test(
+  'config servers, shards and routers change their settings while they run',
+  async () => {
     const stack = await Stack.start();
     onTestFinished(() => stack.stop());
     const counts = { shardCount: 1, mongodsPerShardCount: 1, configServerCount: 1, mongosCount: 1 };
     const db = await Database.create(stack, 'events', {
       type: 'ShardedCluster',
-      version,
+      version: MONGODB_6,
       maintenance: { interruption: 'Allowed' },
       ...counts,
     });
