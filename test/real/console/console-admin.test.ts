@@ -3,10 +3,8 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import type { Db } from 'mongodb';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { Backups } from '../../support/backups.ts';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { noMongosh } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
@@ -355,26 +353,6 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
   await expect
     .poll(async () => (await orders.status()).conditions, { timeout: PATIENCE })
     .toContainEqual(expect.objectContaining({ type: 'BackupReady', status: 'True' }));
-});
-
-test('one collection is restored from a snapshot under another name', { timeout: LONG }, async () => {
-  const inShop = <T>(work: (shop: Db) => Promise<T>): Promise<T> =>
-    orders.withClient((client) => work(client.db('shop')), 'databaseAdmin');
-  await inShop((shop) => shop.collection('items').insertOne({ n: 1 }));
-  await new Backups(orders).take('before', { type: 'snapshot' });
-  await inShop((shop) => shop.dropCollection('items'));
-  await page.goto('/databases/default/orders/backups');
-  await row('before').getByRole('link', { name: 'Restore…' }).click();
-  await page.getByRole('radio', { name: 'One collection' }).check();
-  await page.getByLabel('Collection', { exact: true }).fill('shop.items');
-  await check('collection-form');
-  await button('Review the plan…').click();
-  await sees('new collection shop.items_restored', dialog());
-  await check('collection-plan');
-  await submit('Apply plan');
-  await sees(/^Complete$/);
-  await check('collection-restored');
-  expect(await inShop((shop) => shop.collection('items_restored').distinct('n'))).toEqual([1]);
 });
 
 test('the commands for a forced lock, a new host and a remedy work as copied', {

@@ -1,9 +1,10 @@
+// @module-tag real-periods
 /** The console's dialogs with a replica set on one host, as in the demo. */
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { HOUR } from '../../../src/base/units.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
-import { launchBrowser, openPage } from '../../support/browser.ts';
+import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { PATIENCE, Stack } from '../../support/stack.ts';
 
@@ -11,10 +12,12 @@ const errors: string[] = [];
 let stack: Stack;
 let browser: Browser;
 let page: Page;
+let orders: Database;
 
 beforeAll(async () => {
   stack = await Stack.start({ env: { AWS_EC2_METADATA_DISABLED: 'true' } });
-  await stack.apply(new Database(stack, 'orders', { type: 'ReplicaSet', members: 3 }).document());
+  orders = new Database(stack, 'orders', { type: 'ReplicaSet', members: 3 });
+  await orders.apply({});
   browser = await launchBrowser();
   page = await openPage(browser, stack.server.url, errors);
   await page.goto((await stack.server.api.request<{ path: string }>('POST', '/api/v1/sign-in-links')).path);
@@ -26,6 +29,18 @@ afterAll(() => Promise.all([browser?.close(), stack?.stop()]));
 
 const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
 const sees = (text: string | RegExp): Promise<void> => page.getByText(text).first().waitFor();
+
+test("a member's menu makes it the primary", async () => {
+  await page.getByRole('link', { name: 'orders' }).first().click();
+  const { name } = await orders.member({ state: 'SECONDARY' });
+  await button(`Actions for ${name}`).click();
+  await page.getByRole('menuitem', { name: `Make ${name} primary` }).click();
+  await sees('take over as primary');
+  expect(await inspect(page, 'switchover')).toEqual([]);
+  await page.getByRole('dialog').getByRole('button', { name: 'Apply plan' }).click();
+  await orders.member({ name, state: 'PRIMARY' });
+  await sees(/^Complete$/);
+});
 
 test('a host that runs a whole replica set gets the answer No, and no form', async () => {
   await page.goto('/hosts');

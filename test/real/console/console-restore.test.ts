@@ -60,8 +60,11 @@ test("a backup's row restores one of its collections, also after a reload", { ti
   await page.getByLabel('Collection', { exact: true }).fill('shop.orders');
   await check('restore-collection');
   await button('Review the plan…').click();
+  await page.getByRole('dialog').getByText('new collection shop.orders_restored').first().waitFor();
+  await check('collection-plan');
   await button('Apply plan').click();
   await untilComplete();
+  await check('collection-restored');
   expect(await contents(shop)).toEqual({ 'shop.orders': [1, 2, 3], 'shop.orders_restored': [1] });
 });
 

@@ -1,4 +1,5 @@
-/** E-mail, PagerDuty events and heartbeats about a real replica set, all on loopback. The tests build on each other. */
+/** Webhooks, e-mail, PagerDuty events and heartbeats about a real replica set, all on loopback. The tests build on each other. */
+
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -6,9 +7,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import Sqlite from 'better-sqlite3';
 import { Binary } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { Destination } from '../../../src/api/notifications.ts';
 import { MIB, MINUTE, SECOND } from '../../../src/base/units.ts';
+import type { Alert } from '../../../src/protocol/notifications.ts';
 import { makeCertificate } from '../../support/certificates.ts';
 import { Database } from '../../support/database.ts';
+import { killChild } from '../../support/hosts.ts';
 import { type Mailpit, SMTP_LOGIN, startMailpit } from '../../support/mailpit.ts';
 import { PAGERDUTY_EVENT, ROUTING_KEY } from '../../support/pagerduty.ts';
 import { type Receiver, startReceiver } from '../../support/receiver.ts';
@@ -20,6 +24,7 @@ let orders: Database;
 let mailpit: Mailpit;
 let pagerDuty: Receiver;
 let monitor: Receiver;
+let receiver: Receiver;
 
 function file(name: string, text: string): string {
   writeFileSync(path.join(scratch, name), text);
@@ -37,11 +42,19 @@ const events = (type: string) =>
     .map(({ body }) => PAGERDUTY_EVENT.parse(body))
     .filter(({ dedup_key }) => dedup_key.includes(type));
 
+const destination = async (): Promise<Destination> =>
+  (await stack.server.api.get<{ items: Destination[] }>('/api/v1/notification-destinations')).items.find(
+    ({ name }) => name === 'oncall',
+  )!;
+const accepted = (): readonly (readonly Alert[])[] =>
+  receiver.requests.filter(({ status }) => status === 200).map(({ body }) => body.alerts);
+
 beforeAll(async () => {
   const ca = await makeCertificate('mail CA');
-  [stack, mailpit, pagerDuty, monitor] = await Promise.all([
+  [stack, mailpit, pagerDuty, monitor, receiver] = await Promise.all([
     Stack.start({ env: { NODE_EXTRA_CA_CERTS: file('ca.pem', ca.cert) } }),
     startMailpit({ mode: 'starttls', ca }),
+    startReceiver(),
     startReceiver(),
     startReceiver(),
   ]);
@@ -53,6 +66,7 @@ beforeAll(async () => {
   const addresses = ['--from', 'belay@example.com', '--to', 'dba@example.com'];
   await set('dbas', `smtp://${SMTP_LOGIN}@${mailpit.address}`, ...addresses, ...lag);
   await set('pager', pagerDuty.url, '--routing-key-file', file('key', ROUTING_KEY), ...lag);
+  await set('oncall', receiver.url);
   await set('alive', monitor.url, '--format', 'heartbeat', '--interval', '10s');
   const additionalMongodConfig = { replication: { oplogSizeMB: 990 } };
   orders = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, additionalMongodConfig });
@@ -60,8 +74,36 @@ beforeAll(async () => {
 
 afterAll(async () => {
   mailpit?.close();
-  await Promise.all([stack?.stop(), pagerDuty?.close(), monitor?.close()]);
+  await Promise.all([stack?.stop(), pagerDuty?.close(), monitor?.close(), receiver?.close()]);
   rmSync(scratch, { recursive: true, force: true });
+});
+
+test('killing a member sends one notification and one resolution, across a crash of the control plane', {
+  timeout: LONG,
+}, async () => {
+  const member = await orders.member({ state: 'SECONDARY' });
+  receiver.answer = { status: 503 };
+  await orders.crash(member);
+  await stack.until(async () => (await destination()).status.failure !== undefined, 'a failed attempt');
+  await killChild(stack.server.process);
+  receiver.answer = { status: 200 };
+  stack.server = await stack.startServer('server');
+  await stack.until(async () => {
+    const { firing, queued } = (await destination()).status;
+    return firing + queued === 0;
+  }, 'the resolution is delivered');
+
+  const key = 'Degraded/MongoDB/default/orders';
+  expect(accepted()).toMatchObject([
+    [{ key, state: 'firing', message: expect.stringContaining(`${member.name} stopped unexpectedly`) }],
+    [{ key, state: 'resolved' }],
+  ]);
+  expect(new Set(receiver.requests.map(({ body }) => body.id)).size).toBe(2);
+  const command = accepted()[0]?.[0]?.remedies[0]?.command ?? '';
+  expect(command).toMatch(
+    new RegExp(`^belay logs orders ${member.name} --since \\S+ --until \\S+ -n default$`),
+  );
+  expect(await stack.run(...command.split(' ').slice(1))).not.toBe('');
 });
 
 test('a full oplog and a lagging member are reported, and resolve', { timeout: 3 * LONG }, async () => {

@@ -2,7 +2,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import type { TaskRow } from '../../../src/api/maintenance.ts';
 import { Database } from '../../support/database.ts';
-import { MONGODB_8_3 } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
 
 test('C2.5 a default write concern set through a router applies to the locks of a shard', async () => {
@@ -14,7 +13,6 @@ test('C2.5 a default write concern set through a router applies to the locks of 
     mongodsPerShardCount: 3,
     configServerCount: 3,
     mongosCount: 1,
-    version: MONGODB_8_3,
   });
   const [member, other] = await events.members({ replicaSet: 'events-s0', state: 'SECONDARY' });
   const explain = async () => {
