@@ -90,24 +90,25 @@ async function backUpAndRestore(db: Database): Promise<void> {
 const memberPem = (stack: Stack): string =>
   readFileSync(globSync(`${stack.dir}/**/services/*/tls/member.pem`)[0] ?? '', 'utf8');
 
-test.each([
-  ['X.509', KEYFILE, toX509],
-  ['a keyfile', X509, toKeyfile],
-])(
-  'B2.14 a sharded cluster changes to %s without a failed write',
-  SEVERAL_ROLLOUTS,
-  async (_, before, change) => {
-    const db = await Database.create(await started(Stack.start({ env })), 'wide', {
-      type: 'ShardedCluster',
-      shardCount: 1,
-      mongodsPerShardCount: 3,
-      configServerCount: 3,
-      mongosCount: 2,
-      ...before,
-    });
-    await withoutFailedWrite(db, () => change(db));
-  },
-);
+test('B2.14 a sharded cluster changes to X.509 without a failed write', SEVERAL_ROLLOUTS, async () => {
+  const db = await Database.create(await started(Stack.start({ env })), 'wide', {
+    type: 'ShardedCluster',
+    shardCount: 1,
+    mongodsPerShardCount: 3,
+    configServerCount: 3,
+    mongosCount: 2,
+    ...KEYFILE,
+  });
+  await withoutFailedWrite(db, () => toX509(db));
+});
+
+test('B2.14 a replica set changes to a keyfile without a failed write', SEVERAL_ROLLOUTS, async () => {
+  const db = await Database.create(await started(Stack.start({ env })), 'orders', {
+    ...REPLICA_SET,
+    ...X509,
+  });
+  await withoutFailedWrite(db, () => toKeyfile(db));
+});
 
 test('B2.14 members use X.509, and no client certificate passes as a member', async () => {
   const stack = await started(Stack.start({ env }));

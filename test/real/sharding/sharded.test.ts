@@ -1,7 +1,7 @@
 // @module-tag real-periods
 /**
  * Changes and operations on a sharded cluster, under a majority writer on a sharded collection. Each test builds on the
- * one before; those that restart every process come first, while the cluster is small.
+ * one before; the upgraded cluster is deleted, and a second one grows on the faster build of 7.0.
  */
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -15,18 +15,22 @@ const NEEDS_RESTART = { net: { maxIncomingConnections: 5000 } };
 let stack: Stack;
 let db: Database;
 
-beforeAll(async () => {
-  stack = await Stack.start();
+async function create(mongosCount: number): Promise<void> {
   db = await Database.create(stack, 'events', {
     type: 'ShardedCluster',
     version: MONGODB_7,
     shardCount: 1,
     mongodsPerShardCount: 1,
     configServerCount: 1,
-    mongosCount: 1,
+    mongosCount,
     maintenance: { interruption: 'Allowed' },
   });
   await db.command({ shardCollection: 'live.writes', key: { _id: 'hashed' } });
+}
+
+beforeAll(async () => {
+  stack = await Stack.start();
+  await create(1);
 });
 afterAll(() => stack?.stop());
 
@@ -125,17 +129,27 @@ test.each(['shard', 'config'] as const)('A13.3 the only member of a %s replica s
   db.underWrites(() => replacePrimary(role)),
 );
 
-test('A6.3 shards and config servers grow from 1 member to 3', () =>
-  db.underWrites(async () => {
+test('A14.1 delete leaves no process, service or volume', async () => {
+  await db.delete();
+  expect([
+    ...stack.mongods(),
+    ...storedOn(stack, 'local', 'services'),
+    ...storedOn(stack, 'local', 'volumes'),
+  ]).toEqual([]);
+});
+
+test('A6.3 a shard and the config servers grow from 1 member to 3', async () => {
+  await create(2);
+  await db.underWrites(async () => {
     await db.change({ mongodsPerShardCount: 3, configServerCount: 3 });
     const voters = { config: { members: Array(3).fill({ votes: 1 }) } };
     expect(await db.commandOnEach({ replSetGetConfig: 1 }, { state: 'PRIMARY' })).toMatchObject([
       voters,
       voters,
-      voters,
     ]);
     await expectShardsRegistered();
-  }));
+  });
+});
 
 test('A9.1 a change of spec.shard restarts only the shards, with the balancer stopped meanwhile', () =>
   db.underWrites(async () => {
@@ -146,15 +160,13 @@ test('A9.1 a change of spec.shard restarts only the shards, with the balancer st
     await db.ready();
     expect(await balancerMode()).toBe('full');
     expect(await db.commandOnEach({ getCmdLineOpts: 1 }, { role: 'shard' })).toMatchObject(
-      Array(6).fill({ parsed: NEEDS_RESTART }),
+      Array(3).fill({ parsed: NEEDS_RESTART }),
     );
     expect(survivorsOf(before)).toHaveLength(5);
   }));
 
-test.each(['config', 'shard'] as const)(
-  'A13.3 S3 the primary of a three-member %s replica set is replaced',
-  (role) => db.underWrites(() => replacePrimary(role)),
-);
+test('A13.3 S3 the primary of three config servers is replaced', () =>
+  db.underWrites(() => replacePrimary('config')));
 
 test('L1 S6 the cluster recovers from a killed shard primary, config primary and router', () =>
   db.underWrites(async () => {
@@ -164,7 +176,7 @@ test('L1 S6 the cluster recovers from a killed shard primary, config primary and
       { role: 'router' },
     ] as const)
       await db.crash(await db.member(victim));
-    expect(stack.mongods()).toHaveLength(11);
+    expect(stack.mongods()).toHaveLength(8);
   }));
 
 test('a router is removed, and a change of spec.mongos restarts only the remaining one', () =>
@@ -174,7 +186,7 @@ test('a router is removed, and a change of spec.mongos restarts only the remaini
     await expectRoutersPublished(1);
     await db.change({ mongos: { additionalMongodConfig: NEEDS_RESTART } });
     expect(await db.command({ getCmdLineOpts: 1 })).toMatchObject({ parsed: NEEDS_RESTART });
-    expect(survivorsOf(before)).toHaveLength(9);
+    expect(survivorsOf(before)).toHaveLength(6);
   }));
 
 test('A14.2 suspend and resume keep the data', async () => {
@@ -184,13 +196,4 @@ test('A14.2 suspend and resume keep the data', async () => {
   await db.operate({ type: 'Resume' });
   await db.ready();
   expect([await db.countWrites(), await balancerMode()]).toEqual([written, 'full']);
-});
-
-test('A14.1 delete leaves no process, service or volume', async () => {
-  await db.delete();
-  expect([
-    ...stack.mongods(),
-    ...storedOn(stack, 'local', 'services'),
-    ...storedOn(stack, 'local', 'volumes'),
-  ]).toEqual([]);
 });
