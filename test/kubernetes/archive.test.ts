@@ -1,6 +1,7 @@
 // @module-tag archive
 // @module-tag seeding
 /** A recovery window in pods, with a real S3 service on the node. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { MongoDBStatus } from '../../src/model/index.ts';
 import { documentOf } from '../support/backups.ts';
@@ -8,6 +9,7 @@ import { nextSecond } from '../support/bank.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
+import { snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -16,12 +18,6 @@ let belay: Installation;
 let s3: TestS3;
 let user: string;
 
-const secret = (name: string, stringData: object): object => ({
-  apiVersion: 'v1',
-  kind: 'Secret',
-  metadata: { name },
-  stringData,
-});
 const items = async () => (await belay.connect(user)).db('shop').collection<{ _id: number }>('items');
 
 /** Read from the control plane, because the operator copies the status only once a minute. */
@@ -38,19 +34,7 @@ describe.skipIf(ownCluster() === undefined)('a recovery window in pods', () => {
   beforeAll(async () => {
     s3 = await startS3({ address: NODE_ADDRESS });
     belay = await Installation.create('archive');
-    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
-    await belay.apply(
-      secret('keys', { accessKeyId, secretAccessKey }),
-      secret('snapshots', { password: 'correct horse battery staple' }),
-      documentOf('BackupStorage', 'main', {
-        type: 'S3',
-        bucket,
-        endpointUrl,
-        credentialsSecretRef: { name: 'keys' },
-        encryption: { passwordSecretKeyRef: { name: 'snapshots' } },
-      }),
-      mongodb('orders', { ...SPEC, deletionProtection: true }),
-    );
+    await belay.apply(...snapshotStorage(s3), mongodb('orders', { ...SPEC, deletionProtection: true }));
     await belay.phase('mdb/orders', 'Running');
     user = await belay.addUser('orders');
   });

@@ -1,9 +1,11 @@
 // @module-tag backup
 // @module-tag restore
 /** Backups through the custom resources, with PBM in the pods and a real S3 service on the node. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
+import { resource, s3Keys, s3Storage } from '../support/kubernetes/recovery.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -11,12 +13,6 @@ const BACKUP = { storage: 'main' };
 let belay: Installation;
 let s3: TestS3;
 
-const resource = (kind: string, name: string, spec: object) => ({
-  apiVersion: 'belay.dev/v1',
-  kind,
-  metadata: { name },
-  spec,
-});
 const itemsOf = async (secret: string) => (await belay.connect(secret)).db('shop').collection('items');
 
 /** Creates a database with one document, backs it up, adds another, restores it, and undoes the restore. */
@@ -49,21 +45,7 @@ describe.skipIf(ownCluster() === undefined)('backups in pods', () => {
   beforeAll(async () => {
     s3 = await startS3({ address: NODE_ADDRESS });
     belay = await Installation.create('backup');
-    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
-    await belay.apply(
-      {
-        apiVersion: 'v1',
-        kind: 'Secret',
-        metadata: { name: 'keys' },
-        stringData: { accessKeyId, secretAccessKey },
-      },
-      resource('BackupStorage', 'main', {
-        type: 'S3',
-        bucket,
-        endpointUrl,
-        credentialsSecretRef: { name: 'keys' },
-      }),
-    );
+    await belay.apply(s3Keys(s3), s3Storage(s3));
   });
   afterAll(async () => {
     await belay?.remove();

@@ -1,20 +1,15 @@
 // @module-tag restore
 /** The data that a restore keeps outlasts the control plane's volume. */
+
 import { expect, onTestFinished, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
+import { resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { startS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
 const mongodbResourceRef = { name: 'orders' };
-
-const resource = (kind: string, name: string, spec: object) => ({
-  apiVersion: 'belay.dev/v1',
-  kind,
-  metadata: { name },
-  spec,
-});
 
 test.runIf(ownCluster())(
   'a restore is undone after a recovery from the record',
@@ -24,19 +19,7 @@ test.runIf(ownCluster())(
     onTestFinished(() => s3.close());
     const belay = await Installation.create('kept');
     onTestFinished(() => belay.remove());
-    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
-    const stringData = { accessKeyId, secretAccessKey, password: 'correct horse battery staple' };
-    await belay.apply(
-      { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'keys' }, stringData },
-      resource('BackupStorage', 'main', {
-        type: 'S3',
-        bucket,
-        endpointUrl,
-        credentialsSecretRef: { name: 'keys' },
-        encryption: { passwordSecretKeyRef: { name: 'keys' } },
-      }),
-      mongodb('orders', { members: 1, backup: { storage: 'main' } }),
-    );
+    await belay.apply(...snapshotStorage(s3), mongodb('orders', { members: 1, backup: { storage: 'main' } }));
     await belay.phase('mdb/orders', 'Running');
     const user = await belay.addUser('orders');
     const items = async () => (await belay.connect(user)).db('shop').collection('items');

@@ -10,7 +10,7 @@ import type { MongoDBStatus } from '../../src/model/index.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb, primaryPod } from '../support/kubernetes/installation.ts';
 import { kubectl } from '../support/kubernetes/kubectl.ts';
-import { follow, resource, s3Keys, s3Storage } from '../support/kubernetes/recovery.ts';
+import { follow, resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import {
   type ControlPlane,
   expectOutageReported,
@@ -20,8 +20,6 @@ import {
 import { type Receiver, startReceiver } from '../support/receiver.ts';
 import { range } from '../support/restores.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
-import { ENCRYPTION, PASSWORD } from '../support/snapshots.ts';
-import { secretOf } from '../support/suppliedCertificates.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
 const WAIT_LIMIT = 600_000;
@@ -182,11 +180,7 @@ describe.skipIf(ownCluster() === undefined).concurrent(
 
     test('during a collection restore', async ({ expect }) => {
       s3 = await startS3({ address: NODE_ADDRESS });
-      await belay.apply(
-        s3Keys(s3),
-        secretOf('snapshot-password', { password: PASSWORD }),
-        s3Storage(s3, ENCRYPTION),
-      );
+      await belay.apply(...snapshotStorage(s3));
       const db = await create('restoring', { backup: { storage: 'main' } });
       const mongodbResourceRef = { name: db.database };
       const shop = db.client.db('shop');

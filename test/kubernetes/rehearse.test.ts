@@ -4,11 +4,10 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { Rehearsal } from '../../src/model/kinds/rehearsal.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
-import { resource, s3Keys, s3Storage } from '../support/kubernetes/recovery.ts';
+import { resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { CANARY, fillShop, underQueries } from '../support/rehearsals.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
-import { ENCRYPTION, PASSWORD } from '../support/snapshots.ts';
 
 let belay: Installation;
 let s3: TestS3;
@@ -17,14 +16,7 @@ describe.skipIf(ownCluster() === undefined)('rehearsals in pods', () => {
   beforeAll(async () => {
     [s3, belay] = await Promise.all([startS3({ address: '10.244.0.1' }), Installation.create('rehearse')]);
     await belay.apply(
-      s3Keys(s3),
-      {
-        apiVersion: 'v1',
-        kind: 'Secret',
-        metadata: { name: 'snapshot-password' },
-        stringData: { password: PASSWORD },
-      },
-      s3Storage(s3, ENCRYPTION),
+      ...snapshotStorage(s3),
       mongodb('orders', {
         members: 1,
         version: MONGODB_7,

@@ -1,21 +1,16 @@
 // @module-tag selftest
 /** The manual's commands for `belay selftest` in a pod, with a real S3 service on the node. */
+
 import { expect, onTestFinished, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
+import { snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { startS3 } from '../support/s3.ts';
 import { PASSED, resultsOf } from '../support/selftest.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
-
-const secret = (name: string, stringData: object) => ({
-  apiVersion: 'v1',
-  kind: 'Secret',
-  metadata: { name },
-  stringData,
-});
 
 test.skipIf(ownCluster() === undefined)(
   'the self-test passes in pods, and leaves nothing, also when its pod is deleted',
@@ -27,23 +22,8 @@ test.skipIf(ownCluster() === undefined)(
     onTestFinished(() => belay.remove());
     const shell = new Shell(belay.namespace);
     onTestFinished(() => shell.remove());
-    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
-    await belay.apply(
-      secret('keys', { accessKeyId, secretAccessKey }),
-      secret('snapshots', { password: 'correct horse battery staple' }),
-      {
-        apiVersion: 'belay.dev/v1',
-        kind: 'BackupStorage',
-        metadata: { name: 's3' },
-        spec: {
-          type: 'S3',
-          bucket,
-          endpointUrl,
-          credentialsSecretRef: { name: 'keys' },
-          encryption: { passwordSecretKeyRef: { name: 'snapshots' } },
-        },
-      },
-    );
+    await belay.apply(...snapshotStorage(s3, 's3'));
+
     const expectNothingLeft = async (): Promise<void> => {
       expect(await belay.kubectl('get', 'mdb,statefulsets,pods,pvc', '-o', 'name')).not.toMatch(
         /belay-selftest-\d|mongodb\./,
@@ -58,7 +38,7 @@ test.skipIf(ownCluster() === undefined)(
     const log = await shell.run(commands[logs]!.text);
     expect(resultsOf(log), log).toEqual(PASSED);
     expect(log).toContain(commands[logs]!.output[0]);
-    expect(log).not.toContain(secretAccessKey);
+    expect(log).not.toContain(s3.secretAccessKey);
     await expectNothingLeft();
 
     // A second run, which is interrupted during its first backup.

@@ -89,6 +89,7 @@ test('B4.5 without the control plane, a new pod starts its member at a new IP ad
 });
 
 test('B2.3 B2.5 a shard is added and a router removed without losing a write', async () => {
+  await belay.kubectl('rollout', 'status', 'statefulset/belay-server', '--timeout=3m');
   await belay.patch('mdb/events', { spec: { shardCount: 2, mongosCount: 1 } });
   await belay.phase('mdb/events', 'Running');
   expect(await names('statefulsets')).toEqual(['events-0', 'events-1', 'events-config', 'events-mongos']);

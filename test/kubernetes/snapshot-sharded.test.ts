@@ -3,6 +3,7 @@
 // @module-tag snapshot
 // @module-tag sharding
 /** A sharded cluster's snapshot and its restores through the custom resources. The tests build on each other. */
+
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { documentOf } from '../support/backups.ts';
@@ -10,9 +11,9 @@ import { nextSecond } from '../support/bank.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb, type Resource } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
+import { snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 import { snapshotPolicy } from '../support/snapshotRestores.ts';
-import { ENCRYPTION, PASSWORD } from '../support/snapshots.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
 let belay: Installation;
@@ -20,12 +21,6 @@ let s3: TestS3;
 let client: MongoClient;
 let pointInTime: string;
 
-const secret = (name: string, stringData: object) => ({
-  apiVersion: 'v1',
-  kind: 'Secret',
-  metadata: { name },
-  stringData,
-});
 const items = () => client.db('shop').collection<{ _id: number }>('items');
 const ids = (): Promise<readonly number[]> =>
   items()
@@ -55,17 +50,8 @@ async function restore(name: string, spec: object): Promise<void> {
 describe.skipIf(ownCluster() === undefined)('snapshots of a sharded cluster in pods', () => {
   beforeAll(async () => {
     [s3, belay] = await Promise.all([startS3({ address: NODE_ADDRESS }), Installation.create('shardsnap')]);
-    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
     await belay.apply(
-      secret('keys', { accessKeyId, secretAccessKey }),
-      secret('snapshot-password', { password: PASSWORD }),
-      documentOf('BackupStorage', 'main', {
-        type: 'S3',
-        bucket,
-        endpointUrl,
-        credentialsSecretRef: { name: 'keys' },
-        ...ENCRYPTION,
-      }),
+      ...snapshotStorage(s3),
       mongodb('events', {
         type: 'ShardedCluster',
         shardCount: 2,

@@ -2,47 +2,25 @@
 // @module-tag restore
 // @module-tag snapshot
 /** A snapshot and its restore through the custom resources, with restic in the pod and a real S3 service on the node. */
+
 import { randomBytes } from 'node:crypto';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb, type Resource } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
+import { resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
 let belay: Installation;
 let s3: TestS3;
 
-const resource = (kind: string, name: string, spec: object) => ({
-  apiVersion: 'belay.dev/v1',
-  kind,
-  metadata: { name },
-  spec,
-});
-
 describe.skipIf(ownCluster() === undefined)('snapshots in pods', () => {
   beforeAll(async () => {
     s3 = await startS3({ address: NODE_ADDRESS });
     belay = await Installation.create('snapshot');
-    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
-    const secret = (name: string, stringData: object) => ({
-      apiVersion: 'v1',
-      kind: 'Secret',
-      metadata: { name },
-      stringData,
-    });
-    await belay.apply(
-      secret('keys', { accessKeyId, secretAccessKey }),
-      secret('snapshots', { password: 'correct horse battery staple' }),
-      resource('BackupStorage', 'main', {
-        type: 'S3',
-        bucket,
-        endpointUrl,
-        credentialsSecretRef: { name: 'keys' },
-        encryption: { passwordSecretKeyRef: { name: 'snapshots' } },
-      }),
-    );
+    await belay.apply(...snapshotStorage(s3));
   });
   afterAll(async () => {
     await belay?.remove();

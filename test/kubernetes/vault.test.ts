@@ -1,5 +1,6 @@
 // @module-tag security
 /** Vault as the secret storage tool, with the manual's commands. Each test builds on the previous ones. */
+
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -14,6 +15,7 @@ import { auditedWrites, ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
+import { resource, s3Storage } from '../support/kubernetes/recovery.ts';
 import { NODE_ADDRESS, startVault, type TestVault } from '../support/kubernetes/vault.ts';
 import { startS3 } from '../support/s3.ts';
 
@@ -254,26 +256,13 @@ describe.skipIf(ownCluster() === undefined)('B2.13 Vault', () => {
   test('a BackupStorage takes its keys from Vault, and the MongoDB shows the health of its backups', async () => {
     const s3 = await startS3({ address: NODE_ADDRESS });
     onTestFinished(() => s3.close());
-    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
+    const { accessKeyId, secretAccessKey } = s3;
     values.set('storage key', secretAccessKey);
     await vault.put(inVault('s3-keys'), { accessKeyId, secretAccessKey });
-    const resource = (kind: string, spec: object) => ({
-      apiVersion: 'belay.dev/v1',
-      kind,
-      metadata: { name: 'main' },
-      spec,
-    });
-    await belay.apply(
-      resource('BackupStorage', {
-        type: 'S3',
-        bucket,
-        endpointUrl,
-        credentialsSecretRef: { name: 's3-keys' },
-      }),
-    );
+    await belay.apply(s3Storage(s3));
     await belay.patch('mdb/payments', { spec: { backup: { storage: 'main' } } });
     await belay.phase('mdb/payments', 'Running');
-    await belay.apply(resource('Backup', { mongodbResourceRef: { name: 'payments' } }));
+    await belay.apply(resource('Backup', 'main', { mongodbResourceRef: { name: 'payments' } }));
     const { status } = await belay.phase('backups.belay.dev/main', 'Succeeded');
     expect((await s3.keys()).join()).toContain(status?.['pbmName']);
 

@@ -138,7 +138,7 @@ isolated('adopted replica sets are backed up, restored and upgraded', import.met
     );
     await adopt(orders);
     expect((await orders.replicaSetConfig()).members).toMatchObject([...tagged, delayed]);
-    await orders.change({ members: 3, memberConfig: tagged });
+    await orders.change({ members: 3, memberConfig: tagged, adoption: undefined });
     await orders.change({ security: { tls: { mode: 'requireTLS' } } });
     await stack.untilPhase('orders-app', 'Ready', 'default', 'mongodbusers');
     await orders.withClient((client) => client.db('admin').command({ ping: 1 }));

@@ -32,8 +32,8 @@ export const s3Keys = ({ accessKeyId, secretAccessKey }: TestS3): object => ({
   stringData: { accessKeyId, secretAccessKey },
 });
 
-export const s3Storage = ({ bucket, endpointUrl }: TestS3, fields: object = {}): object =>
-  resource('BackupStorage', 'main', {
+export const s3Storage = ({ bucket, endpointUrl }: TestS3, fields: object = {}, name = 'main'): object =>
+  resource('BackupStorage', name, {
     type: 'S3',
     bucket,
     endpointUrl,
@@ -41,8 +41,8 @@ export const s3Storage = ({ bucket, endpointUrl }: TestS3, fields: object = {}):
     ...fields,
   });
 
-/** The storage `main` with its keys and a password for snapshots. */
-export const snapshotStorage = (s3: TestS3): readonly object[] => [
+/** A storage with its keys and a password for snapshots. */
+export const snapshotStorage = (s3: TestS3, name = 'main'): readonly object[] => [
   s3Keys(s3),
   {
     apiVersion: 'v1',
@@ -50,7 +50,7 @@ export const snapshotStorage = (s3: TestS3): readonly object[] => [
     metadata: { name: 'snapshots' },
     stringData: { password: 'correct horse battery staple' },
   },
-  s3Storage(s3, { encryption: { passwordSecretKeyRef: { name: 'snapshots' } } }),
+  s3Storage(s3, { encryption: { passwordSecretKeyRef: { name: 'snapshots' } } }, name),
 ];
 
 /** Runs a command as pasted into a POSIX shell. */
