@@ -377,7 +377,7 @@ export const PLANNER_UNIONS: readonly string[] = [
 /** PBM is a leaf. A folder named `pbm` is imported only from another such folder, and from these lists and adapters. */
 export const PBM_IMPORTERS: readonly string[] = [
   'protocol/backups.ts',
-  'protocol/wireNames.ts',
+  'channel/released/reports.ts',
   'install/backupTools.ts',
   'backup/methods.ts',
   'agent/features/backup/methods.ts',

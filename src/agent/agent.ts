@@ -19,7 +19,7 @@ import { useRclone } from '../install/rclone.ts';
 import { obtainRestic, type ResticBuild } from '../install/restic.ts';
 import { UNKNOWN_ICU } from '../model/mongodb/collation.ts';
 import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
-import { FEATURES, type Feature, featureFields } from '../protocol/features.ts';
+import { FEATURES, type Feature } from '../protocol/features.ts';
 import { systemClock } from '../system/clock.ts';
 import { takeLock } from '../system/lock.ts';
 import { keepReserve } from '../system/reserve.ts';
@@ -502,7 +502,7 @@ class Agent implements LocalAgent {
       ...read,
       ...builds,
       ...(installer && { alsoFromVendor: alsoFromVendor(installer, executables['mongod'] ?? []) }),
-      ...featureFields(this.#features),
+      features: this.#features,
       ...(this.#resticVersion && { resticVersion: this.#resticVersion }),
       unusable: unusable.map(([version]) => version),
       warnings: [

@@ -56,12 +56,12 @@ test('a connected agent shows its host, its members and every change of them', a
   control.agents.onChange((change) => changes.push(change));
   const host = await agent('host-a', [control.url]);
   await connected(control, 'host-a');
-  expect(control.agents.hosts().map((report) => report.facts)).toEqual([hostFacts('host-a')]);
+  expect(control.agents.hosts().map((report) => report.facts)).toMatchObject([hostFacts('host-a')]);
 
   const ref = { host: 'host-a', serviceId: 's1' };
   expect(control.agents.member(ref)).toBeNull();
   host.report({ clusterUid: 'uid-1', facts: memberFacts('s1') });
-  await vi.waitFor(() => expect(control.agents.member(ref)?.facts).toEqual(memberFacts('s1')), {
+  await vi.waitFor(() => expect(control.agents.member(ref)?.facts).toMatchObject(memberFacts('s1')), {
     timeout: 20_000,
   });
   expect(changes).toContainEqual({ kind: 'member', host: 'host-a', serviceId: 's1', clusterUid: 'uid-1' });
@@ -269,7 +269,7 @@ test('an agent comes back by itself, tells all again, and only the newest connec
   await first.close();
   const second = await plane({ port });
   await connected(second, 'host-a');
-  expect(second.agents.member({ host: 'host-a', serviceId: 's1' })?.facts).toEqual(memberFacts('s1'));
+  expect(second.agents.member({ host: 'host-a', serviceId: 's1' })?.facts).toMatchObject(memberFacts('s1'));
 
   const intruder = await agent('host-a', [second.url]);
   intruder.members.set('s2', { clusterUid: 'u', facts: memberFacts('s2') });

@@ -6,7 +6,6 @@ import { repeat } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import { object, text } from '../protocol/schema.ts';
-import { factsToWire } from '../protocol/wireNames.ts';
 import type { AgentIdentity, ConnectOptions } from './clientOptions.ts';
 import type { MemberItem } from './facts.ts';
 import {
@@ -31,6 +30,7 @@ import {
   type RenewedIdentity,
   type ServerMessage,
 } from './protocol.ts';
+import { hostToWire, memberToWire } from './released/reports.ts';
 import { disconnected, Requests } from './requests.ts';
 import { checkControlPlaneIdentity } from './serverIdentity.ts';
 import { decode } from './wire.ts';
@@ -129,7 +129,7 @@ export class ControlPlaneLink {
       t: 'hello',
       v: PROTOCOL_VERSION,
       session: this.#session,
-      host: state.host(),
+      host: hostToWire(state.host()),
       members: state.members().map(itemToWire),
       ...(fences.mark !== null && { mark: fences.mark }),
     });
@@ -229,7 +229,7 @@ export class ControlPlaneLink {
         const facts = await handlers.observe(ask.serviceId);
         // The report goes first, so that a guard that runs after the reply sees what was observed.
         this.#flushMember(ask.serviceId);
-        return factsToWire(facts);
+        return memberToWire(facts);
       }
       case 'inspectExternal':
         return handlers.inspectExternal?.(ask.request);
@@ -276,7 +276,7 @@ export class ControlPlaneLink {
     const items = [...this.#dirty].map((id) => [id, state.member(id)] as const);
     const members = items.flatMap(([, item]) => (item ? [itemToWire(item)] : []));
     const gone = items.flatMap(([id, item]) => (item ? [] : [id]));
-    const host = this.#hostDirty ? { host: state.host() } : {};
+    const host = this.#hostDirty ? { host: hostToWire(state.host()) } : {};
     this.#dirty.clear();
     this.#hostDirty = false;
     this.#write({ t: 'report', ...host, members, gone });
@@ -299,7 +299,7 @@ export function isRejected(url: string, identity: AgentIdentity): Promise<boolea
   });
 }
 
-const itemToWire = (item: MemberItem): MemberItem => ({ ...item, facts: factsToWire(item.facts) });
+const itemToWire = (item: MemberItem): MemberItem => ({ ...item, facts: memberToWire(item.facts) });
 
 const isUnauthorized = (error: Error): boolean => error.message === 'Unexpected server response: 401';
 

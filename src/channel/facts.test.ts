@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { memberFacts } from '../../test/support/channel/facts.ts';
 import { BackupFixture } from '../../test/support/plan/backups.ts';
-import { factsToWire } from '../protocol/wireNames.ts';
 import { readMemberFacts, readMemberItem, readStorageResult } from './facts.ts';
+import { memberToWire } from './released/reports.ts';
 
 test('the PBM errors that Belay repairs are classified in reports and in replies', () => {
   const f = new BackupFixture();
@@ -16,7 +16,7 @@ test('the PBM errors that Belay repairs are classified in reports and in replies
       error: 'streaming oplog: oplog has insufficient range',
     },
   };
-  const facts = factsToWire(f.scene().all[0]!.facts!);
+  const facts = memberToWire(f.scene().all[0]!.facts!);
   for (const read of [readMemberFacts(facts), readMemberItem({ clusterUid: null, facts }).facts])
     expect(read.backup?.inventory).toMatchObject({
       nodes: [{ storageEmptied: true }],
@@ -37,7 +37,7 @@ test('backup facts travel under their released name', () => {
   const facts = new BackupFixture().scene().all[0]!.facts!;
   const { backup, ...others } = facts;
   expect(backup).toBeDefined();
-  expect(factsToWire(facts)).toEqual({ ...others, pbm: backup });
+  expect(memberToWire(facts)).toEqual({ ...others, commands: expect.any(Array), pbm: backup });
   expect(readMemberFacts({ ...others, pbm: backup })).toEqual(facts);
 });
 

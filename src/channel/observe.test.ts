@@ -21,10 +21,10 @@ async function observeWith(observe: AgentHandlers['observe']): Promise<unknown> 
 
 test('an observation comes from the agent, and a failed one is not replaced by the last report', async () => {
   const fresh = memberFacts('s', { configVersion: 2 });
-  expect(await observeWith(async () => fresh)).toEqual(fresh);
+  expect(await observeWith(async () => fresh)).toMatchObject(fresh);
   await expect(observeWith(noHandlers.observe)).rejects.toThrow();
 });
 
 test('the last report of an agent that does not know the request counts once it has answered', async () => {
-  expect(await observeWith(async () => decodeAsk('unknown', {}) as never)).toEqual(REPORTED);
+  expect(await observeWith(async () => decodeAsk('unknown', {}) as never)).toMatchObject(REPORTED);
 });

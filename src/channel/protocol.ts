@@ -23,8 +23,8 @@ import { monitorQuery } from '../protocol/monitor.ts';
 import { list, number, object, opaque, text, type UnionOf, union } from '../protocol/schema.ts';
 import { storageCommand } from '../protocol/storageCommands.ts';
 import { tunnelRequest } from '../protocol/tunnel.ts';
-import { commandFromWire, commandToWire } from '../protocol/wireNames.ts';
 import type { MemberItem } from './facts.ts';
+import { commandFromWire, commandToWire, operationToWire } from './released/requests.ts';
 import { decode, protocolError, reveal } from './wire.ts';
 
 const wireError = object({
@@ -115,8 +115,11 @@ export function encodeAsk(request: AgentAsk): {
   readonly params: unknown;
 } {
   const { method, ...params } = request;
-  const renamed = request.method === 'run' && { command: commandToWire(request.command) };
-  return { method, params: reveal({ ...params, ...renamed }) };
+  const released = {
+    ...(request.method === 'run' && { command: commandToWire(request.command) }),
+    ...(request.method === 'startOperation' && { operation: operationToWire(request.operation) }),
+  };
+  return { method, params: reveal({ ...params, ...released }) };
 }
 
 /** Throws `ProtocolError` for an unknown method or invalid parameters. */

@@ -6,7 +6,7 @@ import type { Agents, HostOperation, Precondition } from '../channel/agents.ts';
 import type { Fence } from '../engine/store.ts';
 import type { Placement } from '../mongodb/plan/lifecycle/provisioning/types.ts';
 import type { OperationFacts } from '../protocol/facts.ts';
-import type { MemberSpec, ServiceSpec } from '../protocol/goalConfig.ts';
+import type { MemberSpec } from '../protocol/goalConfig.ts';
 import type { Preservation } from '../protocol/integrity.ts';
 import type { Attempt, ResourceRef, RuntimeRef, Started } from './platform.ts';
 import { ServiceCache } from './serviceCache.ts';
@@ -27,13 +27,10 @@ export class AgentPlatform {
     this.services = new ServiceCache(agents, clock, log);
   }
 
-  async createMember(spec: MemberSpec, placement: Placement | null, { stepId, fence }: Attempt): Started {
-    if (placement === null) throw noHost(spec.hostname);
-    return this.start(
-      placement.host,
-      { kind: 'import', id: stepId, spec: serviceSpec(spec, placement) },
-      fence,
-    );
+  async createMember(member: MemberSpec, placement: Placement | null, { stepId, fence }: Attempt): Started {
+    if (placement === null) throw noHost(member.hostname);
+    const spec = { ...member, ...placement };
+    return this.start(placement.host, { kind: 'import', id: stepId, spec }, fence);
   }
 
   deploy(
@@ -42,7 +39,7 @@ export class AgentPlatform {
     { stepId, fence }: Attempt,
     precondition: Precondition,
   ): Started {
-    const spec = serviceSpec(member, { host, address, port, portFixed: true });
+    const spec = { ...member, host, address, port, portFixed: true };
     return this.start(host, { kind: 'deploy', id: stepId, serviceId: id, spec, ...precondition }, fence);
   }
 
@@ -92,17 +89,6 @@ export class AgentPlatform {
     await this.agents.startOperation(host, operation, fence);
     return { operationId: `${host}/${operation.id}` };
   }
-}
-
-function serviceSpec(spec: MemberSpec, placement: Placement): ServiceSpec {
-  // Agents of Belay 0.1.0 require these fields and `host`, but do not use them.
-  const legacy = {
-    artifact: {},
-    prepare: [],
-    readiness: [],
-    volume: { ...spec.volume, name: 'data', mountPath: '/data' },
-  };
-  return { ...spec, ...placement, ...legacy };
 }
 
 const noHost = (subject: string): BelayError =>

@@ -1,6 +1,6 @@
 /**
  * A member's backup goal, jobs and facts: the fields that all methods share, and the list of each method's own fields.
- * wireNames.ts has the names under which they travel. Times are Unix milliseconds.
+ * src/channel/released/ has the names under which they travel. Times are Unix milliseconds.
  */
 import { z } from 'zod';
 import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
@@ -12,6 +12,10 @@ import { clusterSettings } from './recordedSettings.ts';
 import { flag, list, number, object, text, type UnionOf, union } from './schema.ts';
 import { clusterSnapshotJobs, snapshotJobs, snapshotProgress } from './snapshot.ts';
 import { storageMarker } from './storage.ts';
+
+/** The codes with which an agent refuses a backup command. */
+export const BACKUPS_NOT_ENABLED = 'PbmNotEnabled';
+export const STALE_BACKUP_GOAL = 'StalePbmGoal';
 
 /** Versioned separately from the member's config. A change never restarts mongod. */
 export const backupGoal = object({

@@ -1,141 +1,107 @@
-/** The features of agents. The control plane uses a feature only on an agent that supports it. */
+/**
+ * What an older agent cannot do, and what the user is told about it. The control plane uses a feature only on an agent that lists it
+ * in its reports. The channel supplies the list for agents that send none.
+ */
+import { fieldNames } from '../base/records.ts';
 import type { HostFacts, MemberFacts } from './facts.ts';
 
+/** The text completes "the agent on HOST cannot". The second text is what the user can do instead of upgrading the agent. */
+type Limitation = string | readonly [cannot: string, alternative: string];
+
 /** A current agent reports these names with its host and with each member. A released name never changes. */
-export const FEATURES = [
-  /** Serves samples and logs. */
-  'monitor',
-  /** Serves slow queries, current operations, index statistics, database names and logs by time. */
-  'queries',
-  /** Reports the time of its host. */
-  'clock',
-  /** Estimates the benefit of an index, and remembers the use of indexes across restarts. */
-  'indexAdvice',
-  /** Serves the peaks of many members in one reply, and measures what takes a volume's space. */
-  'history',
-  /** Serves the peaks of the metrics that a query names, and the sizes of databases. */
-  'metricDetails',
-  /** Relays connections for data access. */
-  'tunnel',
-  'resizeOplog',
-  /** Reports the ICU of its builds, and lists a member's collations. */
-  'collations',
-  /** Sets the authentication restrictions and other options of a user. */
-  'userOptions',
-  /** Leaves a user alone that exists with another password than the given one. */
-  'keepOtherUsers',
-  /** Runs PBM and storage commands. An agent that runs the simulator lacks it. */
-  'backups',
-  /** Takes, lists and deletes snapshots. An agent that runs the simulator lacks it. */
-  'snapshots',
-  /** Confines pbm-agent to `BackupGoal.storagePaths`. */
-  'confinePbm',
+const LIMITATIONS = {
+  monitor: 'serve logs and samples',
+  queries: 'serve slow queries, current operations, index statistics, database names or logs by time',
+  clock: 'report its time',
+  /** Includes remembering the use of indexes across restarts. */
+  indexAdvice: 'estimate the benefit of an index',
+  /** Serves the peaks of many members in one reply. */
+  history: 'serve metric history or disk usage',
+  metricDetails: 'serve selected metrics or the sizes of databases',
+  tunnel: 'relay connections for data access',
+  preflight: 'check a version and a configuration before a rollout',
+  resizeOplog: 'resize an oplog',
+  /** Includes reporting the ICU of its builds. */
+  collations: 'list collations',
+  userOptions: "set a user's authentication restrictions, precomputed credentials or other options",
+  keepOtherUsers: [
+    'keep the password of an existing user',
+    'name a Secret with its current or a new password in spec.passwordSecretKeyRef',
+  ],
+  /** Runs PBM and storage commands. An agent that runs the simulator lacks this feature and the next. */
+  backups: 'take or restore backups',
+  snapshots: 'take snapshots',
+  confinePbm: "confine pbm-agent to its database's storages",
   /** Starts a member on another data directory, and keeps the previous one. */
-  'dataDirectories',
-  /** Runs the jobs that restore a snapshot or a collection. */
-  'recoveryJobs',
-  /** Keeps the TTL monitor off. */
-  'pauseExpiry',
-  /** Accepts a keyfile with two keys. */
-  'twoKeys',
-  /** Connects to the members of an external replica set. */
-  'adoption',
-  /** Reports the oplog and the direct clients of external members. */
-  'externalOplog',
-  'applySettings',
-  'switchover',
-  /** Does not depend on the order in which PBM lists oplog files. */
-  'orderedReplay',
-  /** Reads and writes the marker file of a storage, and does not use a filesystem without it. */
-  'storageMarker',
-  /** Runs the storage command of this name. */
-  'measureOplog',
-  /** Sets a database's settings after a restore, and checks the result. */
-  'restoreChecks',
-  /** Saves the rest of the oplog before a restore, also if PBM is not slicing. */
-  'saveOplog',
-  /** Takes, lists and restores the snapshots of a sharded cluster. */
-  'shardedSnapshots',
-  /** Runs members that authenticate to each other with certificates, and reports their `clusterAuthMode`. */
-  'x509Members',
-  /** Sets aside the PBM configuration of an adopted replica set, and puts it back. */
-  'claimPbm',
-  /** Runs the job of a rehearsal, and ends its sampling. */
-  'rehearsals',
+  dataDirectories: 'switch data directories',
+  recoveryJobs: ['restore snapshots', 'restore a logical backup'],
+  pauseExpiry: ['pause expiry', 'restore without pauseExpiry'],
+  twoKeys: 'use a keyfile with two keys',
+  adoption: 'inspect a replica set for an adoption',
+  /** Includes reporting the direct clients of external members. */
+  externalOplog: 'check spec.adoption.minOplogWindow',
+  applySettings: 'change options without a restart',
+  switchover: 'carry out a switchover',
+  orderedReplay: 'replay oplog files that PBM lists out of order',
+  storageMarker: 'check the marker file of a storage',
+  measureOplog: 'measure the saved oplog',
+  restoreChecks: "set a restored database's settings, or check the result",
+  saveOplog: 'save the rest of the oplog while PBM is not slicing',
+  /** Includes taking and listing them. */
+  shardedSnapshots: ['restore the snapshots of a sharded cluster', 'restore a logical backup'],
+  x509Members: 'use X.509 between members',
+  claimPbm: "set PBM's configuration aside",
+  rehearsals: 'run rehearsals',
   /** Runs the job `seed`, and the commands `markOplog` and `awaitMark`. */
-  'seeding',
-  /** Disables the replaced passwords in restored data. */
-  'replacedPasswords',
-  /** Searches the saved oplog, and restores to a position in it. */
-  'oplogPositions',
-  /** Inspects, drains and removes shards, and restores a snapshot that was taken during a drain. */
-  'shardRemoval',
-  /** Reaches storages of the types Azure, GCS and SFTP. */
-  'rcloneStorages',
-  /** Keeps to the `maxConnections` of an SFTP storage. */
-  'sftpConnections',
-  /** Writes, lists, reads and prunes the oplog archive, and takes snapshots without PBM. */
-  'oplogArchive',
-  /** Archives the oplog to two storages at once. */
-  'previousArchive',
-  /** Restores to the position that follows the last archived entry. */
-  'lastPosition',
-  /** Runs the job of a migration. */
-  'migration',
-  /** Restores several collections, or a database, under new names. */
-  'severalCollections',
-  /** Restores collections from a part of a snapshot, and measures their files. */
-  'partialSnapshots',
-  /** Looks in its installation sources for the Percona releases that the control plane names. */
-  'expectReleases',
+  seeding: 'fill a member from a snapshot',
+  replacedPasswords: 'disable replaced passwords in restored data',
+  oplogPositions: ['restore to an oplog position or search the oplog', 'restore with pointInTime (--time)'],
+  /** Includes restoring a snapshot that was taken during a drain. */
+  shardRemoval: 'remove shards',
+  rcloneStorages: 'use a storage of the type Azure, GCS or SFTP',
+  sftpConnections: 'keep to spec.maxConnections',
+  /** Includes taking snapshots without PBM. */
+  oplogArchive: 'use the oplog archive',
+  previousArchive: 'archive the oplog to two storages at once',
+  lastPosition: 'restore to the position after the last archived entry',
+  migration: 'run a migration',
+  severalCollections: ['restore several collections at once', 'name one collection and its new name'],
+  partialSnapshots: 'measure or select the files of collections',
+  expectReleases: 'look for the Percona releases that the control plane names',
   /** Archives the oplog as a replica set's only uploader, and samples a rehearsal without the profiler. */
-  'backupsOnly',
-] as const;
+  backupsOnly: 'work under spec.adoption.backupsOnly',
+} as const satisfies Record<string, Limitation>;
 
-export type Feature = (typeof FEATURES)[number];
+export type Feature = keyof typeof LIMITATIONS;
+export const FEATURES: readonly Feature[] = fieldNames(LIMITATIONS);
 
-/** The fields in which a host reports its features. All but the list are for a control plane that does not read it. */
-export const featureFields = (
-  features: readonly Feature[],
-): Pick<HostFacts, 'features' | 'backups' | 'confinesPbm' | 'snapshots'> => ({
-  features,
-  backups: features.includes('backups') ? 'supported' : 'simulated',
-  confinesPbm: true,
-  snapshots: features.includes('snapshots'),
-});
-
-type Report = Partial<HostFacts & MemberFacts>;
-
-/** Two generations of agents, each recognised by a field of its host reports and one of its member reports. */
-const hasSnapshotFields = ({ confinesPbm, data }: Report): boolean =>
-  confinesPbm === true || data !== undefined;
-const hasBackupFields = (report: Report): boolean =>
-  report.backups !== undefined || report.enforced !== undefined || hasSnapshotFields(report);
-
-/** Agents up to 0.2.0 report no list, so their features follow from their fields. A new feature needs no entry. */
-const IMPLIED: Readonly<Partial<Record<Feature, (report: Report) => boolean>>> = {
-  monitor: hasBackupFields,
-  tunnel: hasBackupFields,
-  userOptions: hasBackupFields,
-  resizeOplog: ({ enforced }) => enforced !== undefined,
-  backups: ({ backups }) => backups === 'supported',
-  snapshots: ({ snapshots }) => snapshots === true,
-  queries: hasSnapshotFields,
-  confinePbm: hasSnapshotFields,
-  dataDirectories: hasSnapshotFields,
-  twoKeys: hasSnapshotFields,
-  adoption: hasSnapshotFields,
-  recoveryJobs: ({ recoveries }) => recoveries !== undefined,
-  applySettings: ({ commands }) => commands?.includes('applySettings') === true,
-  switchover: ({ commands }) => commands?.includes('switchover') === true,
-};
+type Report = HostFacts | MemberFacts | null | undefined;
 
 /** Whether the agent that sent a report has the feature. Without a report it is unknown, and the result is false. */
-export function supports(report: HostFacts | MemberFacts | null | undefined, feature: Feature): boolean {
-  if (report == null) return false;
-  return report.features?.includes(feature) === true || IMPLIED[feature]?.(report) === true;
-}
+export const supports = (report: Report, feature: Feature): boolean =>
+  report?.features?.includes(feature) === true;
 
 /** The agent has sent a report and is known not to have the feature. */
-export const lacks = (report: HostFacts | MemberFacts | null | undefined, feature: Feature): boolean =>
+export const lacks = (report: Report, feature: Feature): boolean =>
   report != null && !supports(report, feature);
+
+/** Says what the agent on a host cannot do without the feature. */
+export const limitation = (host: string | null, feature: Feature): string =>
+  `the agent on ${host} cannot ${[LIMITATIONS[feature]].flat()[0]}`;
+
+/** The limitation, followed by what the user can do about it. */
+export function upgradeAdvice(host: string | null, feature: Feature): string {
+  const [, alternative] = [LIMITATIONS[feature]].flat();
+  return `${limitation(host, feature)}; upgrade it${alternative ? `, or ${alternative}` : ''}`;
+}
+
+interface ReportingMember {
+  readonly member: { readonly host: string | null };
+  readonly facts: MemberFacts | null;
+}
+
+/** The advice for the first of the members whose agent lacks the feature, or null if there is none. */
+export function missingFeature(members: readonly ReportingMember[], feature: Feature): string | null {
+  const outdated = members.find(({ facts }) => lacks(facts, feature));
+  return outdated === undefined ? null : upgradeAdvice(outdated.member.host, feature);
+}

@@ -15,6 +15,7 @@ import { BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { HostOperation, Precondition } from '../../src/channel/agents.ts';
 import { FenceGate } from '../../src/channel/fence.ts';
+import { withImpliedFeatures } from '../../src/channel/released/reports.ts';
 import { LAG_CONFIRM } from '../../src/driver/lag.ts';
 import type { Fence } from '../../src/engine/store.ts';
 import { seriesOf } from '../../src/model/index.ts';
@@ -370,7 +371,7 @@ export class Agent {
     const run = this.#machine.runs.get(serviceId) ?? null;
     const { facts: process, configVersion, configError } = supervisor;
     const silent: DatabaseFacts = { kind: 'unreachable', message: 'its port does not answer yet' };
-    return {
+    return withImpliedFeatures({
       serviceId,
       configVersion,
       configError,
@@ -382,7 +383,7 @@ export class Agent {
       enforced: { authenticationModes: true, resourceLimits: true },
       newestRun: this.#volumeOf({ serviceId })?.newestRun ?? null,
       ...(backups && { features: EXTENDED_FEATURES, ...backups.facts, ...seeds.facts }),
-    };
+    });
   }
 
   #changed(serviceId: string): void {

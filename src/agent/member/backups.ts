@@ -4,9 +4,15 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asBelayError } from '../../base/error.ts';
 import { decode, reveal } from '../../channel/wire.ts';
-import { type BackupCommand, type BackupFacts, type BackupGoal, backupGoal } from '../../protocol/backups.ts';
+import {
+  BACKUPS_NOT_ENABLED,
+  type BackupCommand,
+  type BackupFacts,
+  type BackupGoal,
+  backupGoal,
+  STALE_BACKUP_GOAL,
+} from '../../protocol/backups.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
-import { BACKUPS_NOT_ENABLED, STALE_BACKUP_GOAL } from '../../protocol/wireNames.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../core/database/commandContext.ts';
 import type { BackupMember, BackupMethod, MemberStop } from '../features/backup/method.ts';

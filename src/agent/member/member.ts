@@ -143,7 +143,6 @@ export class Member {
       ...this.monitoring.facts,
       newestRun: this.#identity.newestRun,
       features: this.#context.features,
-      commands: ['applySettings', 'switchover'],
       ...this.#goal.facts,
       ...backups.facts,
       ...expiry.facts,

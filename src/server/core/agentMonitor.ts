@@ -3,31 +3,31 @@
 import { BelayError, permanent } from '../../base/error.ts';
 import type { Agents } from '../../channel/agents.ts';
 import { decode } from '../../channel/wire.ts';
-import { type Feature, lacks } from '../../protocol/features.ts';
+import { type Feature, lacks, limitation } from '../../protocol/features.ts';
 import { type MonitorQuery, type MonitorResults, monitorResults } from '../../protocol/monitor.ts';
 
 const MAX_QUERIES_PER_HOST = 16;
 
-/** The feature that a query needs, and its subject. */
-const NEEDS: Readonly<Record<MonitorQuery['kind'], readonly [Feature, string]>> = {
-  clock: ['clock', 'its time'],
-  latest: ['monitor', 'logs and samples'],
-  samples: ['monitor', 'logs and samples'],
-  peaks: ['history', 'metric history'],
-  sizes: ['metricDetails', 'the sizes of databases'],
-  diskUsage: ['history', 'disk usage'],
-  collectionFiles: ['partialSnapshots', 'the sizes of collections'],
-  log: ['monitor', 'logs and samples'],
-  logRange: ['queries', 'logs by time'],
-  databases: ['queries', 'database names'],
-  slowQueries: ['queries', 'slow queries'],
-  indexEstimates: ['indexAdvice', 'index suggestions'],
-  indexes: ['queries', 'index statistics'],
-  shardKeys: ['queries', 'index statistics'],
-  collations: ['collations', 'collations'],
-  drain: ['shardRemoval', 'the contents of shards'],
-  currentOps: ['queries', 'current operations'],
-  killOp: ['queries', 'current operations'],
+/** The feature that a query needs. */
+const NEEDS: Readonly<Record<MonitorQuery['kind'], Feature>> = {
+  clock: 'clock',
+  latest: 'monitor',
+  samples: 'monitor',
+  peaks: 'history',
+  sizes: 'metricDetails',
+  diskUsage: 'history',
+  collectionFiles: 'partialSnapshots',
+  log: 'monitor',
+  logRange: 'queries',
+  databases: 'queries',
+  slowQueries: 'queries',
+  indexEstimates: 'indexAdvice',
+  indexes: 'queries',
+  shardKeys: 'queries',
+  collations: 'collations',
+  drain: 'shardRemoval',
+  currentOps: 'queries',
+  killOp: 'queries',
 };
 
 export class AgentMonitor {
@@ -47,7 +47,7 @@ export class AgentMonitor {
         'TooManyRequests',
         `host ${host} is busy with other requests for logs and samples`,
       );
-    const [feature, subject] = NEEDS[query.kind];
+    const feature = NEEDS[query.kind];
     this.#count(host, 1);
     let result: unknown;
     try {
@@ -58,7 +58,7 @@ export class AgentMonitor {
     if (result != null) return decode<MonitorResults[K]>(monitorResults[query.kind], result, 'result');
     throw permanent(
       'Unsupported',
-      `the agent of host ${host} is too old to serve ${subject}`,
+      limitation(host, feature),
       'upgrade Belay on that host; its members keep running',
     );
   }

@@ -1,8 +1,10 @@
 /** Backups that hold the simulated writes, and PBM jobs that fail when the members under them do. */
+
 import { reached } from '../../../simulator/src/member/optime.ts';
 import { BelayError } from '../../../src/base/error.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { Agents, MemberRef } from '../../../src/channel/agents.ts';
+import { withImpliedFeatures } from '../../../src/channel/released/reports.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import type { BackupInfo } from '../../../src/protocol/backupInfo.ts';
 import {
@@ -59,7 +61,9 @@ export class Backups {
   #wrap(agents: Agents): Agents {
     const added: Partial<Agents> = {
       hosts: () =>
-        agents.hosts().map((host) => ({ ...host, facts: { ...host.facts, backups: 'supported' } })),
+        agents
+          .hosts()
+          .map((host) => ({ ...host, facts: withImpliedFeatures({ ...host.facts, backups: 'supported' }) })),
       host: (name) => added.hosts?.().find(({ facts }) => facts.name === name) ?? null,
       member: (ref) => {
         const [report, pbm] = [agents.member(ref), this.#facts(ref)];

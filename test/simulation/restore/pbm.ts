@@ -1,7 +1,9 @@
 /** An abstract model of PBM and of one database's contents, added to the simulated agents. */
+
 import { BelayError } from '../../../src/base/error.ts';
 import type { Rng } from '../../../src/base/rng.ts';
 import type { AgentChange, Agents, HostReport, MemberRef } from '../../../src/channel/agents.ts';
+import { withImpliedFeatures } from '../../../src/channel/released/reports.ts';
 import type { BackupFacts, BackupGoal, BackupJob, BackupJobReport } from '../../../src/protocol/backups.ts';
 import type { MemberFacts } from '../../../src/protocol/facts.ts';
 import type { CommandOutcome, MemberCommand } from '../../../src/protocol/goalConfig.ts';
@@ -84,16 +86,15 @@ export class PbmModel {
     this.#listeners = [];
     const supported = (host: HostReport): HostReport => ({
       ...host,
-      facts: { ...host.facts, backups: 'supported' },
+      facts: withImpliedFeatures({ ...host.facts, backups: 'supported' }),
     });
     const added: Partial<Agents> = {
       hosts: () => agents.hosts().map(supported),
       host: (name) => added.hosts?.().find(({ facts }) => facts.name === name) ?? null,
       member: (ref) => {
         const report = agents.member(ref);
-        return (
-          report && { ...report, facts: { ...this.#withPbm(ref, report.facts), features: ['restoreChecks'] } }
-        );
+        const facts = report && { ...this.#withPbm(ref, report.facts), features: ['restoreChecks'] };
+        return facts && { ...report, facts: withImpliedFeatures(facts) };
       },
       onChange: (listener) => {
         this.#listeners.push(listener);

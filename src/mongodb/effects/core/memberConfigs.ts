@@ -18,7 +18,7 @@ import { notConfirmed, outcomeOf, run, runAs } from './commands.ts';
 import type { MemberCertificate } from './credentials.ts';
 import type { Effect } from './effect.ts';
 import type { SystemUsername } from './systemUsers.ts';
-import { done, member, notPlaced, ref, type Work } from './work.ts';
+import { agentTooOld, done, factsOf, member, notPlaced, ref, type Work } from './work.ts';
 
 export type MemberSettings = Pick<MemberGoalConfig, 'tlsMode' | 'cacheGb' | 'userConfig' | 'limits' | 'hash'>;
 
@@ -39,16 +39,12 @@ export async function publish(
   const { desired, state, agents, credentials } = work;
   const target = member(work, name);
   const keys = own ? keysIn(own.hash) : keysOf(state);
-  const facts = work.reading.members.find((each) => each.name === name)?.facts;
-  if (keys.length > 1 && run === 'running' && lacks(facts, 'twoKeys')) {
-    const message = `the agent of ${name} does not support two keys; upgrade Belay on host ${target.host}`;
-    return { outcome: { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' } };
-  }
+  const facts = factsOf(work, name);
+  if (keys.length > 1 && run === 'running' && lacks(facts, 'twoKeys'))
+    return agentTooOld(work, name, 'twoKeys');
   const mode = own ? assignedAuthMode({ activated: { configHash: own.hash } }) : clusterAuthModeOf(state);
-  if (mode !== 'keyFile' && run === 'running' && lacks(facts, 'x509Members')) {
-    const message = `the agent of ${name} does not support X.509 between members; upgrade Belay on host ${target.host}`;
-    return { outcome: { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' } };
-  }
+  if (mode !== 'keyFile' && run === 'running' && lacks(facts, 'x509Members'))
+    return agentTooOld(work, name, 'x509Members');
   const [{ certificate, settings, assigned }, keyFile, logins] = await Promise.all([
     nextCertificate(work, target),
     credentials.keyFile(state.uid, state.restore?.generation, keys),

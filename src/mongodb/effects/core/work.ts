@@ -7,6 +7,7 @@ import type { Informer } from '../../../engine/informer.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import type { Platforms } from '../../../platforms/platform.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
+import { type Feature, upgradeAdvice } from '../../../protocol/features.ts';
 import type { Step, StepOf, StepResult } from '../../plan/core/decisions.ts';
 import { stateOf, views } from '../../plan/core/interpret.ts';
 import { memberOf } from '../../plan/core/state.ts';
@@ -60,6 +61,10 @@ export const failed = (code: string, message: string, retry: 'later' | 'never' =
 /** The agent's last report on a member. */
 export const factsOf = ({ reading }: Work, name: string): MemberFacts | null | undefined =>
   reading.members.find((each) => each.name === name)?.facts;
+
+/** The step fails, and is tried again, until the member's agent has the feature. */
+export const agentTooOld = (work: Work, name: string, feature: Feature): Effect =>
+  failed('AgentTooOld', upgradeAdvice(member(work, name).host, feature));
 
 export function member(work: Pick<Work, 'state'>, name: string): MemberState {
   const found = memberOf(work.state, name);

@@ -28,7 +28,12 @@ class Damaged extends Play {
       const data = { epoch: 0, directory: 0, generation: 0, setAside: [], ...this.state.members[i]?.data };
       return {
         ...seen,
-        facts: seen.facts && { ...seen.facts, data, ...this.reports.get(seen.name)?.(seen.facts) },
+        facts: seen.facts && {
+          ...seen.facts,
+          data,
+          features: ['dataDirectories'],
+          ...this.reports.get(seen.name)?.(seen.facts),
+        },
       };
     });
     const isGone = (i: number) => this.lostHosts.has(this.state.members[i]?.host ?? '');

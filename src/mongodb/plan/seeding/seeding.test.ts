@@ -131,7 +131,7 @@ describe('the method', () => {
 
   test('is initial sync on a released agent', () => {
     const { member } = new ScaleUp().through('publish').reports({ features: ['snapshots', 'recoveryJobs'] });
-    expect(member.initialSync?.reason).toContain('agent must be upgraded');
+    expect(member.initialSync?.reason).toContain('cannot fill a member from a snapshot');
   });
 
   test("is initial sync if the primary's oplog begins after the snapshot", () => {

@@ -24,7 +24,7 @@ import {
   reachOf,
   selectBackup,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
-import { supports } from '../../../protocol/features.ts';
+import { limitation, supports } from '../../../protocol/features.ts';
 import { mostNotable, type SearchQuery, type SearchResult } from '../../../protocol/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { LOCAL_ACCESS } from './storageAccess.ts';
@@ -63,7 +63,7 @@ async function searchRange(
   const hosts = await storages.hostsFor(command, preferred);
   const able = hosts.filter((host) => supports(agents.host(host)?.facts, 'oplogPositions'));
   if (hosts.length > 0 && able.length === 0)
-    throw refused(`the agent on ${hosts[0]} cannot search the oplog`, 'upgrade it');
+    throw refused(limitation(hosts[0]!, 'oplogPositions'), 'upgrade it');
   return succeeded(await storages.run(command, able.length > 0 ? able : preferred)).search!;
 }
 

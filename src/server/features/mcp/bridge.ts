@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { createServer, type Server, type Socket } from 'node:net';
 import { permanent } from '../../../base/error.ts';
 import type { Agents, MemberRef } from '../../../channel/agents.ts';
-import { lacks } from '../../../protocol/features.ts';
+import { lacks, limitation } from '../../../protocol/features.ts';
 import type { TunnelReply, TunnelRequest } from '../../../protocol/tunnel.ts';
 
 const MAX_CONNECTIONS = 12;
@@ -65,10 +65,7 @@ export class Bridge {
     const outdated = lacks(this.#agents.host(host)?.facts, 'tunnel');
     const reply = outdated ? undefined : await this.#agents.tunnel?.(host, request);
     if (reply) return reply;
-    throw permanent(
-      'Unsupported',
-      `the agent of host ${host} is too old for data access; upgrade Belay on that host`,
-    );
+    throw permanent('Unsupported', `${limitation(host, 'tunnel')}; upgrade Belay on that host`);
   }
 
   close(): void {

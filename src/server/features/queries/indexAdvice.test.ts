@@ -170,7 +170,7 @@ test('an older agent and an unmanaged member are named as missing', async () => 
   const members: MemberStatus[] = [{ name: 'orders-0', hostName: 'db1', serviceId: 's' }];
   const replicaSets = [{ unmanagedMembers: [{ host: 'db9:27017', arbiter: false }] }] as never;
   expect((await reports.slowQueries({ members, replicaSets }, { period: 0, limit: 1 })).missing).toEqual([
-    { member: 'orders-0', reason: 'the agent of host db1 is too old to serve slow queries' },
+    { member: 'orders-0', reason: expect.stringContaining('the agent on db1 cannot serve slow queries') },
     { member: 'db9:27017', reason: 'Belay does not manage it' },
   ]);
 });
@@ -188,7 +188,7 @@ test("an older agent's slow queries are listed, without a suggestion that it can
   const reports = new QueryReports(monitor, { now: () => 0, at: () => () => {} }, memoryStore());
   const members: MemberStatus[] = [{ name: 'orders-0', hostName: 'db1', serviceId: 's' }];
   expect(await reports.slowQueries({ members, replicaSets: [] }, { period: 0, limit: 1 })).toMatchObject({
-    queries: [{ count: 1, apps: [], suggestions: [], note: expect.stringContaining('db1 is too old') }],
+    queries: [{ count: 1, apps: [], suggestions: [], note: expect.stringContaining('db1 cannot estimate') }],
     missing: [],
   });
 });

@@ -2,7 +2,7 @@ import type { Clock } from '../../../../base/clock.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Agents } from '../../../../channel/agents.ts';
-import { lacks } from '../../../../protocol/features.ts';
+import { lacks, limitation } from '../../../../protocol/features.ts';
 import { drainFacts } from '../../../../protocol/shardRemoval.ts';
 import { leavingShards } from '../../../plan/core/activity/shardRemoval.ts';
 import type { MemberView } from '../../../plan/core/interpret.ts';
@@ -24,7 +24,7 @@ export async function observeDrain(
   const { host, serviceId } = workingRouter(all)?.member ?? {};
   // An older agent would restore a snapshot with the shard still draining.
   const outdated = all.find(({ facts }) => lacks(facts, 'shardRemoval'))?.member;
-  if (outdated !== undefined) return { problem: `the agent of ${outdated.name} is too old`, outdated: true };
+  if (outdated !== undefined) return { problem: limitation(outdated.host, 'shardRemoval'), outdated: true };
   if (!host || !serviceId || agents.monitor === undefined)
     return { problem: 'no router reaches the config servers' };
   const query = { kind: 'drain', serviceId, shards: leavingShards(cluster).map(({ name }) => name) } as const;

@@ -14,7 +14,7 @@ import type { Effect } from '../../core/effect.ts';
 import { giveLogins } from '../../core/memberConfigs.ts';
 import { stagedPasswords, USER_FINALIZER } from '../../core/names.ts';
 import { USER_ADMIN } from '../../core/systemUsers.ts';
-import { done, type EffectTable, factsOf, failed, type Work } from '../../core/work.ts';
+import { agentTooOld, done, type EffectTable, factsOf, type Work } from '../../core/work.ts';
 import { changeUsers, invalidateRouterCaches, reconcileSystemUsers, rotateUsers } from './systemUsers.ts';
 import type { UserObject } from './userObjects.ts';
 
@@ -43,15 +43,15 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
     throw new BelayError('UserPasswordMissing', `the password of ${username} is missing`);
   await holdUser(work, document.object);
   const options = optionsToSend(state, step.user);
-  const optionNames = Object.keys(step.user.options ?? {}).join(', ');
+  const hasOptions = Object.keys(step.user.options ?? {}).length > 0;
   // An older agent would ignore the options and create the user without its restrictions.
-  if (optionNames !== '' && !supports(factsOf(work, step.via), 'userOptions'))
-    return agentTooOld(step.via, `does not support ${optionNames}`);
+  if (hasOptions && !supports(factsOf(work, step.via), 'userOptions'))
+    return agentTooOld(work, step.via, 'userOptions');
   const precomputed = document.spec.scramSecretKeyRef !== undefined && password !== null;
   const credential = precomputed ? { password: null, scramCredentials: password } : { password };
   const unproven = step.user.keepOther && db !== EXTERNAL_DB ? unprovenOf(state, step.user) : undefined;
   if (unproven !== undefined && mayHarmOther(work, step.via, unproven))
-    return agentTooOld(step.via, 'would replace the password of an existing user', `, or ${TAKE_OVER}`);
+    return agentTooOld(work, step.via, 'keepOtherUsers');
   const user = { user: username, db, roles, options, ...credential, ...(unproven && { keepOther: true }) };
   const outcome = await writeUser(work, step.via, user);
   if (outcome.kind !== 'done') return { outcome };
@@ -62,11 +62,6 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
   const rows = former ? await userSecrets.formerRows(document.object, former.connectionSecret ?? null) : [];
   return { outcome, also: { secretPrefixesToDelete: rows } };
 }
-
-const agentTooOld = (via: string, problem: string, alternative = ''): Effect =>
-  failed('AgentTooOld', `the agent of ${via} ${problem}; upgrade Belay on its host${alternative}`);
-
-const TAKE_OVER = 'name a Secret with its current or a new password in spec.passwordSecretKeyRef';
 
 /** An older agent cannot tell whose a user is. It still creates users, unless another's is known or likely. */
 const mayHarmOther = (work: Work, via: string, { other }: NonNullable<AppliedUser['unproven']>): boolean =>
@@ -94,7 +89,7 @@ async function writeUser(work: Work, via: string, user: ManagedUser): Promise<St
   const { created, credentialsStored } = answer.result;
   if (!precomputed || credentialsStored === true)
     return { kind: 'done', result: { userCreated: Array.isArray(created) && created.length > 0 } };
-  return agentTooOld(via, 'does not support precomputed credentials').outcome;
+  return agentTooOld(work, via, 'userOptions').outcome;
 }
 
 /** Values that reset an option. Setting the password resets `mechanisms`. */
@@ -106,6 +101,8 @@ function optionsToSend(state: State, user: DesiredUser): Readonly<Record<string,
   const resets = Object.entries(RESET).filter(([name]) => former.includes(name));
   return { ...Object.fromEntries(resets), ...user.options };
 }
+
+const TAKE_OVER = 'name a Secret with its current or a new password in spec.passwordSecretKeyRef';
 
 function withAdvice(outcome: StepOutcome): StepOutcome {
   if (outcome.kind !== 'failed') return outcome;

@@ -66,8 +66,7 @@ test('a user with restrictions is not created through an agent that would ignore
   fleet.member = (ref) => {
     const report = current(ref);
     if (report === null) return null;
-    const { enforced: _, data: __, ...facts } = report.facts;
-    return { ...report, facts };
+    return { ...report, facts: { ...report.facts, features: [] } };
   };
   await create(
     store,

@@ -1,6 +1,6 @@
 /** Effects that start members on their data directories and make that data usable. */
 
-import { lacks } from '../../../../protocol/features.ts';
+import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
 import { formatConfigHash, parseConfigHash } from '../../../plan/core/configHash.ts';
 import { configServerList } from '../../../plan/core/configInputs.ts';
 import type { StepOf } from '../../../plan/core/decisions.ts';
@@ -29,7 +29,7 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
       return publish(work, name, configVersion, { settings });
     // An older agent would start the member on its old data.
     await publish(work, name, configVersion, { settings, run: 'stopped' });
-    return failed('Unsupported', `the agent on ${target.host} needs an upgrade to switch data directories`);
+    return failed('Unsupported', upgradeAdvice(target.host, 'dataDirectories'));
   },
   stopMember: (work, { member: name, configVersion }) =>
     publish(work, name, configVersion, {

@@ -4,7 +4,7 @@ import { EXTERNAL_DB } from '../../../../model/index.ts';
 import { issuedAttributes, mayPassAsMember } from '../../../../model/mongodb/clusterAuth.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { valueAt } from '../../../../model/schema/paths.ts';
-import { lacks } from '../../../../protocol/features.ts';
+import { lacks, limitation } from '../../../../protocol/features.ts';
 import { certificateRejection } from '../../core/certificates/missing.ts';
 import { certificateNeed } from '../../core/certificates/need.ts';
 import { isOnLostHost } from '../../core/damage.ts';
@@ -73,7 +73,7 @@ function memberObstacle(input: PlannerInput, { member, facts }: MemberView): Dec
   const { state, observed, now } = input;
   const { name, activated } = member;
   if (lacks(facts, 'x509Members')) {
-    const detail = `the agent of ${name} does not support X.509 between members`;
+    const detail = limitation(member.host, 'x509Members');
     const upgrade = manual(
       member.process
         ? 'set database.image of the Helm release to the current version'

@@ -2,8 +2,9 @@
  * The keys in the members' keyfiles. Two members connect if they share a key, so a rotation has two rollouts:
  * `[old]` → `[old, new]` → `[new]`. The ids of the keys are part of each member's config fingerprint.
  */
+
 import { equalValues } from '../../../../base/equal.ts';
-import { lacks } from '../../../../protocol/features.ts';
+import { missingFeature } from '../../../../protocol/features.ts';
 import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig, views } from '../../core/interpret.ts';
 import { isImportedKey, keysIn, keysOf } from '../../core/keyIds.ts';
 import { unsettled } from '../../core/operations/busy.ts';
@@ -53,10 +54,7 @@ export const ROTATE_KEYFILE: OperationRule = {
     if (input.desired.internalCluster === 'X509' && input.state.clusterAuth?.mode === 'x509')
       return 'the members authenticate with X.509 and accept no key; rotate their certificates instead';
     // These agents would take the list of keys for one password.
-    const old = input.all.find(({ facts }) => lacks(facts, 'twoKeys'));
-    return old === undefined
-      ? restartRefusal(input, [])
-      : `the agent of ${old.member.name} does not support two keys; upgrade it first`;
+    return missingFeature(input.all, 'twoKeys') ?? restartRefusal(input, []);
   },
   waitFor: (input) => {
     const { state, all } = input;

@@ -23,10 +23,10 @@ class Rotation extends Play {
 
   override reading(): Observed {
     const observed = super.reading();
-    const data = { epoch: 0, directory: 0, generation: 0, setAside: [] };
+    const features = ['twoKeys'];
     return {
       ...observed,
-      members: observed.members.map((m) => ({ ...m, facts: m.facts && { ...m.facts, data } })),
+      members: observed.members.map((m) => ({ ...m, facts: m.facts && { ...m.facts, features } })),
     };
   }
 

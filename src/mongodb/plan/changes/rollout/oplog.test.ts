@@ -14,7 +14,10 @@ const olderAgents = seen(start, want, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
 const enforced = { authenticationModes: true, resourceLimits: true };
 const observation: Observed = {
   ...olderAgents,
-  members: olderAgents.members.map((m) => ({ ...m, facts: m.facts && { ...m.facts, enforced } })),
+  members: olderAgents.members.map((m) => ({
+    ...m,
+    facts: m.facts && { ...m.facts, enforced, features: ['resizeOplog'] },
+  })),
 };
 
 const stepsOf = (observed: Observed, goal: Desired, state: State): readonly string[] =>

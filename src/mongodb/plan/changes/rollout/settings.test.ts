@@ -17,9 +17,9 @@ class Current extends Play {
 
   override reading(): Observed {
     const observed = super.reading();
-    const commands = ['applySettings', 'switchover'];
+    const features = ['applySettings', 'switchover'];
     const members = observed.members.map((m) =>
-      m.facts === null || this.older.has(m.name) ? m : { ...m, facts: { ...m.facts, commands } },
+      m.facts === null || this.older.has(m.name) ? m : { ...m, facts: { ...m.facts, features } },
     );
     return { ...observed, members, preflights: this.preflights };
   }
@@ -84,7 +84,7 @@ test('only the member with an older agent restarts, and the plan says why', () =
   const set = changed();
   set.older.add('orders-2');
   expect(preview(set.reading(), set.desired, set.state, set.now).steps.at(-1)?.detail).toContain(
-    'agent is too old',
+    'cannot change options without a restart',
   );
   expect(set.steps()).toEqual([...ALL.slice(1, 3), 'reload orders-2', 'converged']);
 });
@@ -142,7 +142,7 @@ test.each<[string, (set: Current) => unknown]>([
   ['priority 0', withRow(1, { priority: 0 })],
   ['no vote', withRow(1, { priority: 0, votes: 0 })],
   ['orders-0 has a higher priority', withRow(0, { priority: 2 })],
-  ['too old', (set) => set.older.add('orders-1')],
+  ['cannot carry out a switchover', (set) => set.older.add('orders-1')],
 ])('a switchover is refused: %s', (reason, prepare) => {
   const set = new Current(desired());
   prepare(set);

@@ -3,7 +3,7 @@
 import { flattenConfig, managedKey } from '../../../../model/mongodb/managedKeys.ts';
 import { type SettingsChange, settingsChange } from '../../../../model/mongodb/runtimeSettings.ts';
 import type { Loose } from '../../../../model/schema/paths.ts';
-import { supports } from '../../../../protocol/features.ts';
+import { limitation, supports } from '../../../../protocol/features.ts';
 import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../../protocol/settings.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { formatConfigHash, parseConfigHash, stable } from '../../core/configHash.ts';
@@ -83,7 +83,7 @@ export function restartCause(state: State, view: MemberView): string {
   if (change.restart.length > 0)
     return `; ${change.restart.join(', ')} ${change.restart.length === 1 ? 'needs' : 'need'} a restart`;
   if (retry?.code === RESTART_REQUIRED) return `; ${retry.message}`;
-  return supportsSettings(view) ? '' : '; its agent is too old to do this without a restart';
+  return supportsSettings(view) ? '' : `; ${limitation(view.member.host, 'applySettings')}`;
 }
 
 /** A failure counts only for the goal that caused it. */

@@ -258,7 +258,9 @@ test('an upgrade by the owner, an old agent and another replica set are reported
   ]);
   db.owners = {};
   db.agent = { features: ['twoKeys'] };
-  expect(db.plan().blocks).toMatchObject([{ by: 'CannotAdopt', detail: expect.stringContaining('too old') }]);
+  expect(db.plan().blocks).toMatchObject([
+    { by: 'CannotAdopt', detail: expect.stringContaining('cannot work under spec.adoption.backupsOnly') },
+  ]);
 });
 
 test('a member that cannot follow spec.version is replaced', () => {

@@ -10,6 +10,6 @@ test('every agent that would get two keys must support them', () => {
     facts: view.facts && { ...view.facts, features: i === 2 ? [] : ['twoKeys'] },
   }));
   expect(outdatedAgents({ ...input, all }).map(({ detail }) => detail)).toEqual([
-    'the agent on host db2 is too old for an adoption',
+    'the agent on db2 cannot use a keyfile with two keys',
   ]);
 });

@@ -3,12 +3,11 @@
 import { splitHostPort } from '../../../../base/address.ts';
 import { formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { seriesOf } from '../../../../model/index.ts';
-import { BACKUPS_ONLY_FIELD } from '../../../../model/kinds/backupsOnly.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { isLoopback } from '../../../../model/schema/network.ts';
 import type { ExternalMemberFacts } from '../../../../protocol/external.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
-import { lacks } from '../../../../protocol/features.ts';
+import { lacks, limitation } from '../../../../protocol/features.ts';
 import { enablesMechanism } from '../../changes/users/users.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { checkAvailability, majority, type SetMember } from '../../core/availability/check.ts';
@@ -103,12 +102,10 @@ export function withoutPrimary(input: PlannerInput): Block | Wait {
 
 /** Each new member gets the imported key and Belay's own, which an older agent would take for one password. */
 export function outdatedAgents({ all, desired }: PlannerInput): readonly Block[] {
-  const [feature, purpose] = desired.adoption?.backupsOnly
-    ? (['backupsOnly', BACKUPS_ONLY_FIELD] as const)
-    : (['twoKeys', 'an adoption'] as const);
+  const feature = desired.adoption?.backupsOnly ? 'backupsOnly' : 'twoKeys';
   const hosts = all.filter(({ facts }) => lacks(facts, feature)).map(({ member }) => member.host);
   return [...new Set(hosts)].map((host) =>
-    cannotAdopt(`the agent on host ${host} is too old for ${purpose}`, manual('upgrade the agent'), ABORT),
+    cannotAdopt(limitation(host, feature), manual('upgrade the agent'), ABORT),
   );
 }
 

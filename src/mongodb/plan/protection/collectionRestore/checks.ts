@@ -2,7 +2,7 @@
 
 import { formatBytes } from '../../../../base/units.ts';
 import { isOneCollection, type RestoreNames } from '../../../../model/kinds/restoreNames.ts';
-import { supports } from '../../../../protocol/features.ts';
+import { missingFeature, supports } from '../../../../protocol/features.ts';
 import { JOB_MEMORY, type RecoveryReport } from '../../../../protocol/recovery.ts';
 import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
@@ -68,17 +68,10 @@ export function collectionProblems(
   ).concat(agentProblems(input.all, request), collationProblems(input, { source, namespaces: [] }));
   const reporting = input.all.filter(({ facts }) => facts !== null);
   if (problems.length > 0 || reporting.length < input.all.length) return problems;
-  const outdated =
-    reporting.length > 0 &&
-    !reporting.some(({ member, facts }) => !isRouter(member) && supports(facts, 'severalCollections'));
-  if (outdated && !isOneCollection(namesOf(request)))
-    return [
-      {
-        field: 'namespaces',
-        message:
-          "the members' agents restore only one collection at a time; upgrade them, or name one collection and its new name",
-      },
-    ];
+  const dataMembers = reporting.filter(({ member }) => !isRouter(member));
+  const hasCurrentAgent = dataMembers.some(({ facts }) => supports(facts, 'severalCollections'));
+  const message = hasCurrentAgent ? null : missingFeature(dataMembers, 'severalCollections');
+  if (message !== null && !isOneCollection(namesOf(request))) return [{ field: 'namespaces', message }];
   const able = reporting.filter((view) => canRun(view, request));
   const [roomiest] = able.toSorted((a, b) => freeSpace(b) - freeSpace(a));
   if (roomiest === undefined)

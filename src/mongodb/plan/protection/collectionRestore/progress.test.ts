@@ -48,7 +48,8 @@ class Fixture extends BackupFixture {
       ...change,
     };
     this.observed = { members: this.scene().observed.members, collectionRestores: [this.request] };
-    this.facts(ALL, { recoveries: [], volume: { id: 'v', totalBytes: 9 * GIB, freeBytes: 5 * GIB } });
+    const volume = { id: 'v', totalBytes: 9 * GIB, freeBytes: 5 * GIB };
+    this.facts(ALL, { features: ['recoveryJobs'], recoveries: [], volume });
   }
 
   /** Null disconnects the agents. */
@@ -178,7 +179,7 @@ test.each([
   [{ source: LOGICAL }, {}, 'is not a snapshot'],
   [{ source: LOGICAL, namespaces: ['shop.*'], restoreAs: 'old.*' }, {}, 'is not a snapshot'],
   [{ time: 30_000 }, {}, 'outside the range'],
-  [{}, { recoveries: undefined }, 'upgrade them'],
+  [{}, { features: [] }, 'upgrade them'],
   [{}, { volume: { id: 'v', totalBytes: GIB, freeBytes: GIB } }, 'free or add disk space'],
 ] as const)('refusals: %#', (request, facts, message) => {
   const f = new Fixture(request);
@@ -189,13 +190,11 @@ test.each([
 test('a database is restored only by an agent that can restore several collections', () => {
   const names = { namespaces: ['shop.*'], restoreAs: 'old.*' };
   const [mixed, outdated] = [new Fixture(names), new Fixture(names)];
-  mixed.facts(ALL, { features: [] });
-  mixed.facts([2], { features: ['severalCollections'] });
+  mixed.facts([2], { features: ['recoveryJobs', 'severalCollections'] });
   expect(mixed.next()).toEqual(['restoreCollection 2']);
-  outdated.facts(ALL, { features: [] });
   expect(outdated.status).toMatchObject({
     state: 'Failed',
-    message: expect.stringContaining('upgrade them'),
+    message: expect.stringContaining('upgrade it, or name one collection'),
   });
 });
 
@@ -224,7 +223,7 @@ test.each<[Partial<MemberFacts>, CollectionSizes, RegExp]>([
     /not known in advance, because shop.a cannot be found now.*which orders-1 does not have$/,
   ],
   [SELECTS_FILES, {}, /not known in advance/],
-  [{}, {}, /the whole snapshot of 1 GiB and needs 1.4 GiB.*too old/],
+  [{}, {}, /the whole snapshot of 1 GiB and needs 1.4 GiB.*cannot measure or select/],
 ])('the plan shows the download and the space: %#', (facts, sizes, detail) => {
   const f = new Fixture();
   f.facts(ALL, facts);
@@ -263,7 +262,7 @@ test.each<[Partial<CollectionRequest>, string[], RegExp]>([
   [{ time: 20_000, source: ENDED }, ['oplogPositions'], /ends in that second/],
 ])('a position needs a current agent and a second inside the range: %#', (change, features, message) => {
   const f = new Fixture({ increment: 7, ...change });
-  f.facts(ALL, { features });
+  f.facts(ALL, { features: ['recoveryJobs', ...features] });
   expect(collectionProblems(f.scene(), f.request)[0]?.message ?? '').toMatch(message);
 });
 

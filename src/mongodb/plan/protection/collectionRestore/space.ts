@@ -3,7 +3,7 @@
 import { type Bytes, formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { partialSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import type { CollectionFiles } from '../../../../protocol/diskUsage.ts';
-import { lacks } from '../../../../protocol/features.ts';
+import { lacks, limitation } from '../../../../protocol/features.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -36,8 +36,7 @@ function wholeSnapshotReason(
   source: RestoreSource | null,
   view: MemberView | undefined,
 ): string | null {
-  if (lacks(view?.facts, 'partialSnapshots'))
-    return `the agent of ${view?.member.name} is too old to select files`;
+  if (view && lacks(view.facts, 'partialSnapshots')) return limitation(view.member.host, 'partialSnapshots');
   const problems = source?.replicaSets.map(({ fileLayout }) =>
     partialSnapshotProblem(desired.version, fileLayout),
   );

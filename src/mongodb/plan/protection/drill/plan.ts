@@ -29,6 +29,7 @@ import { patchedVersion } from '../../../../model/kinds/patches.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import type { HostFacts } from '../../../../protocol/facts.ts';
+import { supports } from '../../../../protocol/features.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { blamesBackup } from '../backup/catalog/failedRestores.ts';
 import { timeOf, timeText } from '../backup/catalog/restorePoints.ts';
@@ -214,7 +215,7 @@ function create(input: DrillInput, name: string): DrillAction {
     (snapshot ? snapshot.restoredBytes + SNAPSHOT_MARGIN : DISK_FACTOR * sizeBytes) + DISK_RESERVE;
   const hosts = input.hosts
     .filter((host) => (allowed.length === 0 || allowed.includes(host.name)) && host.diskFreeBytes >= needed)
-    .filter((host) => !continuous || host.features?.includes('oplogArchive'))
+    .filter((host) => !continuous || supports(host, 'oplogArchive'))
     .map((host) => host.name);
   if (hosts.length > 0) return { kind: 'createScratch', name, spec: scratchSpec(input, chosen.value, hosts) };
   return report(input, {

@@ -6,7 +6,7 @@ import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
 import { chooseBuild, type HostBuilds } from '../../../../model/mongodb/builds.ts';
 import { resolveVersion } from '../../../../model/mongodb/catalog.ts';
 import { compareSeries, seriesOf, upgradePath, upgradeStep } from '../../../../model/mongodb/series.ts';
-import { lacks } from '../../../../protocol/features.ts';
+import { missingFeature } from '../../../../protocol/features.ts';
 import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
 import { isAdopting, isBackupsOnly } from '../../core/activity/adoption.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
@@ -218,11 +218,8 @@ export function setUp(input: PlannerInput, request: RehearsalRequest): Checked<R
   if (desired.deleting !== null) return never('is being deleted');
   if (isAdopting(state) && !isBackupsOnly(state)) return never('is being adopted; finish the adoption first');
   // Each agent must keep the samples out of its member's snapshots.
-  const old = input.all.find(({ facts }) =>
-    lacks(facts, isBackupsOnly(state) ? 'backupsOnly' : 'rehearsals'),
-  );
-  if (old !== undefined)
-    return never(`has an agent that does not support rehearsals, on ${old.member.host}; upgrade it`);
+  const outdated = missingFeature(input.all, isBackupsOnly(state) ? 'backupsOnly' : 'rehearsals');
+  if (outdated !== null) return never(`has an outdated agent: ${outdated}`);
   const running = runningVersions(input);
   if (running === null) return waiting('the database is being created or upgraded');
   const target = chooseTarget(input, request, running);

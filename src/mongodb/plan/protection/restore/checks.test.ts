@@ -131,7 +131,12 @@ test.each([
   const data = { epoch: 0, directory: 0, generation: 0, setAside: [] };
   const members = reports.members.map((member, i) => ({
     ...member,
-    facts: { ...member.facts!, data, volume: { id: 'v', totalBytes: 10 * GIB, freeBytes: free[i]! * GIB } },
+    facts: {
+      ...member.facts!,
+      data,
+      features: ['dataDirectories'],
+      volume: { id: 'v', totalBytes: 10 * GIB, freeBytes: free[i]! * GIB },
+    },
   }));
   const observed = { ...reports, members };
   const accepted = acceptRestore(

@@ -3,7 +3,7 @@
 import { formatPosition, timestampOf } from '../../../../base/oplogPosition.ts';
 import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import { conflictsWith, describeConflict } from '../../../../model/mongodb/collation.ts';
-import { lacks } from '../../../../protocol/features.ts';
+import { missingFeature } from '../../../../protocol/features.ts';
 import { icuOf } from '../../core/collation.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -111,10 +111,9 @@ export function agentProblems(
   members: readonly MemberView[],
   { increment }: Pick<Request, 'increment'>,
 ): readonly RestoreProblem[] {
-  const outdated = members.find(({ member, facts }) => !isRouter(member) && lacks(facts, 'oplogPositions'));
-  if (increment === undefined || outdated === undefined) return [];
-  const message = `the agent on ${outdated.member.host} cannot restore to an oplog position; upgrade it, or use pointInTime (--time)`;
-  return [{ field: 'oplogPosition', message }];
+  const dataMembers = members.filter(({ member }) => !isRouter(member));
+  const message = increment === undefined ? null : missingFeature(dataMembers, 'oplogPositions');
+  return message === null ? [] : [{ field: 'oplogPosition', message }];
 }
 
 /** A selective restore passes if the backup names all its collated objects, and none is selected. */

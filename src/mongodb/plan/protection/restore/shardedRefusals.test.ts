@@ -154,7 +154,7 @@ test('an old agent neither takes nor restores it until it is upgraded, and resto
   const [old, upgraded] = [inputOf(CLUSTER, OLD_AGENT), inputOf(CLUSTER)];
   expect(outdatedAgent(old)?.message).toBe('the agent on db1 cannot take snapshots; upgrade it');
   expect(refusal(old)).toBe(
-    'the agent on db1 cannot restore snapshots; upgrade it, or restore a logical backup',
+    'the agent on db1 cannot restore the snapshots of a sharded cluster; upgrade it, or restore a logical backup',
   );
   expect([outdatedAgent(upgraded), refusal(upgraded), refusal(old, { source: LOGICAL })]).toEqual([
     null,

@@ -1,6 +1,6 @@
 /** Keeps the TTL monitor off from a restore with `pauseExpiry` until a ResumeExpiry operation, and during a migration. */
 
-import { lacks, supports } from '../../../../protocol/features.ts';
+import { lacks, missingFeature, supports } from '../../../../protocol/features.ts';
 import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import { expiryGoal } from '../../core/activity/restore.ts';
 import { type MemberView, stateOf } from '../../core/interpret.ts';
@@ -15,13 +15,8 @@ import type { RestoreProblem, RestoreRequest } from './types.ts';
 type Input = Pick<PlannerInput, 'state' | 'desired' | 'all'>;
 
 export function expiryProblem({ all }: Input, { pauseExpiry }: RestoreRequest): RestoreProblem | null {
-  const outdated = pauseExpiry ? all.find(({ facts }) => lacks(facts, 'pauseExpiry')) : undefined;
-  return outdated === undefined
-    ? null
-    : {
-        field: 'pauseExpiry',
-        message: `the agent on ${outdated.member.host} cannot pause expiry; upgrade it, or restore without pauseExpiry`,
-      };
+  const message = pauseExpiry ? missingFeature(all, 'pauseExpiry') : null;
+  return message === null ? null : { field: 'pauseExpiry', message };
 }
 
 /** Pauses expiry when a restore begins, and follows a decision of the members that the state has lost. */

@@ -1,5 +1,5 @@
 import { formatBytes, formatList } from '../../../../base/units.ts';
-import { lacks } from '../../../../protocol/features.ts';
+import { lacks, upgradeAdvice } from '../../../../protocol/features.ts';
 import { isAdoptionAt, isBackupsOnly, isTakingOver } from '../../core/activity/adoption.ts';
 import { syncPercent } from '../../core/activity/seeding.ts';
 import { findView } from '../../core/cluster.ts';
@@ -31,7 +31,7 @@ export const RESYNC: OperationRule = {
     const view = findView(input, nameOf(request));
     if (view === undefined) return `member ${nameOf(request)} does not exist`;
     if (!isRouter(view.member) && lacks(view.facts, 'dataDirectories'))
-      return `the agent on host ${view.member.host} must be upgraded first`;
+      return upgradeAdvice(view.member.host, 'dataDirectories');
     return rebuildRefusal(input, view) ?? (discardsData(request) ? null : lackOfSpace(input, view));
   },
   waitFor: (input, request) => {

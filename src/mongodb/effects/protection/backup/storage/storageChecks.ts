@@ -7,7 +7,7 @@ import { keyOf } from '../../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../../engine/status.ts';
 import { storedNameOf } from '../../../../../model/kinds/backup.ts';
-import { lacks, supports } from '../../../../../protocol/features.ts';
+import { lacks, supports, upgradeAdvice } from '../../../../../protocol/features.ts';
 import type { StorageTarget } from '../../../../../protocol/storage.ts';
 import type { ResticTrial, StorageResult, StoredBackups } from '../../../../../protocol/storageCommands.ts';
 import { isUnfinished, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
@@ -200,7 +200,7 @@ export class StorageChecks implements Reconciler {
     if (spec.type !== 'SFTP' || spec.maxConnections === undefined) return [];
     return [...new Set(storageHosts({ users }))]
       .filter((host) => lacks(this.#deps.agents.host(host)?.facts, 'sftpConnections'))
-      .map((host) => `the agent on ${host} ignores spec.maxConnections; upgrade it`);
+      .map((host) => upgradeAdvice(host, 'sftpConnections'));
   }
 
   /** Asks every host, unless they all saw the marker a moment ago. */

@@ -3,7 +3,7 @@
 import { BelayError, check } from '../../../../../base/error.ts';
 import type { StoredObject } from '../../../../../engine/store.ts';
 import { JOURNAL_COMPRESSOR } from '../../../../../model/mongodb/serverOptions.ts';
-import { lacks } from '../../../../../protocol/features.ts';
+import { missingFeature } from '../../../../../protocol/features.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../../protocol/recovery.ts';
 import { isSnapshotName } from '../../../../../protocol/snapshot.ts';
 import { usesRclone } from '../../../../../protocol/storage.ts';
@@ -104,10 +104,9 @@ export async function startRecovery(
     const job = await create();
     // Its agent may not have reported yet when the restore was accepted.
     const own = views(work.state, work.reading).filter((view) => view.member.name === member);
-    const message =
-      'source' in job && usesRclone(job.source.storage) && lacks(own[0]?.facts, 'rcloneStorages')
-        ? `the agent of ${member} cannot use this type of storage; upgrade it`
-        : agentProblems(own, job.kind === 'seed' ? {} : job)[0]?.message;
+    const needsRclone = 'source' in job && usesRclone(job.source.storage);
+    const unreachable = needsRclone ? missingFeature(own, 'rcloneStorages') : null;
+    const message = unreachable ?? agentProblems(own, job.kind === 'seed' ? {} : job)[0]?.message;
     if (message !== undefined) return failed('Refused', message, 'never');
     return await command(work, member, { kind: 'startRecovery', requestId, job });
   } catch (failure) {

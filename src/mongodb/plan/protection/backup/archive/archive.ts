@@ -4,7 +4,7 @@ import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../../base/u
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import { editSpec } from '../../../../../model/remedies/remedy.ts';
 import { type ArchiveFacts, IDLE_INTERVALS } from '../../../../../protocol/archive.ts';
-import { lacks, supports } from '../../../../../protocol/features.ts';
+import { missingFeature, supports } from '../../../../../protocol/features.ts';
 import type { CheckedRanges } from '../../../../../protocol/oplogRanges.ts';
 import { restoreStopsBackups } from '../../../core/activity/restore.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
@@ -76,13 +76,9 @@ export const lastUploaders = (input: PlannerInput): readonly MemberView[] =>
   );
 
 export function agentWithoutArchive({ all }: Pick<PlannerInput, 'all'>): ProblemDraft | null {
-  const outdated = all.find(({ member, facts }) => member.role !== 'router' && lacks(facts, 'oplogArchive'));
-  return outdated === undefined
-    ? null
-    : {
-        code: 'AgentUnsupported',
-        message: `the agent on ${outdated.member.host} cannot use the oplog archive; upgrade it`,
-      };
+  const dataMembers = all.filter(({ member }) => member.role !== 'router');
+  const message = missingFeature(dataMembers, 'oplogArchive');
+  return message === null ? null : { code: 'AgentUnsupported', message };
 }
 
 interface SetReport extends Partial<ArchiveFacts> {

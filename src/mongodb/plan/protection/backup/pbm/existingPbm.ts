@@ -4,7 +4,7 @@
  */
 
 import { editSpec, manual } from '../../../../../model/remedies/remedy.ts';
-import { lacks, supports } from '../../../../../protocol/features.ts';
+import { lacks, missingFeature, supports } from '../../../../../protocol/features.ts';
 import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../../protocol/pbm/commands.ts';
 import { hasTakenOver, isAdoptionAt, ownsPbm, REPLACE_FIELD } from '../../../core/activity/adoption.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
@@ -77,10 +77,8 @@ export function claimObstacle(input: PlannerInput): ProblemDraft | null {
     );
   const leader = leaderOf(input);
   if (leader === null) return starting("backups begin when Belay's members have taken over");
-  if (lacks(leader.facts, 'claimPbm')) {
-    const message = `the agent on ${leader.member.host} needs an upgrade to set PBM's configuration aside`;
-    return { code: 'AgentUnsupported', message };
-  }
+  const outdated = missingFeature([leader], 'claimPbm');
+  if (outdated !== null) return { code: 'AgentUnsupported', message: outdated };
   const retry = retryOf(state, 'claimPbm', CLAIM_TARGET);
   const addresses = retry?.code === PBM_AGENTS_FOREIGN ? retry.message : undefined;
   return foreignAgents(addresses) ?? starting('checking for an existing PBM installation');

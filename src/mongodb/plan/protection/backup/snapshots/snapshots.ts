@@ -2,7 +2,7 @@
 
 import { formatDuration, formatMoment, MINUTE, type Millis } from '../../../../../base/units.ts';
 import { noPasswordText, shardedSnapshotProblem } from '../../../../../model/kinds/snapshotRules.ts';
-import { lacks } from '../../../../../protocol/features.ts';
+import { lacks, upgradeAdvice } from '../../../../../protocol/features.ts';
 import { isBackupsOnly } from '../../../core/activity/adoption.ts';
 import { sentJobs } from '../../../core/activity/backup.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
@@ -88,9 +88,7 @@ export function failingUpload({ state, all }: PlannerInput): ProblemDraft | null
 export function outdatedAgent({ observed, desired, all }: PlannerInput): ProblemDraft | null {
   const outdated = desired.sharded && all.find(({ facts }) => lacks(facts, 'shardedSnapshots'));
   const host = observed.backup?.hostsWithoutSnapshots?.[0] ?? outdated?.member.host ?? undefined;
-  return host === undefined
-    ? null
-    : { code: 'AgentUnsupported', message: `the agent on ${host} cannot take snapshots; upgrade it` };
+  return host === undefined ? null : { code: 'AgentUnsupported', message: upgradeAdvice(host, 'snapshots') };
 }
 
 /**

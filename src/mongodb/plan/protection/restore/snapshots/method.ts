@@ -5,7 +5,7 @@ import { type Bytes, formatBytes, MIB } from '../../../../../base/units.ts';
 import { seriesOf } from '../../../../../model/index.ts';
 import { shardedSnapshotProblem } from '../../../../../model/kinds/snapshotRules.ts';
 import { compareSeries, upgradeStep } from '../../../../../model/mongodb/series.ts';
-import { lacks } from '../../../../../protocol/features.ts';
+import { missingFeature } from '../../../../../protocol/features.ts';
 import { JOB_MEMORY } from '../../../../../protocol/recovery.ts';
 import { awaitsClone, damageOf } from '../../../core/activity/restore.ts';
 import { type MemberView, majority } from '../../../core/interpret.ts';
@@ -145,12 +145,8 @@ function strategy(
   const { state, all } = input;
   const noBackup = input.desired.backup ? whyNoBackup(input, true) : NO_POLICY;
   const feature = input.desired.sharded === null ? 'recoveryJobs' : 'shardedSnapshots';
-  const outdated = all.find(({ facts }) => lacks(facts, feature))?.member;
-  if (outdated !== undefined)
-    return refused(
-      'backup',
-      `the agent on ${outdated.host} cannot restore snapshots; upgrade it, or restore a logical backup`,
-    );
+  const outdated = missingFeature(all, feature);
+  if (outdated !== null) return refused('backup', outdated);
   const unread = source.continuous && time !== null && agentWithoutArchive(input);
   if (unread) return refused('pointInTime', unread.message);
   const preparation = preparationOf(state, uid);

@@ -53,7 +53,8 @@ class Fixture extends BackupFixture {
     };
     this.observed = { members: this.scene().observed.members, restores: [this.request], restoreUids: ['r'] };
     const data = { epoch: 0, directory: 0, generation: 0, setAside: [] };
-    this.facts(ALL, { recoveries: [], data, ...disk(50 * GIB) });
+    const features = [...this.features, 'dataDirectories', 'recoveryJobs'];
+    this.facts(ALL, { features, recoveries: [], data, ...disk(50 * GIB) });
   }
 
   /** Null disconnects the agents. */
@@ -209,7 +210,7 @@ test.each([
   [{}, disk(5 * GIB), 'needs about 10.7 GiB for snapshot nightly; free or add disk space, or'],
   [{ previousData: 'Discard' }, disk(5 * GIB), 'prepareData switchData loadSnapshot openSnapshot'],
   [{ previousData: 'Discard' }, disk(5 * GIB, GIB), 'more than deleting its data would free'],
-  [{}, { recoveries: undefined }, 'cannot restore snapshots; upgrade it'],
+  [{}, { features: ['dataDirectories'] }, 'cannot restore snapshots; upgrade it'],
   [{ time: 30_000 }, {}, 'outside the range'],
   [
     { source: { ...SOURCE, version: '8.3.1' } },

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
-import { BackupFixture } from '../../test/support/plan/backups.ts';
-import { readHostFacts, readMemberFacts } from '../channel/facts.ts';
-import type { HostFacts, MemberFacts } from './facts.ts';
-import { FEATURES, lacks, supports } from './features.ts';
+import { BackupFixture } from '../../../test/support/plan/backups.ts';
+import type { HostFacts, MemberFacts } from '../../protocol/facts.ts';
+import { FEATURES, lacks, supports } from '../../protocol/features.ts';
+import { readHostFacts, readMemberFacts } from '../facts.ts';
+import { hostToWire, memberToWire, withImpliedFeatures } from './reports.ts';
 
 const HOST: HostFacts = {
   name: 'a',
@@ -27,7 +28,7 @@ const MEMBER: MemberFacts = {
   volume: null,
 };
 const featuresOf = (report: HostFacts | MemberFacts): readonly string[] =>
-  FEATURES.filter((feature) => supports(report, feature));
+  FEATURES.filter((feature) => supports(withImpliedFeatures(report), feature));
 
 test('the features of released agents follow from their fields', () => {
   expect([featuresOf(HOST), featuresOf(MEMBER)]).toEqual([[], []]);
@@ -54,4 +55,13 @@ test('a report may list features that this release does not know', () => {
 test('an agent without a report neither supports nor lacks a feature', () => {
   expect([supports(null, 'twoKeys'), lacks(null, 'twoKeys')]).toEqual([false, false]);
   expect(lacks(MEMBER, 'twoKeys')).toBe(true);
+});
+
+test('a control plane that reads no list finds the features in the other fields', () => {
+  const { features: _, ...host } = hostToWire({ ...HOST, features: FEATURES });
+  expect(readHostFacts(host).features).toEqual(
+    expect.arrayContaining(['backups', 'snapshots', 'confinePbm']),
+  );
+  expect(hostToWire({ ...HOST, features: [] })).toMatchObject({ backups: 'simulated', snapshots: false });
+  expect(readMemberFacts(memberToWire(MEMBER)).features).toEqual(['applySettings', 'switchover']);
 });
