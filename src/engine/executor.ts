@@ -325,7 +325,8 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
   #requeueTime(run: Reconcile<State, Step>, plan: AnyPlan<Step>, now: Millis): Millis {
     const times = [this.#routineTime(run, plan.converged, now)];
     if (plan.retryAt !== undefined) times.push(plan.retryAt);
-    for (const wait of plan.waits) if (wait.until > now) times.push(wait.until);
+    for (const { until = this.#routineTime(run, false, now) } of plan.waits)
+      if (until > now) times.push(until);
     for (const step of plan.act?.steps ?? []) times.push(this.#notBefore(run, step));
     return Math.min(...times);
   }

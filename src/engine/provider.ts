@@ -26,7 +26,7 @@ export interface AnyPlan<Step extends AnyStep> {
     /** A step that misses the start must wait until the others have finished, so they wait briefly for its lock. */
     readonly wave?: boolean;
   } | null;
-  readonly waits: readonly { readonly on: string; readonly until: Millis; readonly detail: string }[];
+  readonly waits: readonly { readonly on: string; readonly until?: Millis; readonly detail: string }[];
   readonly blocks: readonly { readonly by: string; readonly detail: string }[];
   readonly converged: boolean;
   /** When to plan again for a dependent object, even if this one has converged. */

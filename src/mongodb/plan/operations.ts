@@ -1,6 +1,5 @@
 /** The table of all operation types, and the queue that runs them. */
 
-import type { Millis } from '../../base/units.ts';
 import type { OperationType } from '../../model/index.ts';
 import { capabilitiesOf } from '../../model/kinds/platforms.ts';
 import { START_BALANCER, STOP_BALANCER } from './changes/balancer/balancer.ts';
@@ -20,7 +19,7 @@ import {
 import type { OperationRule, OperationRules } from './core/operations/rule.ts';
 import type { OperationRequest, RunningOperation } from './core/operations/types.ts';
 import { type PlannerInput, withViews } from './core/planner.ts';
-import type { Desired, Observed, State } from './core/types.ts';
+import type { State } from './core/types.ts';
 import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
 import { CUTOVER, RESTART_MIGRATION } from './external/migration/operations.ts';
 import { FORCE_RECONFIG } from './lifecycle/membership/quorum.ts';
@@ -75,8 +74,7 @@ const RULES: OperationRules = {
 
 type Input = Omit<PlannerInput, 'all'>;
 
-export const updateOperations = (state: State, desired: Desired, observed: Observed, now: Millis): State =>
-  advanceQueue(RULES, state, desired, observed, now);
+export const updateOperations = (input: PlannerInput): State => advanceQueue(RULES, input);
 
 /** Why the operation is impossible as requested, or null. */
 export const operationRefusal = (input: Input, request: OperationRequest): string | null =>

@@ -9,6 +9,7 @@ import { TLS_STEPS } from './changes/tls/steps.ts';
 import { USER_STEPS } from './changes/users/steps.ts';
 import type { Step, StepOutcome } from './core/decisions.ts';
 import { type Refusal, refuse } from './core/guard.ts';
+import { withViews } from './core/planner.ts';
 import type { Model } from './core/prediction/model.ts';
 import { isInfrastructure, pendingOf, withFailure, withoutPending, withoutRetry } from './core/state.ts';
 import type { DefinitionOf, Disruption, StepDefinition, StepTable } from './core/stepDefinition.ts';
@@ -69,7 +70,7 @@ export function guard(
   stepId?: string,
 ): Refusal | null {
   if (desired.paused && desired.deleting === null) return refuse('Paused', 'the cluster has been paused');
-  return definitionOf(step).guard(step, { observed, desired, state, now, stepId });
+  return definitionOf(step).guard(step, { ...withViews({ observed, desired, state, now }), stepId });
 }
 
 export const disruptionsOf = (

@@ -14,7 +14,7 @@ import { updateShardRemoval } from './changes/shardRemoval/state.ts';
 import { transferUsers, updateScramSha1 } from './changes/users/users.ts';
 import { isSwitchingData } from './core/activity/restore.ts';
 import { updatePhase } from './core/phase.ts';
-import { type PlannerInput, withViews } from './core/planner.ts';
+import { applyUpdates, type StateUpdate, withViews } from './core/planner.ts';
 import { updateRefusals } from './core/refusals.ts';
 import { trackResume } from './core/resume.ts';
 import { withFailure, withoutPending, withoutRetry } from './core/state.ts';
@@ -47,7 +47,7 @@ export function advance(state: State, desired: Desired, observed: Observed, now:
   if (!equalValues(next.timing, desired.timing)) next = { ...next, timing: desired.timing };
   // One update can enable another, so repeat until the state is stable.
   for (let turn = 0; turn < MAX_ROUNDS; turn++) {
-    const updated = update(next, desired, observed, now);
+    const updated = applyUpdates(withViews({ state: next, desired, observed, now }), UPDATES);
     if (updated === next) break;
     next = updated;
   }
@@ -57,46 +57,46 @@ export function advance(state: State, desired: Desired, observed: Observed, now:
 /** The most stages that a member can pass on one observation. */
 const MAX_ROUNDS = 6;
 
-function update(state: State, desired: Desired, observed: Observed, now: Millis): State {
-  let next = state;
-  const input = (): PlannerInput => withViews({ state: next, desired, observed, now });
-  for (const pending of state.pending) next = trackPending(next, pending, observed, now);
-  next = adoptRunningConfigs(next, observed);
-  next = fillVolumeSizes(next, desired);
-  next = clearLostRuntimes(next, observed);
-  next = recordStrayVolumes(next, desired, observed);
-  next = updatePods(next, desired, observed, now);
-  next = trackKills(next, desired, observed);
-  next = updateStages(next, desired, observed, now);
-  next = updateReplicaSets(next, observed);
-  next = updateRepairs(next, desired, observed, now);
-  next = updateAdoption(next, desired, observed, now);
-  if (!isSwitchingData(next)) next = updateReplacements(next, observed);
-  next = updateShardRemoval(next, observed);
-  next = updateKeyfile(next, observed);
-  next = trackStops(next, desired, observed, now);
-  next = updateClusterAuth(next, desired, observed, now);
-  next = updateGoal(next, desired, observed);
-  next = trackResume(next, desired, observed, now);
-  next = updateScramSha1(next, desired);
-  next = transferUsers(next, observed);
-  next = updatePhase(next, desired, observed);
-  next = trackRestores(next, desired, observed, now);
-  next = trackClusterTime(next, observed);
-  next = trackTerms(next, desired, observed, now);
-  next = trackCollectionRestores(input());
-  next = updateMigration(input());
-  next = updateOperations(next, desired, observed, now);
-  next = updateExposure(next, desired, observed, now);
-  next = pruneSettingsRetries(next);
-  next = updateParallelRollout(input());
-  next = updateRefusals(next, desired, observed);
-  next = updateBackups(next, desired, observed, now);
-  next = updateSeeding(next, desired, observed, now);
-  next = trackRehearsals(input());
-  next = pruneRemoved(updateScale(next, desired, observed), observed);
-  return updatePatch(input());
-}
+const UPDATES: readonly StateUpdate[] = [
+  ({ state, observed, now }) =>
+    state.pending.reduce((next, pending) => trackPending(next, pending, observed, now), state),
+  ({ state, observed }) => adoptRunningConfigs(state, observed),
+  fillVolumeSizes,
+  clearLostRuntimes,
+  recordStrayVolumes,
+  updatePods,
+  trackKills,
+  updateStages,
+  updateReplicaSets,
+  updateRepairs,
+  updateAdoption,
+  ({ state, observed }) => (isSwitchingData(state) ? state : updateReplacements(state, observed)),
+  ({ state, observed }) => updateShardRemoval(state, observed),
+  updateKeyfile,
+  trackStops,
+  updateClusterAuth,
+  updateGoal,
+  trackResume,
+  updateScramSha1,
+  transferUsers,
+  updatePhase,
+  trackRestores,
+  trackClusterTime,
+  trackTerms,
+  trackCollectionRestores,
+  updateMigration,
+  updateOperations,
+  updateExposure,
+  pruneSettingsRetries,
+  updateParallelRollout,
+  updateRefusals,
+  updateBackups,
+  updateSeeding,
+  trackRehearsals,
+  updateScale,
+  pruneRemoved,
+  updatePatch,
+];
 
 function trackPending(state: State, pending: PendingOperation, observed: Observed, now: Millis): State {
   const facts: OperationFacts | undefined =

@@ -10,13 +10,13 @@ import type { Fence } from '../../engine/store.ts';
 import { CAPABILITIES, type Capabilities } from '../../model/kinds/platforms.ts';
 import { manual } from '../../model/remedies/remedy.ts';
 import { FIRST_PORT } from '../../mongodb/plan/core/limits.ts';
+import { blocked } from '../../mongodb/plan/core/planner.ts';
 import { serviceHostname } from '../../mongodb/plan/core/topology.ts';
 import type { Observed, ObservedHost } from '../../mongodb/plan/core/types.ts';
 import type { Placement } from '../../mongodb/plan/lifecycle/provisioning/types.ts';
 import type { OperationFacts, ServiceFacts } from '../../protocol/facts.ts';
 import type { MemberSpec } from '../../protocol/goalConfig.ts';
 import { AgentPlatform, type AgentPlatformDeps } from '../agentPlatform.ts';
-import { blocked } from '../hosts/placement/errors.ts';
 import type {
   Attempt,
   HostQuery,

@@ -21,7 +21,8 @@ export const waits: Checker = ({ sim }) => ({
         );
       for (const wait of planned.waits) {
         if (wait.on === '' || wait.detail === '') fail('a wait without a reason');
-        if (!(wait.until > now)) fail(`a wait for ${wait.on} until ${wait.until - now} ms ago`);
+        if (wait.until !== undefined && !(wait.until > now))
+          fail(`a wait for ${wait.on} until ${wait.until - now} ms ago`);
       }
       for (const block of planned.blocks as readonly { by: string; detail: string; fix?: string }[]) {
         if (block.by === '' || block.detail === '' || !block.fix)

@@ -13,7 +13,7 @@ import { editSpec, manual } from '../../../model/remedies/remedy.ts';
 import type { Block, Decision } from './decisions.ts';
 import type { MemberView } from './interpret.ts';
 import { needsBinary } from './pendingChange.ts';
-import { about, blocked, onHost, type PlannerInput, soon, wait } from './planner.ts';
+import { about, blocked, onHost, type PlannerInput, wait } from './planner.ts';
 import { isBeingReplaced, isRouter } from './topology.ts';
 import type { CollationReading, MemberState, Observed } from './types.ts';
 
@@ -72,12 +72,11 @@ function blockFor(
   );
 }
 
-const awaitReading = (input: PlannerInput, reading: CollationReading | undefined): Decision | null =>
+const awaitReading = (reading: CollationReading | undefined): Decision | null =>
   reading === undefined
     ? null
     : wait(
         'OperationRunning',
-        soon(input),
         `checking the collations of ${reading.member}: ${reading.pending ?? 'no member of its replica set is available'}`,
       );
 
@@ -92,10 +91,7 @@ export function startHold(input: PlannerInput, member: MemberState): Decision | 
     ({ pending, replicaSet }) =>
       pending && !readings.some((other) => other.replicaSet === replicaSet && other.use),
   );
-  return (
-    blockFor(input, member, member.deployedVersion ?? desired.version, readings) ??
-    awaitReading(input, unread)
-  );
+  return blockFor(input, member, member.deployedVersion ?? desired.version, readings) ?? awaitReading(unread);
 }
 
 /** Why `members` must keep their binary. The whole database is checked, because an upgrade of its first group cannot be reverted. */
@@ -118,7 +114,7 @@ export function upgradeHold(input: PlannerInput, members: readonly MemberView[])
     ({ pending, replicaSet }) =>
       pending || (allRun && state.members.filter((m) => m.replicaSet === replicaSet).every(isUnread)),
   );
-  return awaitReading(input, unread) ?? awaitBuildReport(input, due);
+  return awaitReading(unread) ?? awaitBuildReport(input, due);
 }
 
 /** The reply to a preflight can overtake the report of the build that it has installed. */
@@ -135,5 +131,5 @@ function awaitBuildReport(input: PlannerInput, due: readonly MemberView[]): Deci
   );
   return late === undefined
     ? null
-    : wait('OperationRunning', soon(input), `inspecting MongoDB ${version} for ${late.member}`);
+    : wait('OperationRunning', `inspecting MongoDB ${version} for ${late.member}`);
 }

@@ -1,5 +1,6 @@
 /** Planner output: steps, waits, blocks, their reason codes, and step outcomes. */
 
+import type { Outcome } from '../../../base/result.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { BlockCode } from '../../../model/kinds/problemTable.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
@@ -177,7 +178,8 @@ export type Decision =
   | {
       readonly kind: 'wait';
       readonly on: WaitReason;
-      readonly until: Millis;
+      /** When to reconcile again. The default is the pending interval. */
+      readonly until?: Millis;
       readonly detail: string;
       readonly member?: string;
       /** These two are as in `Subject`, for a wait that stalls. */
@@ -199,6 +201,9 @@ export type Decision =
 export type Wait = Extract<Decision, { kind: 'wait' }>;
 export type Block = Extract<Decision, { kind: 'blocked' }>;
 
+/** Why a platform cannot place a member. The planner reports it as its decision. */
+export type PlacementError = Wait | Block;
+
 /** `fix` is the text of the remedies, for plans and errors, which cannot list them. */
 export type ExplainedBlock = Block & { readonly remedies: readonly Remedy[]; readonly fix: string };
 
@@ -216,15 +221,7 @@ export interface Plan {
 }
 
 /** `unknown` means sent without a reply; Belay observes before it retries. */
-export type StepOutcome =
-  | { readonly kind: 'done'; readonly result: StepResult }
-  | {
-      readonly kind: 'failed';
-      readonly code: string;
-      readonly message: string;
-      readonly retry: 'later' | 'never';
-    }
-  | { readonly kind: 'unknown'; readonly message: string };
+export type StepOutcome = Outcome<StepResult>;
 
 /** The values that an effect returns for `onSuccess`. */
 export interface StepResult {

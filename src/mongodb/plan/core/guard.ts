@@ -1,6 +1,5 @@
 /** Guards that several features share. A guard uses the planner's own predicates, and refuses when a fact is unknown. */
 
-import type { Millis } from '../../../base/units.ts';
 import { upgradeStep } from '../../../model/index.ts';
 import { failsOnPatch } from './activity/patch.ts';
 import { type Cluster, findView, viewsOfSet } from './cluster.ts';
@@ -14,8 +13,8 @@ import {
   primaryOf,
   replicaSetIds,
   runsAssignedConfig,
-  views,
 } from './interpret.ts';
+import type { PlannerInput } from './planner.ts';
 import { isRuntimeBeingDeleted, memberOf, pendingOf } from './state.ts';
 import { stepText } from './stepNames.ts';
 import { newestRunOf } from './versions.ts';
@@ -44,8 +43,7 @@ export interface Refusal {
   readonly detail: string;
 }
 
-export interface GuardInput extends Cluster {
-  readonly now: Millis;
+export interface GuardInput extends PlannerInput {
   /** The step's own pending operation is not an obstacle. */
   readonly stepId: string | undefined;
 }
@@ -90,8 +88,7 @@ export function awaitsStoppedPeers({ member }: MemberView, all: readonly MemberV
 }
 
 /** Belay disrupts one member at a time, or one in each shard of a wave. */
-export function guardNoOtherDisruption({ member }: OnMember, { state, observed }: Cluster): Refusal | null {
-  const all = views(state, observed);
+export function guardNoOtherDisruption({ member }: OnMember, { state, all }: GuardInput): Refusal | null {
   const stopped = all.find((v) => v.member.name === member && hasEnded(v));
   if (stopped && (awaitsStoppedPeers(stopped, all) || failsOnPatch(state, member))) return null;
   const own = memberOf(state, member);
@@ -122,8 +119,7 @@ export function guardNoRestart({ member }: OnMember, { state }: Cluster): Refusa
     : refuse('OperationPending', `${member} has another change pending`);
 }
 
-export function guardRouter({ via }: Via, { state, observed }: Cluster): Refusal | null {
-  const all = views(state, observed);
+export function guardRouter({ via }: Via, { all }: GuardInput): Refusal | null {
   const router = all.find((v) => v.member.name === via && v.member.role === 'router');
   return router !== undefined && isHealthy(router, all)
     ? null
@@ -138,7 +134,7 @@ export function guardPrimary({ via }: Via, cluster: Cluster): Refusal | null {
 }
 
 /** For cluster-wide commands, which a sharded cluster receives through a router. */
-export const guardPrimaryOrRouter = (step: Via, cluster: Cluster): Refusal | null =>
+export const guardPrimaryOrRouter = (step: Via, cluster: GuardInput): Refusal | null =>
   cluster.desired.sharded === null ? guardPrimary(step, cluster) : guardRouter(step, cluster);
 
 /** The observation predates the replica set's last reconfiguration. */

@@ -1,8 +1,9 @@
 /** The phase in the persisted state. */
 
-import type { Desired, MemberState, Observed, State } from './types.ts';
+import type { PlannerInput } from './planner.ts';
+import type { MemberState, State } from './types.ts';
 
-export function updatePhase(state: State, desired: Desired, observed: Observed): State {
+export function updatePhase({ state, desired, observed }: PlannerInput): State {
   const running =
     state.replicaSets.every((r) => r.stage === 'ready' && (r.role !== 'shardServer' || r.registered)) &&
     state.members.every((m) => m.stage === 'active');

@@ -52,12 +52,17 @@ export const actOn = (member: string, because: Reason, step: Step, change: strin
   change,
 });
 
-export const wait = (on: WaitReason, until: Millis, detail: string, member?: string): Wait => ({
+/** A wait that an event will probably end. Without one, the database is reconciled again after its pending interval. */
+export const wait = (on: WaitReason, detail: string, member?: string): Wait => ({
   kind: 'wait',
   on,
-  until,
   detail,
   ...(member === undefined ? {} : { member }),
+});
+
+export const waitUntil = (on: WaitReason, until: Millis, detail: string, member?: string): Wait => ({
+  ...wait(on, detail, member),
+  until,
 });
 
 export const blocked = (by: BlockReason, detail: string, ...advice: Block['advice']): Block => ({
@@ -100,7 +105,12 @@ export function backingOff(input: PlannerInput, action: string, target: string):
   if (retry === null || isDue(retry, input.now)) return null;
   if (retry.refused !== undefined) return blockForRetry(input, action, target) ?? refusedFor(input, retry);
   const times = retry.failures === 1 ? 'failed once' : `failed ${retry.failures} times`;
-  return wait('Backoff', retry.nextTryAt, `${stepText(action, target)} ${times}: ${retry.message}`, target);
+  return waitUntil(
+    'Backoff',
+    retry.nextTryAt,
+    `${stepText(action, target)} ${times}: ${retry.message}`,
+    target,
+  );
 }
 
 /** A permanent rejection is retried when the spec or the observation changes (`refusals.ts`). */
@@ -160,7 +170,7 @@ export function blockForFailure(
 ): Decision | null {
   // The operator has deleted the claim on purpose.
   if (code === 'VolumeNotFound' && memberOf(input.state, target)?.resync?.newVolume)
-    return wait('OperationInProgress', soon(input), `${target} is being replaced`);
+    return wait('OperationInProgress', `${target} is being replaced`);
   const block = failureBlock(input, code, target, detail);
   return block && { ...subjectOf(input.state, target), ...block };
 }
@@ -262,11 +272,22 @@ export function verdict(decisions: readonly (Decision | null)[], barrier = false
 }
 
 /** Waits for an observation of the latest reconfiguration. */
-export const behind = (input: PlannerInput, set: string): Decision =>
-  wait('ObservationStale', soon(input), `waiting for ${set} to report its new configuration`);
+export const behind = (set: string): Decision =>
+  wait('ObservationStale', `waiting for ${set} to report its new configuration`);
 
 /** Adds the views of the members to the input of a guard or a state update. */
 export const withViews = (input: Omit<PlannerInput, 'all'>): PlannerInput => ({
   ...input,
   all: views(input.state, input.observed),
 });
+
+/** Updates the persisted state from an observation. Returns the same object if nothing changed. */
+export type StateUpdate = (input: PlannerInput) => State;
+
+/** The same input after the state has changed. */
+export const withState = (input: PlannerInput, state: State): PlannerInput =>
+  state === input.state ? input : withViews({ ...input, state });
+
+/** Each update sees the result of the previous one. */
+export const applyUpdates = (input: PlannerInput, updates: readonly StateUpdate[]): State =>
+  updates.reduce((current, update) => withState(current, update(current)), input).state;

@@ -6,10 +6,11 @@
 import { hash } from '../../../base/rng.ts';
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import { stable } from './configInputs.ts';
+import type { PlannerInput } from './planner.ts';
 import type { Desired, Observed, ObservedMember, RetryState, State } from './types.ts';
 
 /** Records the current fingerprint on new rejections, and makes a retry due when its fingerprint has changed. */
-export function updateRefusals(state: State, desired: Desired, observed: Observed): State {
+export function updateRefusals({ state, desired, observed }: PlannerInput): State {
   if (!state.retries.some((r) => r.refused !== undefined)) return state;
   const now = fingerprintOf(desired, observed);
   const retries = state.retries.map((retry) => bound(retry, now));

@@ -2,16 +2,23 @@ import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../test/support/plan/fixtures.ts';
 import { plan } from '../plan.ts';
 import { type StatusInput, status } from '../status/status.ts';
+import { withViews } from './planner.ts';
 import { RESUME_GRACE, trackResume } from './resume.ts';
 import type { Observed, State } from './types.ts';
 
 const want = desired();
 const ready = running(want);
 const electing = seen(ready, want, ['SECONDARY', null, null]);
-const resuming = { ...trackResume({ ...ready, suspended: true }, want, electing, 0), suspended: false };
+const suspended = withViews({
+  state: { ...ready, suspended: true },
+  desired: want,
+  observed: electing,
+  now: 0,
+});
+const resuming = { ...trackResume(suspended), suspended: false };
 
 function inputAt(now: number, before: State, observed: Observed): StatusInput {
-  const state = trackResume(before, want, observed, now);
+  const state = trackResume(withViews({ state: before, desired: want, observed, now }));
   return {
     observed,
     desired: want,

@@ -1,17 +1,18 @@
 /** Suspension and resumption as planned work: members that are down because of them are not a fault. */
+
 import { MINUTE, type Millis } from '../../../base/units.ts';
-import { isHealthy, views } from './interpret.ts';
-import type { Desired, Observed, State } from './types.ts';
+import { isHealthy } from './interpret.ts';
+import type { PlannerInput } from './planner.ts';
+import type { Desired, State } from './types.ts';
 
 /** Time for members to start, elect a primary and catch up. After it, an unhealthy member is reported as usual. */
 export const RESUME_GRACE: Millis = 2 * MINUTE;
 
 /** Sets `resumingSince` when a suspension ends, and clears it when all members are healthy or the grace period is over. */
-export function trackResume(state: State, desired: Desired, observed: Observed, now: Millis): State {
+export function trackResume({ state, desired, now, all }: PlannerInput): State {
   if (state.suspended && !desired.suspend) return { ...state, resumingSince: now };
   if (state.resumingSince === undefined) return state;
   const { resumingSince, ...resumed } = state;
-  const all = views(state, observed);
   const healthy = all.every((v) => v.member.stage === 'active' && isHealthy(v, all));
   return healthy || desired.suspend || Math.abs(now - resumingSince) > RESUME_GRACE ? resumed : state;
 }

@@ -5,7 +5,7 @@
 import { formatList } from '../../../base/units.ts';
 import type { Decision, Step } from './decisions.ts';
 import { isHealthy, type MemberView } from './interpret.ts';
-import { type PlannerInput, soon, wait } from './planner.ts';
+import { type PlannerInput, wait } from './planner.ts';
 import { retryOf } from './state.ts';
 import { isRouter } from './topology.ts';
 
@@ -61,7 +61,7 @@ export function nextWave(
   if (awaited.length === 0 && retries.length > 0) return [...together(retries), ...obstacles];
   if (obstacles.length > 0) return obstacles;
   const detail = `further restarts are waiting for ${formatList(awaited)} to be healthy`;
-  if (awaited.length > 0) return [wait('ClusterNotHealthy', soon(input), detail)];
+  if (awaited.length > 0) return [wait('ClusterNotHealthy', detail)];
 
   // Step-downs wait for the shards that are behind, so that no former primary is elected again before its restart.
   const restarts = actions.filter((action) => kindOf(action) !== 'stepDown');

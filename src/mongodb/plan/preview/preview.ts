@@ -117,8 +117,8 @@ export function detailedPreview(
       model = drained;
       continue;
     }
-    const timed = next.waits.find((w) => TIMED.has(w.on) && w.until > at);
-    if (timed !== undefined) {
+    const timed = next.waits.find((w) => TIMED.has(w.on) && (w.until ?? at) > at);
+    if (timed?.until !== undefined) {
       if (timed.on !== 'ClientsLookAgain')
         waits = [...waits, { on: timed.on, detail: `from step ${number} on: ${timed.detail}` }];
       if (timed.on === 'OplogWindow') model = { ...model, desired: withoutOplogWait(model.desired) };

@@ -3,7 +3,7 @@ import { manual } from '../../../model/remedies/remedy.ts';
 import { isOnLostHost, peerInContact, setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { isOutsideSet, primaryReportOf } from '../core/interpret.ts';
-import { about, blocked, type PlannerInput, recover, soon, wait } from '../core/planner.ts';
+import { about, blocked, type PlannerInput, recover, wait } from '../core/planner.ts';
 import { everyMember, forgetMembers, memberOf, withMember, withoutPending } from '../core/state.ts';
 import { isBeingReplaced, isReplacement, wantedMember } from '../core/topology.ts';
 import type { MemberState, Observed, State } from '../core/types.ts';
@@ -77,7 +77,7 @@ export function lostMemberDecision(input: PlannerInput, member: MemberState): De
         : observed.place(input, [substituteFor(input, member, ANY_HOST)]);
     return placed?.ok === false
       ? placed.error
-      : wait('WaitingForMembers', soon(input), `${lost}; the member is being replaced`, name);
+      : wait('WaitingForMembers', `${lost}; the member is being replaced`, name);
   }
   const peer = peerInContact(input, member)?.member.name;
   if (peer !== undefined)

@@ -15,7 +15,6 @@ import {
   onHost,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
 } from '../core/planner.ts';
@@ -95,7 +94,6 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
   if (isStranded(input, member))
     return wait(
       'AgentNotConnected',
-      soon(input),
       `${name} cannot start, because host ${member.host} is not connected`,
       name,
     );
@@ -113,7 +111,6 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
   if (member.resync !== undefined && (member.resync.phase === 'leaving' || !database?.tooStale))
     return wait(
       'OperationInProgress',
-      soon(input),
       `${name} is being ${member.resync.newVolume ? 'replaced' : 'resynced'}`,
     );
   if (!database?.tooStale || isBeingReplaced(input.state, member)) return null;

@@ -2,7 +2,7 @@ import { modelCertificate } from '../core/certificates/need.ts';
 import { findView } from '../core/cluster.ts';
 import { predictConfigResult, withConfigAccepted, withVersionUsed } from '../core/configDelivery.ts';
 import { type GuardInput, type Refusal, refuse } from '../core/guard.ts';
-import { type MemberView, views } from '../core/interpret.ts';
+import type { MemberView } from '../core/interpret.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type Model, updateFacts, withFacts, withStarted } from '../core/prediction/model.ts';
 import { recovered } from '../core/prediction/recovery.ts';
@@ -26,7 +26,7 @@ const onlyIf =
   <S extends RepairStep>(holds: (input: PlannerInput, view: MemberView, step: S) => boolean) =>
   (step: S, input: GuardInput): Refusal | null => {
     const view = findView(input, step.member);
-    return view !== undefined && holds({ ...input, all: views(input.state, input.observed) }, view, step)
+    return view !== undefined && holds(input, view, step)
       ? null
       : refuse('Stale', `the state of ${step.member} has changed`);
   };

@@ -17,7 +17,7 @@ import {
   primaryOf,
   stateOf,
 } from '../core/interpret.ts';
-import { behind, type Planner, type PlannerInput, soon, verdict, wait } from '../core/planner.ts';
+import { behind, type Planner, type PlannerInput, verdict, wait } from '../core/planner.ts';
 import { isRouter, stayingMembers, wantedMembers } from '../core/topology.ts';
 import { noPrimary } from '../lifecycle/bootstrap/bootstrap.ts';
 import { lostQuorum, quorumLost } from '../lifecycle/membership/quorum.ts';
@@ -34,7 +34,7 @@ export const planHealth: Planner = (input) => {
     if (isOwnSet && members.some((v) => v.database) && primaryOf(members) === null)
       decisions.push(noPrimary(input, set, members));
     // After a reconnect, an agent reports the primary before it has read the configuration.
-    if (primaryOf(members) !== null && configOf(members) === null) unread.push(behind(input, set.name));
+    if (primaryOf(members) !== null && configOf(members) === null) unread.push(behind(set.name));
     // The first member to start after a suspension finds the others down.
     const lost = isOwnSet && input.state.resumingSince === undefined ? lostQuorum(members) : null;
     if (lost !== null) decisions.push(quorumLost(input, set.name, lost));
@@ -44,16 +44,12 @@ export const planHealth: Planner = (input) => {
     if (isHealthy(view, input.all)) continue;
     const { name } = view.member;
     const why = isStopping(view) ? 'is being stopped' : 'cannot reach the config servers';
-    decisions.push(wait('WaitingForMembers', soon(input), `router ${name} ${why}`, name));
+    decisions.push(wait('WaitingForMembers', `router ${name} ${why}`, name));
   }
   const [has, wanted] = [stayingMembers(input.state).length, wantedMembers(input.desired)];
   if (has !== wanted && decisions.length === 0 && !holdsNewShards(input.state)) {
     decisions.push(
-      wait(
-        'WaitingForMembers',
-        soon(input),
-        `waiting for ${has} members to start before scaling to ${wanted}`,
-      ),
+      wait('WaitingForMembers', `waiting for ${has} members to start before scaling to ${wanted}`),
     );
   }
   return verdict(decisions.length > 0 ? decisions : unread, false);
@@ -69,9 +65,7 @@ function notHealthyYet(
   const { name, stage } = view.member;
   if (stage === 'removing' && isOutsideSet(input, view.member)) return []; // expected to stop
   const state = stateOf(view) ?? 'unknown';
-  const waiting = (what: string): readonly Decision[] => [
-    wait('WaitingForMembers', soon(input), `${name} ${what}`, name),
-  ];
+  const waiting = (what: string): readonly Decision[] => [wait('WaitingForMembers', `${name} ${what}`, name)];
   if (isStopping(view)) return waiting('is being stopped');
   if (isStalePrimary(view, members))
     return waiting('last reported PRIMARY, but another member has been elected');
@@ -81,7 +75,7 @@ function notHealthyYet(
   if (state === 'STARTUP2') {
     const percent = view.database.initialSyncPercent;
     const far = percent === null ? '' : ` ${Math.round(percent)} %`;
-    return [wait('InitialSync', soon(input), `${name} initial sync${far}`, name)];
+    return [wait('InitialSync', `${name} initial sync${far}`, name)];
   }
   if (state !== 'SECONDARY') return waiting(`is ${state}`);
   if (snapshotMembers(input.state).includes(name)) return []; // expected to lag

@@ -3,7 +3,6 @@ import { findView } from '../core/cluster.ts';
 import { predictConfigResult, withConfigAccepted, withVersionUsed } from '../core/configDelivery.ts';
 import type { StepResult } from '../core/decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../core/guard.ts';
-import { views } from '../core/interpret.ts';
 import { type Model, updateFacts, withStarted } from '../core/prediction/model.ts';
 import { memberOf, withMember } from '../core/state.ts';
 import { MEMBER_JOB, NO_IMPACT, type StepTable } from '../core/stepDefinition.ts';
@@ -22,7 +21,7 @@ const COMMON = {
   ...MEMBER_JOB,
   guard: ({ kind, member }: SeedingStep, input: GuardInput): Refusal | null => {
     const view = findView(input, member);
-    const next = view && nextStep({ ...input, all: views(input.state, input.observed) }, view);
+    const next = view && nextStep(input, view);
     return next?.kind === kind ? null : stale(member);
   },
 };

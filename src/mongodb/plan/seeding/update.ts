@@ -5,13 +5,13 @@ import type { RecoveryReport } from '../../../protocol/recovery.ts';
 import { downloadOf } from '../core/activity/seeding.ts';
 import { type JobState, jobState } from '../core/agentJob.ts';
 import { hasDamagedFiles, setMembers } from '../core/damage.ts';
-import { configRowOf, isOutsideSet, lagOf, type MemberView, primaryOf, views } from '../core/interpret.ts';
+import { configRowOf, isOutsideSet, lagOf, type MemberView, primaryOf } from '../core/interpret.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
 import { EXIT_PORT, reportedFailure } from '../core/memberFailure.ts';
 import { workOf } from '../core/memberWork.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { retryOf, withMember, withoutRetry } from '../core/state.ts';
-import type { Desired, Observed, State } from '../core/types.ts';
+import type { State } from '../core/types.ts';
 import { backupsOf } from '../protection/backup/catalog/backups.ts';
 import { nextEpoch } from '../protection/restore/memberData.ts';
 import { chooseMethod } from './method.ts';
@@ -22,13 +22,12 @@ const STALL_LIMIT: Millis = 30 * MINUTE;
 const PROGRESS_INTERVAL: Millis = MINUTE;
 const STEPS_THAT_FALL_BACK = ['downloadSnapshot', 'startOnSnapshot', 'markOplog', 'confirmSeed'];
 
-export function updateSeeding(before: State, desired: Desired, observed: Observed, now: Millis): State {
-  const all = views(before, observed);
-  return all.reduce((state, view) => {
-    const input = { state, desired, observed, now, all };
+export function updateSeeding(before: PlannerInput): State {
+  return before.all.reduce((state, view) => {
+    const input = { ...before, state };
     const { seed } = view.member;
     return seed === undefined ? begin(input, view) : follow(input, view, seed);
-  }, before);
+  }, before.state);
 }
 
 function begin(input: PlannerInput, view: MemberView): State {

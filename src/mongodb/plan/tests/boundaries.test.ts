@@ -76,7 +76,7 @@ test('A6.3 a member that was caught up once is rechecked after a second, others 
     set.state = advance(set.state, set.desired, o, set.now);
     const { waits } = plan(o, set.desired, set.state, set.now);
     const wait = waits.find((w) => w.on === 'InitialSync');
-    return wait === undefined ? undefined : wait.until - set.now;
+    return wait && (wait.until ?? 0) - set.now;
   };
   set.states[3] = 'STARTUP2';
   expect(until()).toBe(5_000);

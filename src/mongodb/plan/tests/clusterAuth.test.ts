@@ -7,6 +7,7 @@ import { clusterAuthWarnings, updateClusterAuth } from '../changes/clusterAuth/m
 import { assignedAuthMode } from '../core/clusterAuth.ts';
 import { configFingerprint } from '../core/configInputs.ts';
 import { views } from '../core/interpret.ts';
+import { withViews } from '../core/planner.ts';
 import type { Desired, Observed, ObservedMember } from '../core/types.ts';
 import { preview } from '../preview/preview.ts';
 import { beginStops, trackStops, withStopAccepted } from '../protection/restore/separation.ts';
@@ -163,7 +164,7 @@ function stopping(): Change {
   return set;
 }
 const tracked = (set: Change, after = 0): Change['state'] =>
-  trackStops(set.state, X509, set.reading(), set.now + after);
+  trackStops(withViews({ state: set.state, desired: X509, observed: set.reading(), now: set.now + after }));
 
 test('a restore keeps X.509 once every member has stopped', () => {
   const set = stopping();
@@ -194,7 +195,8 @@ test('a replaced member that missed a restore holds the return to X.509', () => 
     awaitsStart: true,
   } as const;
   set.state = { ...set.state, retired: [retired] };
-  expect(updateClusterAuth(set.state, X509, set.reading(), set.now)).toBe(set.state);
+  const input = withViews({ state: set.state, desired: X509, observed: set.reading(), now: set.now });
+  expect(updateClusterAuth(input)).toBe(set.state);
   expect(set.warnings).toMatchObject([
     { message: expect.stringContaining('a restore could not stop orders-9') },
   ]);

@@ -1,8 +1,9 @@
 /** Which hosts can provide the binaries of a new member. */
+
 import { distributionOf, seriesOf } from '../../../model/index.ts';
 import { editSpec, manual } from '../../../model/remedies/remedy.ts';
-import type { PlacementError } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
-import { blocked, wait } from './errors.ts';
+import type { PlacementError } from '../../../mongodb/plan/core/decisions.ts';
+import { blocked, wait } from '../../../mongodb/plan/core/planner.ts';
 import type { Machine, PlacementInput } from './machine.ts';
 
 /** Vendors are probed only for their best builds, so a host that is offered one may try any release of that series. */
@@ -17,14 +18,10 @@ export function canProvide(
 }
 
 /** Placing before every host has answered could put all members on the one host that has the binary. */
-export function awaitProbes(input: PlacementInput, lacking: readonly Machine[]): PlacementError | null {
+export function awaitProbes(lacking: readonly Machine[]): PlacementError | null {
   const probing = lacking.find((host) => host.connected && host.installable === null);
   if (probing === undefined) return null;
-  return wait(
-    'NoHostAvailable',
-    input.now,
-    `host ${probing.name} is checking which MongoDB versions it can install`,
-  );
+  return wait('NoHostAvailable', `host ${probing.name} is checking which MongoDB versions it can install`);
 }
 
 /** The decision when no host can provide the needed versions. */
@@ -38,7 +35,7 @@ export function noBinaries(
   const installable = hosts.flatMap((host) => host.installable ?? []);
   const { version } = input.desired;
   if (installable.some((offered) => seriesOf(offered) === version))
-    return wait('NoHostAvailable', input.now, `choosing a build of series ${version}`);
+    return wait('NoHostAvailable', `choosing a build of series ${version}`);
   return blocked(
     'NoExecutables',
     `no connected host has ${product} ${needed.join(' and ')} (found: ${list(installed)}) or can install it (installable: ${list(installable)})`,

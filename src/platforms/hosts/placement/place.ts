@@ -2,6 +2,7 @@ import { LAST_PORT } from '../../../base/address.ts';
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
+import type { PlacementError } from '../../../mongodb/plan/core/decisions.ts';
 import {
   byDomainLoad,
   isAllowedTarget,
@@ -10,14 +11,14 @@ import {
 } from '../../../mongodb/plan/core/failureDomains.ts';
 import { FIRST_PORT } from '../../../mongodb/plan/core/limits.ts';
 import { taskText } from '../../../mongodb/plan/core/maintenanceLocks.ts';
+import { blocked, wait } from '../../../mongodb/plan/core/planner.ts';
 import { retryOf } from '../../../mongodb/plan/core/state.ts';
 import { isBeforeInitiate, isRouter } from '../../../mongodb/plan/core/topology.ts';
 import type { MemberState, Replacement } from '../../../mongodb/plan/core/types.ts';
 import { firstVersion } from '../../../mongodb/plan/core/versions.ts';
 import { isOwned } from '../../../mongodb/plan/lifecycle/provisioning/ownership.ts';
-import type { Placement, PlacementError } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
+import type { Placement } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
 import { awaitProbes, canProvide, noBinaries } from './binaries.ts';
-import { blocked, wait } from './errors.ts';
 import { type Machine, machinesOf, type PlacementInput } from './machine.ts';
 import { peersInDomain, spreadHosts } from './spreading.ts';
 
@@ -79,9 +80,7 @@ function needsNewPort({ state, desired }: PlacementInput, { name, replicaSet }: 
 
 function connectedHost(input: PlacementInput, name: string): Result<Machine, PlacementError> {
   const host = machinesOf(input.observed).find((h) => h.name === name && h.connected);
-  return host === undefined
-    ? err(wait('NoHostAvailable', input.now, `host ${name} is not connected`))
-    : ok(host);
+  return host === undefined ? err(wait('NoHostAvailable', `host ${name} is not connected`)) : ok(host);
 }
 
 interface Place {
@@ -124,9 +123,7 @@ function chooseHost(
   // A host under maintenance is expected back, so it remains a candidate.
   const connected = allowed.filter((h) => h.connected || h.maintenance !== undefined);
   if (connected.length === 0) {
-    return err(
-      wait('NoHostAvailable', input.now, `no agent is connected (${allowed.map((h) => h.name).join(', ')})`),
-    );
+    return err(wait('NoHostAvailable', `no agent is connected (${allowed.map((h) => h.name).join(', ')})`));
   }
   // Otherwise the first agent to reconnect would get every member.
   const awaited = allowed.find(
@@ -136,7 +133,6 @@ function chooseHost(
     return err(
       wait(
         'NoHostAvailable',
-        input.now,
         `the control plane has just started, and host ${awaited.name} has not reconnected yet`,
       ),
     );
@@ -152,9 +148,7 @@ function chooseHost(
   if (candidates.length === 0) {
     const unreachable = allowed.filter((h) => !h.connected).map((h) => h.name);
     if (replacement !== null && unreachable.length > 0)
-      return err(
-        wait('NoHostAvailable', input.now, `no eligible host is connected (${unreachable.join(', ')})`),
-      );
+      return err(wait('NoHostAvailable', `no eligible host is connected (${unreachable.join(', ')})`));
     return err(noBinaries(input, connected, product, needed));
   }
   const inDomain = peersInDomain(input, peers);
@@ -170,20 +164,17 @@ function chooseHost(
     hosts,
     (a, b) => inDomain(a) - inDomain(b) || noRoute(a) - noRoute(b),
   );
-  return best.maintenance === undefined
-    ? ok(best)
-    : err(inMaintenance(input, best.name, best.maintenance, member));
+  return best.maintenance === undefined ? ok(best) : err(inMaintenance(best.name, best.maintenance, member));
 }
 
 /** Waits for the best host, because any other would spread the replica set less well. */
 function inMaintenance(
-  input: PlacementInput,
   host: string,
   held: NonNullable<Machine['maintenance']>,
   { name }: MemberState,
 ): PlacementError {
   const detail = `${name} will be scheduled when maintenance of host ${host} ends: ${taskText(held)}`;
-  return wait('MaintenanceGrant', input.now, detail, name);
+  return wait('MaintenanceGrant', detail, name);
 }
 
 /** Applies spec.placement and the constraints of a Replace or Move operation. */

@@ -1,12 +1,13 @@
 /** spec.placement.spread and spreadLabel. */
+
 import { err, ok, type Result } from '../../../base/result.ts';
 import { formatCount } from '../../../base/units.ts';
 import { editSpec } from '../../../model/remedies/remedy.ts';
+import type { PlacementError } from '../../../mongodb/plan/core/decisions.ts';
 import { domainOf } from '../../../mongodb/plan/core/failureDomains.ts';
+import { blocked } from '../../../mongodb/plan/core/planner.ts';
 import { componentOf, isRouter, wantedMember } from '../../../mongodb/plan/core/topology.ts';
 import type { MemberState } from '../../../mongodb/plan/core/types.ts';
-import type { PlacementError } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
-import { blocked } from './errors.ts';
 import { type Machine, machinesOf, type PlacementInput } from './machine.ts';
 
 /** The other members of the replica set or router group, without one that is being replaced. */

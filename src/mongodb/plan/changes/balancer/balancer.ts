@@ -11,7 +11,6 @@ import {
   backingOff,
   type Planner,
   type PlannerInput,
-  soon,
   type Verdict,
   verdict,
   wait,
@@ -41,7 +40,7 @@ export const planBalancer: Planner = (input) => {
       ? 'the balancer state will be restored when a router reaches the config servers'
       : 'waiting for a router to stop the balancer before changing members';
     // No restart begins until the stop is confirmed.
-    return verdict([wait('WaitingForRouter', soon(input), detail)], begins && stopped?.confirmed !== true);
+    return verdict([wait('WaitingForRouter', detail)], begins && stopped?.confirmed !== true);
   }
   return work ? keepStopped(input, router, mode, first) : restore(input, router);
 };
@@ -78,8 +77,7 @@ function switched(input: PlannerInput): readonly Decision[] | null {
   const work = input.state.operation?.work;
   if (work?.kind !== 'SwitchBalancer' || work.told) return null;
   const router = workingRouter(input.all);
-  if (router === null)
-    return [wait('WaitingForRouter', soon(input), 'waiting for a router to change the balancer state')];
+  if (router === null) return [wait('WaitingForRouter', 'waiting for a router to change the balancer state')];
   const step = act(
     'BalancerSwitched',
     [{ kind: 'switchBalancer', via: router.member.name, enabled: work.enabled }],
@@ -112,7 +110,7 @@ function keepStopped(
     return stop(input, { via, wasEnabled, autoMerge, before }, text);
   }
   if (router.database?.router?.balancing !== true) return null;
-  return verdict([wait('BalancerFinishing', soon(input), 'a chunk migration is still in progress')], true);
+  return verdict([wait('BalancerFinishing', 'a chunk migration is still in progress')], true);
 }
 
 function stop(

@@ -3,18 +3,17 @@
  * config fingerprint, so the rollout does the restarts.
  */
 import { equalValues } from '../../../../base/equal.ts';
-import type { Millis } from '../../../../base/units.ts';
 import { CLUSTER_AUTH_MODES, type ClusterAuthMode, hasUnit } from '../../../../model/mongodb/clusterAuth.ts';
 import { editSpec, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { sharesKey } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { assignedAuthMode, type ClusterAuthState, clusterAuthModeOf } from '../../core/clusterAuth.ts';
-import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig, views } from '../../core/interpret.ts';
-import { type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig } from '../../core/interpret.ts';
+import { type Planner, type PlannerInput, verdict, wait } from '../../core/planner.ts';
 import { type ProblemDraft, problem, problemsOf } from '../../core/problems.ts';
 import { everyMember } from '../../core/state.ts';
 import { isBeforeInitiate } from '../../core/topology.ts';
-import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
+import type { MemberState, State } from '../../core/types.ts';
 import { FIELD, impostors, x509Obstacle } from './obstacles.ts';
 
 /** The external members of an adoption may have only a keyfile. */
@@ -44,10 +43,11 @@ function unconfirmedMembers({ state, all }: PlannerInput): readonly MemberView[]
   );
 }
 
-export function updateClusterAuth(state: State, desired: Desired, observed: Observed, now: Millis): State {
+export function updateClusterAuth(input: PlannerInput): State {
+  const { state, desired } = input;
   if (state.clusterAuth === undefined && desired.internalCluster !== 'X509') return state;
   if (exclusiveRestore(state) !== null || state.clusterAuth?.stopping) return state;
-  const next = nextStage({ state, desired, observed, now, all: views(state, observed) });
+  const next = nextStage(input);
   const clusterAuth = next.mode === 'keyFile' && next.from === undefined ? undefined : next;
   return equalValues(clusterAuth, state.clusterAuth) ? state : { ...state, clusterAuth };
 }
@@ -76,7 +76,7 @@ export const planClusterAuth: Planner = (input) => {
   if (confirmed && mode === wantedAuthMode(input)) return null;
   if (confirmed && mode === 'keyFile') return verdict([x509Obstacle(input)]);
   const waits = unconfirmedMembers(input).map(({ member: { name } }) =>
-    wait('WaitingForMembers', soon(input), `${name} has not reported clusterAuthMode ${mode} yet`, name),
+    wait('WaitingForMembers', `${name} has not reported clusterAuthMode ${mode} yet`, name),
   );
   return verdict(waits.slice(0, 1));
 };

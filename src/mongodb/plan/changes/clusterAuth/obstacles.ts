@@ -84,12 +84,7 @@ function memberObstacle(input: PlannerInput, { member, facts }: MemberView): Dec
   const rejected = certificateRejection(input, member);
   if (rejected !== null || activated === null) return rejected;
   if (facts === null)
-    return wait(
-      'AgentNotConnected',
-      soon(input),
-      `the change to X.509 begins when ${name} is reported`,
-      name,
-    );
+    return wait('AgentNotConnected', `the change to X.509 begins when ${name} is reported`, name);
   // A CA that is still trusted, or an earlier certificate, may have other attributes.
   const ready =
     [activated.tlsMode, state.goal?.tlsMode].every((mode) => mode === 'preferTLS' || mode === 'requireTLS') &&
@@ -97,5 +92,5 @@ function memberObstacle(input: PlannerInput, { member, facts }: MemberView): Dec
     member.stage !== 'reloading' &&
     certificateNeed(state, observed, member, now) === null;
   const detail = `the change to X.509 begins when ${name} uses TLS with its current certificate`;
-  return ready ? null : wait('WaitingForMembers', soon(input), detail, name);
+  return ready ? null : wait('WaitingForMembers', detail, name);
 }

@@ -3,7 +3,7 @@ import { isAdopting } from '../../core/activity/adoption.ts';
 import { stable } from '../../core/configInputs.ts';
 import type { Step } from '../../core/decisions.ts';
 import { configOf, isConfigStale, primaryOf } from '../../core/interpret.ts';
-import { act, backingOff, blocked, type Planner, soon, verdict, wait } from '../../core/planner.ts';
+import { act, backingOff, blocked, type Planner, verdict, wait } from '../../core/planner.ts';
 import { horizonConflict, withHorizons } from '../../lifecycle/membership/horizons.ts';
 import { managedSet } from '../../lifecycle/membership/membership.ts';
 import { keepsMajority } from '../../lifecycle/membership/reconfiguration.ts';
@@ -29,9 +29,7 @@ export const planHorizons: Planner = (input) => {
     ]);
   }
   if (!keepsMajority(managedSet(state, all, config), members))
-    return verdict([
-      wait('WouldLoseMajority', soon(input), 'the horizons will change when a majority is healthy'),
-    ]);
+    return verdict([wait('WouldLoseMajority', 'the horizons will change when a majority is healthy')]);
   const names = Object.keys(members[0]?.horizons ?? {});
   const change = names.length === 0 ? 'remove the horizons' : `set the horizons: ${names.join(', ')}`;
   const step: Step = {

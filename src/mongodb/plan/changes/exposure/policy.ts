@@ -1,8 +1,10 @@
 /** Admits the spec's allowlist, and records the names under which external clients reach each member. */
+
 import type { Millis } from '../../../../base/units.ts';
 import type { MongoDBSpec } from '../../../../model/index.ts';
 import { horizonHost, PUBLIC_HORIZON, withHorizonPort } from '../../../../model/kinds/horizons.ts';
 import { certifiedNames, lacksPublicName } from '../../core/certificates/publicNames.ts';
+import type { PlannerInput } from '../../core/planner.ts';
 import { withMember } from '../../core/state.ts';
 import { isReplacement } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
@@ -27,7 +29,7 @@ export function deferringWindow(
   return state.replicaSets.some((set) => set.stage === 'ready') ? closedWindow(desired, state, now) : null;
 }
 
-export function updateExposure(state: State, desired: Desired, observed: Observed, now: Millis): State {
+export function updateExposure({ state, desired, observed, now }: PlannerInput): State {
   const used = desired.allowlist ?? desired.horizons ?? state.horizonNames;
   if (used === undefined || desired.paused) return state;
   let next = state;

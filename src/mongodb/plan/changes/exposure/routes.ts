@@ -14,9 +14,9 @@ import {
   memberBlocked,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
+  waitUntil,
 } from '../../core/planner.ts';
 import { everyMember, pendingOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
@@ -112,7 +112,7 @@ function mayOpen({ state, desired, all }: PlannerInput, { stage, replicaSet }: M
 function awaitReport(input: PlannerInput, member: MemberState): Decision | null {
   const { name, route } = member;
   return isConfirmed(member, wantedCidrs(input, member)) && isRecent(input, route?.requestedAt)
-    ? wait('ObservationStale', soon(input), `waiting for ${name} to report its public route`, name)
+    ? wait('ObservationStale', `waiting for ${name} to report its public route`, name)
     : null;
 }
 
@@ -185,7 +185,7 @@ function awaitSuppliedNames({ observed, now }: PlannerInput, member: MemberState
     );
   }
   return holdsOffer(observed, member)
-    ? wait(
+    ? waitUntil(
         'ObservationStale',
         now + SECOND,
         `checking the external names in the certificate of ${name}`,

@@ -5,11 +5,12 @@
 
 import { equalValues } from '../../../../base/equal.ts';
 import { missingFeature } from '../../../../protocol/features.ts';
-import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig, views } from '../../core/interpret.ts';
+import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig } from '../../core/interpret.ts';
 import { isImportedKey, keysIn, keysOf } from '../../core/keyIds.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
-import type { Observed, State } from '../../core/types.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { State } from '../../core/types.ts';
 import { restartRefusal } from '../rollout/restart.ts';
 
 /** Lets the rollout remove the imported key. No external member may remain. */
@@ -36,10 +37,10 @@ export function hasKeys(view: MemberView, keys: readonly string[]): boolean {
  * Drops the old key from the goal once every member accepts the new one. That includes members that a forced
  * reconfiguration has excluded: without a shared key they would never learn of it, and could elect a primary.
  */
-export function updateKeyfile(state: State, observed: Observed): State {
+export function updateKeyfile({ state, all }: PlannerInput): State {
   const keys = keysOf(state);
   if (keys.length === 1 || state.keyfile?.hold) return state;
-  const accepted = views(state, observed).every((view) => hasKeys(view, keys));
+  const accepted = all.every((view) => hasKeys(view, keys));
   return accepted ? withKeys(state, keys.slice(1)) : state;
 }
 

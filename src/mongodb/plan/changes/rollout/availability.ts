@@ -21,7 +21,7 @@ import {
   stateOf,
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
-import { about, blocked, memberBlocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { about, blocked, memberBlocked, type PlannerInput, wait } from '../../core/planner.ts';
 import { groupsOf, isRouter } from '../../core/topology.ts';
 import type { Desired, DesiredMember } from '../../core/types.ts';
 
@@ -124,7 +124,7 @@ export function availabilityObstacle(
     const problem = writeProblem(view, input.all, input.desired);
     if (problem === null) return null;
     const detail = `restart of ${name} is waiting because writes would stall: ${problem}`;
-    return writeConcernBlock(input, view) ?? wait('WouldLoseMajority', soon(input), detail, name);
+    return writeConcernBlock(input, view) ?? wait('WouldLoseMajority', detail, name);
   }
   const why =
     who === ''
@@ -132,7 +132,6 @@ export function availabilityObstacle(
       : `restart of ${name} is waiting for ${who}`;
   return wait(
     'WouldLoseMajority',
-    soon(input),
     `${why}: healthy voters ${healthyVoters} of ${voters}, majority ${needed}`,
     name,
   );
@@ -152,7 +151,7 @@ function interruption(input: PlannerInput, view: MemberView, members: readonly M
   const needed = isRouter(view.member) ? 1 : majority(wanted);
   if (wanted > voters && wanted - 1 >= needed) {
     const detail = `restart of ${name} is waiting until the replica set has ${wanted} voting members; with ${voters} it would lose its majority`;
-    return wait('WouldLoseMajority', soon(input), detail, name);
+    return wait('WouldLoseMajority', detail, name);
   }
   const overridden = input.desired.sharded?.overrides?.[view.member.shardIndex ?? -1] !== undefined;
   const [what, remedy] =
@@ -183,7 +182,7 @@ export function noElectableSecondary(
 ): Decision {
   const { name } = view.member;
   const detail = `${name} is primary and no electable secondary is caught up`;
-  return noSuccessor(input, view, members) ?? wait('NoElectableSecondary', soon(input), detail);
+  return noSuccessor(input, view, members) ?? wait('NoElectableSecondary', detail);
 }
 
 function noSuccessor(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Block | null {

@@ -2,7 +2,8 @@ import { formatDuration } from '../../../../base/units.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import { DRIVER_HEARTBEAT } from '../../core/limits.ts';
-import { type PlannerInput, wait } from '../../core/planner.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { waitUntil } from '../../core/planner.ts';
 
 /**
  * Drivers rediscover a restarted member only every `heartbeatFrequencyMS`; stepping down sooner pauses writes half a
@@ -21,7 +22,7 @@ export function awaitDriverDiscovery(
   });
   if (back.length === 0) return null;
   const names = back.map(({ name }) => name).join(', ');
-  return wait(
+  return waitUntil(
     'ClientsLookAgain',
     Math.max(...back.map(({ known }) => known)),
     `${primary.member.name} will step down after clients rediscover ${names}; drivers recheck unavailable members every ${formatDuration(DRIVER_HEARTBEAT)}`,

@@ -7,7 +7,7 @@ import { membersIn } from '../../core/memberIndex.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import type { OperationRequest, OperationWork, RunningOperation } from '../../core/operations/types.ts';
-import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { act, backingOff, type Planner, type PlannerInput, verdict, wait } from '../../core/planner.ts';
 import { fcvOf } from '../../core/versions.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 
@@ -49,7 +49,7 @@ function raise(
   set: string,
 ): Decision {
   const { version } = work;
-  const waiting = (on: WaitReason, detail: string): Wait => wait(on, soon(input), detail);
+  const waiting = (on: WaitReason, detail: string): Wait => wait(on, detail);
   const differs = notOfSeries(input.all, version);
   if (differs !== null)
     return waiting(

@@ -5,7 +5,7 @@ import { findView } from '../../core/cluster.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import { type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { type PlannerInput, wait } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 
 /** Includes a snapshot that is about to get its lock, which may be in the same plan. */
@@ -23,19 +23,9 @@ const isLocked = (state: State, view: MemberView): boolean =>
 export function awaitUnlock(input: PlannerInput, view: MemberView, change: string): Decision | null {
   const { name } = view.member;
   if (isLockedForSnapshot(input.state, view))
-    return wait(
-      'BackupRunning',
-      soon(input),
-      `${name} will get ${change} when its snapshot unlocks it`,
-      name,
-    );
+    return wait('BackupRunning', `${name} will get ${change} when its snapshot unlocks it`, name);
   return isLocked(input.state, view)
-    ? wait(
-        'WaitingForMembers',
-        soon(input),
-        `${name} will get ${change} when its fsyncLock is released`,
-        name,
-      )
+    ? wait('WaitingForMembers', `${name} will get ${change} when its fsyncLock is released`, name)
     : null;
 }
 

@@ -3,12 +3,12 @@
 import { equalValues } from '../../../../base/equal.ts';
 import { goalOf } from '../../core/configInputs.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import { configRowOf, runsAssignedConfig, views } from '../../core/interpret.ts';
-import type { Desired, Goal, Observed, State } from '../../core/types.ts';
+import { configRowOf, runsAssignedConfig } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { Goal, State } from '../../core/types.ts';
 
 /** A changed goal gets a new config version. */
-export function updateGoal(state: State, desired: Desired, observed: Observed): State {
-  const all = views(state, observed);
+export function updateGoal({ state, desired, all }: PlannerInput): State {
   const isDown = (v: MemberView): boolean =>
     v.facts !== null && (v.facts.process.kind === 'exited' || v.facts.configError !== null);
   const stuck = all.some((v) => v.member.stage === 'reloading' && isDown(v));

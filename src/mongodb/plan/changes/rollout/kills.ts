@@ -3,21 +3,20 @@ import { formatDuration } from '../../../../base/units.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import { editSpec } from '../../../../model/remedies/remedy.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
-import { views } from '../../core/interpret.ts';
 import { isRestarting } from '../../core/pendingChange.ts';
 import { memberBlocked, type PlannerInput } from '../../core/planner.ts';
 import { withMember } from '../../core/state.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
+import type { State } from '../../core/types.ts';
 
 /** Runs before the stages are updated, while a recovered member still counts as restarting. */
-export function trackKills(state: State, desired: Desired, observed: Observed): State {
+export function trackKills({ state, desired, observed, all }: PlannerInput): State {
   const { generation } = desired;
   const requests = observed.requests.filter(({ spec }) => spec.type === 'Restart').map(({ uid }) => uid);
   const halt = state.haltedByKill;
   const resumes =
     halt && (halt.generation !== generation || requests.some((uid) => !halt.requests.includes(uid)));
   let next = resumes ? { ...state, haltedByKill: undefined } : state;
-  for (const { member, facts } of views(state, observed)) {
+  for (const { member, facts } of all) {
     if (facts?.killed === undefined || facts.killed.at === member.killedAt) continue;
     const { name } = member;
     const { at, responsive, timeoutMillis } = facts.killed;

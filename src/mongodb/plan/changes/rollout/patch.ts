@@ -1,11 +1,12 @@
 /** The rules of a rollout that apply only to automatic patches. */
+
 import { formatDuration } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
 import { failsOnPatch } from '../../core/activity/patch.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { hasEnded, isHealthy, type MemberView } from '../../core/interpret.ts';
 import { hasPendingChange, needsBinary } from '../../core/pendingChange.ts';
-import { type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { type PlannerInput, wait, waitUntil } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 
 /** Such a member returns to its previous build beside the member in progress, which may need it for a majority. */
@@ -27,6 +28,6 @@ export function awaitFirstPatched(input: PlannerInput, { member }: MemberView): 
   const { name } = first.member;
   const detail = `${name} must stay healthy on ${version} for ${formatDuration(patchObservation)} before the other members follow`;
   return healthySince === undefined
-    ? wait('DisruptionInProgress', soon(input), detail, name)
-    : wait('PatchObservation', healthySince + patchObservation, detail, name);
+    ? wait('DisruptionInProgress', detail, name)
+    : waitUntil('PatchObservation', healthySince + patchObservation, detail, name);
 }

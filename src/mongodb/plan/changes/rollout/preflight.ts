@@ -11,7 +11,6 @@ import {
   blockForFailure,
   memberBlocked,
   type PlannerInput,
-  soon,
   wait,
 } from '../../core/planner.ts';
 import { isBeingReplaced } from '../../core/topology.ts';
@@ -99,5 +98,5 @@ export function preflightHold(input: PlannerInput): Decision | null {
   if (pending === undefined) return awaitResources(input);
   const detail =
     pending.facts.kind === 'running' ? pending.facts.detail : 'waiting for the configuration check';
-  return wait('OperationRunning', soon(input), `${placeOf(input, pending.member, pending.host)}: ${detail}`);
+  return wait('OperationRunning', `${placeOf(input, pending.member, pending.host)}: ${detail}`);
 }

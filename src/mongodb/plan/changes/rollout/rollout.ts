@@ -41,9 +41,9 @@ import {
   blockForRetry,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
+  waitUntil,
 } from '../../core/planner.ts';
 import { pendingOf, retryOf } from '../../core/state.ts';
 import { type Group, groupsOf, isBeingReplaced, isRouter } from '../../core/topology.ts';
@@ -144,7 +144,7 @@ function awaitReplacement(input: PlannerInput, group: Group): Decision | null {
   );
   if (old === undefined) return null;
   const detail = `the other members will be upgraded to ${input.desired.version} after ${old.name} is replaced`;
-  return wait('OperationInProgress', soon(input), detail, old.name);
+  return wait('OperationInProgress', detail, old.name);
 }
 
 export const isSetUp = (input: PlannerInput, group: Group): boolean =>
@@ -172,7 +172,7 @@ function roll(input: PlannerInput, set: Group): readonly Decision[] {
   if (underWay !== undefined) return continueWith(input, underWay);
   if (outdated.length === 0) return [];
   const state = input.state.replicaSets.find((r) => r.name === set.name);
-  if (state !== undefined && isConfigStale(state, members)) return [behind(input, set.name)];
+  if (state !== undefined && isConfigStale(state, members)) return [behind(set.name)];
   const refused = versionObstacle(input, members) ?? (outdated.some(isDown) ? null : preflightHold(input));
   if (refused !== null) return [renewal(input, members), refused].filter((d) => d !== null);
   // An unreported member is not assumed to be down.
@@ -184,7 +184,7 @@ function roll(input: PlannerInput, set: Group): readonly Decision[] {
     known.find((v) => stateOf(v) === 'PRIMARY');
   if (next !== undefined) return [stepFor(input, next)];
   return outdated.map(({ member: { name } }) =>
-    wait('AgentNotConnected', soon(input), `${name} will be updated when its agent reports it`, name),
+    wait('AgentNotConnected', `${name} will be updated when its agent reports it`, name),
   );
 }
 
@@ -292,36 +292,26 @@ function awaitRecovery(input: PlannerInput, view: MemberView): Decision {
   const { name, deployedVersion } = view.member;
   const others = 'changes to other members are on hold';
   if (view.facts === null)
-    return wait(
-      'AgentNotConnected',
-      soon(input),
-      `${name} has not reported since it was updated; ${others}`,
-      name,
-    );
+    return wait('AgentNotConnected', `${name} has not reported since it was updated; ${others}`, name);
   const running = view.database?.binaryVersion;
   if (running !== undefined && running !== deployedVersion) {
-    return wait(
-      'DisruptionInProgress',
-      soon(input),
-      `${name} still runs ${running}, not ${deployedVersion}`,
-      name,
-    );
+    return wait('DisruptionInProgress', `${name} still runs ${running}, not ${deployedVersion}`, name);
   }
   if (!runsAssignedConfig(view) || isStopping(view))
-    return wait('DisruptionInProgress', soon(input), `${name} is restarting; ${others}`, name);
+    return wait('DisruptionInProgress', `${name} is restarting; ${others}`, name);
   if (!presentsItsCertificate(view))
-    return wait('DisruptionInProgress', soon(input), `${name} is reloading its certificate; ${others}`, name);
+    return wait('DisruptionInProgress', `${name} is reloading its certificate; ${others}`, name);
   const reporter = peerReportingDown(view, members);
   if (reporter !== null) {
     const detail = `${name} has restarted but is not yet reachable from ${reporter.member.name}; ${others}`;
-    return wait('DisruptionInProgress', soon(input), detail, name);
+    return wait('DisruptionInProgress', detail, name);
   }
   const lag = lagOf(view, members);
   const behind =
     lag !== null && lag > view.lagLimit
       ? `is ${formatDuration(lag)} behind the primary`
       : `is ${stateOf(view) ?? 'not responding'}`;
-  return wait('DisruptionInProgress', soon(input), `${name} ${behind}; ${others}`, name);
+  return wait('DisruptionInProgress', `${name} ${behind}; ${others}`, name);
 }
 
 function stepFor(input: PlannerInput, view: MemberView): Decision {
@@ -331,18 +321,12 @@ function stepFor(input: PlannerInput, view: MemberView): Decision {
     if (supportsOnlineRotation(input.state, view)) return rotateOnline(input, view);
     const { name, unresponsiveSince } = view.member;
     if (unresponsiveSince !== undefined && input.now - unresponsiveSince < RECONNECT_GRACE)
-      return wait(
-        'WaitingForMembers',
-        soon(input),
-        `${name} will get its certificate when it responds`,
-        name,
-      );
+      return wait('WaitingForMembers', `${name} will get its certificate when it responds`, name);
   }
   const busy = stateOf(view);
   if (busy === 'STARTUP2' || busy === 'ROLLBACK') {
     return wait(
       'InitialSync',
-      soon(input),
       `${view.member.name} is ${busy}, and a restart would discard its progress`,
       view.member.name,
     );
@@ -354,7 +338,7 @@ function stepFor(input: PlannerInput, view: MemberView): Decision {
   if (later !== null) return later;
   if (mayBePrimary(view, members)) {
     const detail = `${view.member.name} may be elected, so its restart is waiting until the replica set has a primary`;
-    return wait('WaitingForPrimary', soon(input), detail, view.member.name);
+    return wait('WaitingForPrimary', detail, view.member.name);
   }
   const safe = availabilityObstacle(input, view, members);
   return safe ?? stepDownOrRestart(input, view);
@@ -390,12 +374,7 @@ function longWorkHold(input: PlannerInput, view: MemberView): Decision | null {
   if (isRouter(member) || !isVoluntary(input, member)) return null;
   const builds = indexBuildsBefore(input.desired, view, members);
   if (builds !== null)
-    return wait(
-      'IndexBuildRunning',
-      soon(input),
-      `the restart of ${member.name} is waiting for ${builds}`,
-      member.name,
-    );
+    return wait('IndexBuildRunning', `the restart of ${member.name} is waiting for ${builds}`, member.name);
   return isHealthy(view, members) && !isUnderWay(input, member) ? haltedByKill(input) : null;
 }
 
@@ -405,7 +384,7 @@ function outsideWindow(input: PlannerInput, { member }: MemberView): Decision | 
   if (closed === null) return null;
   const at = new Date(closed.opensAt).toISOString().slice(0, 16).replace('T', ' ');
   const detail = `${member.name} is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC`;
-  return wait('MaintenanceWindow', closed.opensAt, detail, member.name);
+  return waitUntil('MaintenanceWindow', closed.opensAt, detail, member.name);
 }
 
 function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, view.member)): Decision {
@@ -484,7 +463,7 @@ function amongHealthy(input: PlannerInput, view: MemberView): Decision | null {
   if (unhealthy.length === 0) return null;
   const { name } = view.member;
   const detail = `certificate rotation of ${name} is waiting for ${unhealthyText(unhealthy, members)}`;
-  return wait('WouldLoseMajority', soon(input), detail, name);
+  return wait('WouldLoseMajority', detail, name);
 }
 
 /** A blocked upgrade must not let certificates expire. */

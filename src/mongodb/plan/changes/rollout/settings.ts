@@ -20,7 +20,6 @@ import {
   blocked,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
 } from '../../core/planner.ts';
@@ -74,7 +73,7 @@ export const planSettings: Planner = (input) => {
     apply(input, view),
   );
   const next = decisions.find(({ kind }) => kind === 'act');
-  const absent = due.filter((view) => !isReady(view)).map((view) => awaitMember(input, view));
+  const absent = due.filter((view) => !isReady(view)).map((view) => awaitMember(view));
   return verdict([...(next === undefined ? decisions : [next]), ...absent]);
 };
 
@@ -104,10 +103,10 @@ function refusal({ state }: PlannerInput, { member }: MemberView): Decision {
   );
 }
 
-function awaitMember(input: PlannerInput, { member: { name }, facts }: MemberView): Decision {
+function awaitMember({ member: { name }, facts }: MemberView): Decision {
   return facts === null
-    ? wait('AgentNotConnected', soon(input), `${name} will be updated when its agent reports it`, name)
-    : wait('WaitingForMembers', soon(input), `${name} will get the new settings when it responds`, name);
+    ? wait('AgentNotConnected', `${name} will be updated when its agent reports it`, name)
+    : wait('WaitingForMembers', `${name} will get the new settings when it responds`, name);
 }
 
 /** Only the options change; the member keeps its certificate and passwords. */

@@ -15,6 +15,7 @@ import {
   runsAssignedConfig,
   views,
 } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
 import { pendingOf, retryOf } from '../../core/state.ts';
 import type { MemberState, RetryState, State } from '../../core/types.ts';
 
@@ -87,7 +88,7 @@ export function restartCause(state: State, view: MemberView): string {
 }
 
 /** A failure counts only for the goal that caused it. */
-export function pruneSettingsRetries(state: State): State {
+export function pruneSettingsRetries({ state }: PlannerInput): State {
   const retries = state.retries.filter(
     ({ action, member, tried }) =>
       action !== 'applySettings' ||

@@ -21,15 +21,7 @@ import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
 import { isUnderWay } from '../../core/pendingChange.ts';
-import {
-  actOn,
-  backingOff,
-  type Planner,
-  type PlannerInput,
-  soon,
-  verdict,
-  wait,
-} from '../../core/planner.ts';
+import { actOn, backingOff, type Planner, type PlannerInput, verdict, wait } from '../../core/planner.ts';
 import { predictElection } from '../../core/prediction/election.ts';
 import { retryOf, withoutRetry, withReplicaSet } from '../../core/state.ts';
 import {
@@ -140,9 +132,9 @@ function decide(input: PlannerInput, { member }: MemberView, operation: RunningO
   const members = viewsOfSet(input, replicaSet);
   const primary = primaryOf(members);
   if (primary === null || isSettling(operation, input.now))
-    return wait('WaitingForPrimary', soon(input), `waiting for the election of ${name}`, name);
+    return wait('WaitingForPrimary', `waiting for the election of ${name}`, name);
   const busy = restarting(input, replicaSet);
-  if (busy !== null) return wait('DisruptionInProgress', soon(input), busy, name);
+  if (busy !== null) return wait('DisruptionInProgress', busy, name);
   const from = primary.member.name;
   return (
     backingOff(input, 'switchover', name) ??
@@ -216,11 +208,11 @@ function stepDown(input: PlannerInput, { member, task, owner }: StepDownRequest)
   const busy = members.find((v) => isUnderWay(input, v.member));
   if (busy !== undefined) {
     const detail = `${member} will step down for task ${task} (owner ${owner}) when ${busy.member.name} is available`;
-    return wait('DisruptionInProgress', soon(input), detail, member);
+    return wait('DisruptionInProgress', detail, member);
   }
   if (electableSecondary(view, members) === null) {
     const detail = `task ${task} (owner ${owner}) is waiting for ${member} to step down, but no electable secondary is caught up`;
-    return wait('NoElectableSecondary', soon(input), detail, member);
+    return wait('NoElectableSecondary', detail, member);
   }
   const purpose = ` for task ${task} (owner ${owner})`;
   return backingOff(input, 'stepDown', replicaSet) ?? stepDownAction(view.member, 'HostMaintenance', purpose);

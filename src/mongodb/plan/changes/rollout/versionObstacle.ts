@@ -56,7 +56,7 @@ function seriesObstacle(input: PlannerInput, members: readonly MemberView[]): De
   if (back === 'yes') return null;
   if (back === 'unsure') {
     const detail = `${replicaSet} will be reverted to ${desired.version} after confirming that ${from} never started; if it did, the upgrade cannot be reverted`;
-    return wait('ProcessStarting', soon(input), detail);
+    return wait('ProcessStarting', detail);
   }
   if (step !== 'next') {
     const detail =
@@ -77,7 +77,6 @@ function seriesObstacle(input: PlannerInput, members: readonly MemberView[]): De
   if (primary === null && fcv === null)
     return wait(
       'WaitingForPrimary',
-      soon(input),
       `${replicaSet} has no primary to read its feature compatibility version from`,
     );
   const series = seriesOf(from) ?? '';

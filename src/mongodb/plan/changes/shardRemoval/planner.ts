@@ -2,6 +2,7 @@
  * Removes the last shards: checks, drains the chunks, moves the unsharded data, and commits. Chunks go first, because they can
  * take days and leave point-in-time recovery intact. Each decision follows from what MongoDB reports now.
  */
+
 import { formatCount, formatList, formatMoment } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { DrainFacts, Move } from '../../../../protocol/shardRemoval.ts';
@@ -9,7 +10,15 @@ import { archiveBehind } from '../../core/activity/backup.ts';
 import { holdsNewShards, isSurplus, leavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { busyText } from '../../core/operations/busy.ts';
-import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import {
+  act,
+  backingOff,
+  type Planner,
+  type PlannerInput,
+  verdict,
+  wait,
+  waitUntil,
+} from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { groupsOf } from '../../core/topology.ts';
 import { closedWindow } from '../../core/windows.ts';
@@ -51,13 +60,7 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
   const via = workingRouter(input.all)?.member.name;
   if (outdated) return [cannotRemove(input, problem, manual('upgrade the agents of all members'))];
   if (facts === undefined || via === undefined)
-    return [
-      wait(
-        'ShardDraining',
-        soon(input),
-        `the contents of ${leavingText(input)} are not known yet: ${problem}`,
-      ),
-    ];
+    return [wait('ShardDraining', `the contents of ${leavingText(input)} are not known yet: ${problem}`)];
   const send = (
     kind: Exclude<ShardRemovalStep['kind'], 'moveData'>,
     { name }: ReplicaSetState,
@@ -99,13 +102,7 @@ export function removalDecisions(input: PlannerInput): readonly Decision[] {
   // A move can hang, or leave inconsistent metadata, if its destination starts to drain.
   if (facts.moving !== undefined) {
     const left = `${formatCount(facts.collectionCount, 'unsharded collection')} and ${formatCount(facts.databaseCount, 'database')} left`;
-    return [
-      wait(
-        'MovingData',
-        soon(input),
-        `draining ${leavingText(input)}: moving ${moveText(facts.moving)}; ${left}`,
-      ),
-    ];
+    return [wait('MovingData', `draining ${leavingText(input)}: moving ${moveText(facts.moving)}; ${left}`)];
   }
   if (next !== undefined)
     return [send('drainShard', next, `let the balancer move the chunks off ${next.name}`)];
@@ -135,7 +132,7 @@ function restoreWait(input: PlannerInput): Decision | null {
   const waits = restore?.active ?? restore?.hold ?? input.observed.restores?.[0];
   return waits === undefined
     ? null
-    : wait('RestoreInProgress', soon(input), `the removal of ${leavingText(input)} waits for a restore`);
+    : wait('RestoreInProgress', `the removal of ${leavingText(input)} waits for a restore`);
 }
 
 /** Shards leave from the end, so one that is still being added goes first. */
@@ -143,9 +140,7 @@ function laterShardWait(input: PlannerInput, last: ReplicaSetState): Decision | 
   const later = input.state.replicaSets.find(
     ({ shardIndex, registered }) => !registered && (shardIndex ?? 0) > (last.shardIndex ?? 0),
   );
-  return later
-    ? wait('WaitingForMembers', soon(input), `${last.name} will be removed after ${later.name}`)
-    : null;
+  return later ? wait('WaitingForMembers', `${last.name} will be removed after ${later.name}`) : null;
 }
 
 /** Applications notice these steps, and a restart can abort them. */
@@ -153,7 +148,7 @@ function disruptionWait(input: PlannerInput, what: string): Decision | null {
   const { desired, state, now } = input;
   const closed = closedWindow(desired, state, now);
   if (closed !== null)
-    return wait(
+    return waitUntil(
       'MaintenanceWindow',
       closed.opensAt,
       `${what} waits for the maintenance window (${closed.text}), which opens at ${formatMoment(closed.opensAt)}`,
@@ -163,7 +158,6 @@ function disruptionWait(input: PlannerInput, what: string): Decision | null {
     ? null
     : wait(
         'DisruptionInProgress',
-        soon(input),
         `${what} waits for the rolling change${busy ? `: ${busyText(busy)}` : ''}`,
       );
 }
@@ -181,50 +175,43 @@ function moveWait(
     const cause = failureText(failure);
     return isPersistent(failure)
       ? cannotRemove(input, cause, ...moveRemedies(failure))
-      : wait('Backoff', soon(input), cause);
+      : wait('Backoff', cause);
   }
   // A move can lose an index that is being built.
   const build = input.all
     .flatMap(({ database }) => database?.indexBuilds ?? [])
     .find(({ namespace }) => namespace.split('.')[0] === move.name.split('.')[0]);
   if (build !== undefined)
-    return wait('MovingData', soon(input), `${what} waits for an index build on ${build.namespace}`);
+    return wait('MovingData', `${what} waits for an index build on ${build.namespace}`);
   const unknown = shards.find((shard) => primariesOf(input, [shard]).length === 0);
   if (unknown !== undefined)
-    return wait(
-      'ShardDraining',
-      soon(input),
-      `${what} waits for a report from the primary of ${unknown.name}`,
-    );
+    return wait('ShardDraining', `${what} waits for a report from the primary of ${unknown.name}`);
   if (input.all.some((view) => view.database?.writablePrimary && needsSettings(input, view)))
-    return wait('ShardDraining', soon(input), `${what} waits for the new settings`);
+    return wait('ShardDraining', `${what} waits for the new settings`);
   return disruptionWait(input, what) ?? backingOff(input, 'moveData', 'cluster');
 }
 
 function commitWait(input: PlannerInput, facts: DrainFacts): Decision | null {
   const what = `the removal of ${leavingText(input)}`;
-  if (!isEmpty(facts))
-    return wait('ShardDraining', soon(input), `${what} waits for its last collections to move`);
+  if (!isEmpty(facts)) return wait('ShardDraining', `${what} waits for its last collections to move`);
   if (facts.coordinator !== undefined)
     return wait(
       'ShardDraining',
-      soon(input),
       `${facts.coordinator} still coordinates a transaction, a migration or a DDL command`,
     );
   // An operation may be working on the members.
   const operation = input.state.operation ?? input.state.repairs?.[0];
   if (operation !== undefined)
-    return wait('OperationInProgress', soon(input), `${what} waits for operation ${operation.name}`);
+    return wait('OperationInProgress', `${what} waits for operation ${operation.name}`);
   // The removal ends the restorable range, and oplog that is not archived by then would be deleted with the shard.
   const behind = archiveBehind(input.state);
   if (behind !== undefined)
-    return wait('WaitingForArchive', soon(input), `${what} waits for the oplog archive: ${behind}`);
+    return wait('WaitingForArchive', `${what} waits for the oplog archive: ${behind}`);
   const kept = input.state.restore?.kept?.find(({ expired }) => !expired);
   return kept === undefined
     ? disruptionWait(input, what)
     : wait(
         'UndoAvailable',
-        soon(input),
         `${what} would prevent an undo of restore ${kept.name}, and waits until ${formatMoment(kept.until)} or until that Restore is deleted`,
       );
 }
@@ -238,5 +225,5 @@ function newShardWait(input: PlannerInput): Decision | null {
   if (missing.length === 0) return null;
   const old = state.retired?.find(({ replicaSet }) => state.drainingShards?.includes(replicaSet));
   const detail = `${formatList(missing.map(({ name }) => name))} will be added when ${old?.name ?? formatList(state.drainingShards ?? [])} has been removed`;
-  return wait(old ? 'AgentNotConnected' : 'MovingData', soon(input), detail, old?.name);
+  return wait(old ? 'AgentNotConnected' : 'MovingData', detail, old?.name);
 }

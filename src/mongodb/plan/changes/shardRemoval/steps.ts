@@ -5,7 +5,7 @@ import { withLeavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import type { Step, StepOf } from '../../core/decisions.ts';
 import { type GuardInput, guardRouter, type Refusal, refuse } from '../../core/guard.ts';
-import { views } from '../../core/interpret.ts';
+import { withState } from '../../core/planner.ts';
 import type { Model } from '../../core/prediction/model.ts';
 import {
   CONFLICTS_WITH_BACKUPS,
@@ -29,10 +29,10 @@ const subjectOf = (step: Step): unknown =>
 
 /** The planner must still choose the step. */
 function guard(step: ShardRemovalStep, input: GuardInput): Refusal | null {
-  const { desired, observed } = input;
+  const { desired } = input;
   // The step's own intent has recorded the drain.
   const state = step.kind === 'drainShard' ? withoutDraining(input.state, step.replicaSet) : input.state;
-  const [next] = removalDecisions({ ...input, state, all: views(state, observed) });
+  const [next] = removalDecisions(withState(input, state));
   const chosen =
     next?.kind === 'act' &&
     next.steps.some((one) => one.kind === step.kind && subjectOf(one) === subjectOf(step));

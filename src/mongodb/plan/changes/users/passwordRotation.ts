@@ -22,9 +22,9 @@ import {
   isDue,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
+  waitUntil,
 } from '../../core/planner.ts';
 import { blockText } from '../../core/remedyScope.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
@@ -70,14 +70,7 @@ function updateNextAgents(input: PlannerInput): readonly Decision[] {
   const silent = running.find((v) => has(v) && !runsAssignedConfig(v) && !isDown(v));
   if (silent !== undefined) {
     const { name } = silent.member;
-    return [
-      wait(
-        'SnapshotNotAcknowledged',
-        soon(input),
-        `${name} has not acknowledged the updated credentials`,
-        name,
-      ),
-    ];
+    return [wait('SnapshotNotAcknowledged', `${name} has not acknowledged the updated credentials`, name)];
   }
   const lacking = running.filter((v) => !has(v));
   // A member with a pending change gets them with its restart, or after its new settings. One that is being
@@ -90,18 +83,13 @@ function updateNextAgents(input: PlannerInput): readonly Decision[] {
   if (batch.length > 0 || lacking.length === 0)
     return batch.map((view) => updateAgent(input, view, logins.both));
   const who = lacking.map((v) => v.member.name).join(', ');
-  return [wait('WaitingForMembers', soon(input), `${who} has another change pending`)];
+  return [wait('WaitingForMembers', `${who} has another change pending`)];
 }
 
 function updateAgent(input: PlannerInput, next: MemberView, both: boolean): Decision {
   const { name } = next.member;
   if (next.facts === null)
-    return wait(
-      'AgentNotConnected',
-      soon(input),
-      `waiting for ${name} to report before updating its credentials`,
-      name,
-    );
+    return wait('AgentNotConnected', `waiting for ${name} to report before updating its credentials`, name);
   const step: Step = {
     kind: 'giveLogins',
     member: name,
@@ -117,7 +105,7 @@ function awaitPropagation({ state, now }: PlannerInput, { name, role }: MemberSt
   if (retry?.code !== 'LoginNotConfirmed' || isDue(retry, now)) return null;
   const why = role === 'router' ? 'routers cache users' : 'it has not replicated yet';
   const detail = `${name} does not accept the new password yet, because ${why}; retrying: ${retry.message}`;
-  return wait('Backoff', retry.nextTryAt, detail, name);
+  return waitUntil('Backoff', retry.nextTryAt, detail, name);
 }
 const CHANGES_CONFIG: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload', 'settings']);
 

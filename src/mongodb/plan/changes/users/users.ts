@@ -18,14 +18,14 @@ import {
   mergeActions,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
+  waitUntil,
 } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { isUserAction, retryOf } from '../../core/state.ts';
 import { connectionString } from '../../core/topology.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
+import type { Desired, State } from '../../core/types.ts';
 import { noPrimary } from '../../lifecycle/bootstrap/bootstrap.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { dataAccessUsers } from './dataAccess.ts';
@@ -90,7 +90,7 @@ function systemUsers(input: PlannerInput, set: ReplicaSetState, hash: string): D
       editSpec('correct the role in spec.security.roles', 'spec.security.roles'),
     );
   if (retry !== null && !isDue(retry, input.now))
-    return wait('RepairRetrying', retry.nextTryAt, `system users of ${set.name}: ${retry.message}`);
+    return waitUntil('RepairRetrying', retry.nextTryAt, `system users of ${set.name}: ${retry.message}`);
   const step: Step = { kind: 'reconcileSystemUsers', replicaSet: set.name, via: primary.member.name };
   return act(
     set.stage === 'users' ? 'UsersMissing' : 'UsersChanged',
@@ -150,7 +150,7 @@ export const planUsers: Planner = (input) => {
  * A MongoDBUser that was recreated while its database was deleted continues the database user. Dropping and creating
  * it would log out the clients that have reconnected, and drivers do not log in again.
  */
-export function transferUsers(state: State, observed: Observed): State {
+export function transferUsers({ state, observed }: PlannerInput): State {
   const uids = new Set(observed.users.map(({ uid }) => uid));
   const users = state.users.map((applied) => {
     if (uids.has(applied.uid)) return applied;
@@ -180,7 +180,7 @@ export function userWork(
 const noEndpoint = (input: PlannerInput): Decision =>
   input.desired.sharded === null
     ? noPrimary(input, input.state.replicaSets[0]!, input.all)
-    : wait('WaitingForRouter', soon(input), 'users will be updated when a router reaches the config servers');
+    : wait('WaitingForRouter', 'users will be updated when a router reaches the config servers');
 
 function needsApply(input: PlannerInput, user: DesiredUser): boolean {
   if (user.deleting || user.skipped === true || migrationWithholds(input, user)) return false;
@@ -220,7 +220,7 @@ export const enablesMechanism = (desired: Desired, mechanism: string): boolean |
  * MongoDB stores credentials only for the mechanisms that are enabled when a password is set. Recording that
  * SCRAM-SHA-1 has reached every member makes the planner set the passwords again.
  */
-export function updateScramSha1(state: State, desired: Desired): State {
+export function updateScramSha1({ state, desired }: PlannerInput): State {
   const enabled = enablesMechanism(desired, 'SCRAM-SHA-1') === true;
   if (enabled === (state.scramSha1 === true)) return state;
   const rolling = state.members.some((m) => m.stage === 'reloading' || needsConfig(state, m));

@@ -5,7 +5,7 @@ import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { recoveryOf } from '../agentJob.ts';
 import type { Wait } from '../decisions.ts';
 import { configRowOf, lagOf, type MemberView } from '../interpret.ts';
-import { type PlannerInput, soon, wait } from '../planner.ts';
+import { type PlannerInput, wait } from '../planner.ts';
 import type { Desired, MemberState } from '../types.ts';
 
 export const downloadId = ({ seed }: MemberState): string => `seed-${seed?.directory}`;
@@ -45,5 +45,5 @@ export function seedingWait(input: PlannerInput, view: MemberView): Wait {
     seed?.phase === 'discarding'
       ? `${name} falls back to initial sync: ${initialSync?.reason}`
       : `${name} is being seeded from snapshot ${initialSync?.backup}: ${activityOf(view, input.all)}`;
-  return wait('Seeding', soon(input), detail, name);
+  return wait('Seeding', detail, name);
 }

@@ -2,7 +2,7 @@
 
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { Decision } from '../decisions.ts';
-import { about, blocked, type PlannerInput, soon, wait } from '../planner.ts';
+import { about, blocked, type PlannerInput, wait } from '../planner.ts';
 import type { MemberState } from '../types.ts';
 import { usesTls } from './supplied.ts';
 
@@ -10,7 +10,7 @@ export function certificateRejection(input: PlannerInput, { name, process }: Mem
   const problem = input.observed.certificates?.problems[name];
   // The kubelet updates a mounted Secret with a delay.
   if (process !== undefined && problem?.reason === 'SecretMissing')
-    return wait('ObservationStale', soon(input), problem.message, name);
+    return wait('ObservationStale', problem.message, name);
   const fix = `apply a Secret with a valid certificate${process ? '' : ', or remove spec.security.tls.certsSecretPrefix'}`;
   return problem === undefined
     ? null

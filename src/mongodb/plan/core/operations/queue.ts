@@ -4,10 +4,10 @@ import type { Millis } from '../../../../base/units.ts';
 import type { OperationType } from '../../../../model/index.ts';
 import { adoptionObstacle, staysWithOwner } from '../activity/adoption.ts';
 import { exclusiveRestore } from '../activity/restore.ts';
-import { views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
+import { withState } from '../planner.ts';
 import { resumeText } from '../remedyScope.ts';
-import type { Desired, Observed, State } from '../types.ts';
+import type { Observed, State } from '../types.ts';
 import { activeOverride } from '../windows.ts';
 import { unsettled } from './busy.ts';
 import { end, endedBeforeStart, isEnded, pruneEnded } from './ended.ts';
@@ -50,44 +50,24 @@ export function refusalOf(
   return shared ?? rule.refuse(input, request);
 }
 
-export function advanceQueue(
-  rules: OperationRules,
-  state: State,
-  desired: Desired,
-  observed: Observed,
-  now: Millis,
-): State {
-  const input = (current: State): PlannerInput => ({
-    observed,
-    desired,
-    state: current,
-    now,
-    all: views(current, observed),
-  });
+export function advanceQueue(rules: OperationRules, input: PlannerInput): State {
+  const { state, desired, observed, now } = input;
   let next = pruneEnded(state, observed);
   if (desired.deleting !== null) return cancelAll(next, observed, now);
   next = cancelWaiting(next, observed, now);
   next = overrideWindows(next, desired, observed, now);
-  for (const operation of runningOperations(next)) next = advanceRunning(rules, input(next), operation);
-  return beginNext(rules, input(next));
+  for (const operation of runningOperations(next))
+    next = advanceRunning(rules, withState(input, next), operation);
+  return beginNext(rules, withState(input, next));
 }
 
 /** Cancels all operations of a cluster that is being deleted. */
 function cancelAll(state: State, observed: Observed, now: Millis): State {
+  const how = { state: 'Cancelled', message: 'the cluster is being deleted' } as const;
   let next = state;
-  for (const operation of runningOperations(state))
-    next = stopOperation(
-      next,
-      operation,
-      { state: 'Cancelled', message: 'the cluster is being deleted' },
-      now,
-    );
+  for (const operation of runningOperations(state)) next = stopOperation(next, operation, how, now);
   for (const { uid } of observed.requests)
-    if (!isEnded(next, uid))
-      next = end(
-        next,
-        endedBeforeStart(uid, { state: 'Cancelled', message: 'the cluster is being deleted' }, now),
-      );
+    if (!isEnded(next, uid)) next = end(next, endedBeforeStart(uid, how, now));
   return next;
 }
 

@@ -10,7 +10,7 @@ import { lacksUnarchivedOplog } from '../../core/activity/backup.ts';
 import { hasJoined, isLeaving, servesOnlyBackups } from '../../core/backupMember.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { hasPendingChange } from '../../core/pendingChange.ts';
-import { blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { blocked, type PlannerInput, wait } from '../../core/planner.ts';
 import { configRow, isBeingReplaced, memberHost, replicaSetName, wantedMember } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { firstSafe, removal, update } from '../../lifecycle/membership/reconfiguration.ts';
@@ -48,7 +48,7 @@ function restoreEntry(input: PlannerInput, set: SharedSet): Decision | null {
   const isSafe = firstSafe(set, [change]) !== null && availabilityWith(set, change.members).problem === null;
   return isSafe || row.votes === 0
     ? reconfigure(input, set, change)
-    : wait('WouldLoseMajority', soon(input), `${name} keeps its vote while ${set.config._id} needs it`);
+    : wait('WouldLoseMajority', `${name} keeps its vote while ${set.config._id} needs it`);
 }
 
 /** A replaced member goes on archiving until its successor can. */
@@ -113,5 +113,5 @@ export function awaitOwnersPrimary(input: PlannerInput): Decision {
       manual(`bring back the primary, or remove ${memberHost(voter)} with a forced reconfiguration`),
     );
   const detail = `${cause}; after ${formatDuration(LEAVING_LIMIT)}, Belay continues without changing it; ${leftoversText(state)}`;
-  return wait('WaitingForPrimary', soon(input), detail);
+  return wait('WaitingForPrimary', detail);
 }

@@ -19,8 +19,8 @@ import {
   freeDisk,
   memberBlocked,
   type PlannerInput,
-  soon,
   wait,
+  waitUntil,
 } from '../../core/planner.ts';
 import { memberHost, replicaSetName } from '../../core/topology.ts';
 import { votersOf } from '../../lifecycle/membership/reconfiguration.ts';
@@ -79,8 +79,8 @@ export function withoutPrimary(input: PlannerInput): Block | Wait {
   if (failure?.cause === 'secret')
     return cannotAdopt(failure.message, manual('apply or correct that Secret'));
   if (failure?.cause === 'oldAgent') return cannotAdopt(failure.message, manual('upgrade the agent'));
-  if (failure !== undefined) return wait('AgentNotConnected', soon(input), failure.message);
-  if (members.length === 0) return wait('ObservationStale', recheck(input), `inspecting ${name}`);
+  if (failure !== undefined) return wait('AgentNotConnected', failure.message);
+  if (members.length === 0) return waitUntil('ObservationStale', recheck(input), `inspecting ${name}`);
   const refusal = members.flatMap((member) => refusalOf(input, member) ?? [])[0];
   if (refusal !== undefined) return refusal;
   const lost = lostMajority(input);
@@ -88,7 +88,11 @@ export function withoutPrimary(input: PlannerInput): Block | Wait {
   const failures = members.filter(({ database }) => database.kind === 'unreachable');
   const reasons = failures.map((member) => `${member.host}: ${messageOf(member)}`).join('; ');
   if (failures.length < members.length && !failures.some(({ problem }) => problem === 'unresolved'))
-    return wait('WaitingForPrimary', recheck(input), `${name} has no primary${reasons && ` (${reasons})`}`);
+    return waitUntil(
+      'WaitingForPrimary',
+      recheck(input),
+      `${name} has no primary${reasons && ` (${reasons})`}`,
+    );
   return blocked(
     'MembersUnreachable',
     `host ${via} cannot connect to the primary of ${name} (${reasons})`,
@@ -113,7 +117,7 @@ export function outdatedAgents({ all, desired }: PlannerInput): readonly Block[]
 export function checksOf(input: PlannerInput, set: SharedSet): readonly Decision[] {
   const { via = null, members = [] } = input.observed.adoption ?? {};
   const measuring = members.some((member) => member.measuring)
-    ? wait('OperationRunning', recheck(input), `measuring the data of ${set.config._id}`)
+    ? waitUntil('OperationRunning', recheck(input), `measuring the data of ${set.config._id}`)
     : null;
   return [
     measuring,
@@ -283,7 +287,7 @@ export function unreachableMember(
   // The member may have failed a moment ago.
   return failed.problem === 'unresolved'
     ? blocked('MembersUnreachable', detail, manual(RESOLVE_NAMES), ABORT)
-    : (refusalOf(input, failed) ?? wait('WaitingForMembers', input.now + 2000, detail));
+    : (refusalOf(input, failed) ?? waitUntil('WaitingForMembers', input.now + 2000, detail));
 }
 
 /** Why a running member must not join. */

@@ -1,4 +1,5 @@
 /** The decisions that all stages of an adoption share: adding users and members, and commands on the primary. */
+
 import { SECOND } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
@@ -7,7 +8,7 @@ import { findView } from '../../core/cluster.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { runsAssignedConfig } from '../../core/interpret.ts';
 import { holderOf, maintenanceText } from '../../core/maintenanceLocks.ts';
-import { act, backingOff, memberBlocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { act, backingOff, memberBlocked, type PlannerInput, wait, waitUntil } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import type { Reconfiguration } from '../../lifecycle/membership/reconfiguration.ts';
 import { ABORT, joinObstacle, messageOf, RESOLVE_NAMES, recheck } from './checks.ts';
@@ -31,11 +32,7 @@ export function addMember(input: PlannerInput, set: SharedSet, incoming: readonl
   const [next] = missing;
   const isIncomplete = !staysWithOwner(input) && incoming.length < set.desired.members.length;
   if (next === undefined || starting || isIncomplete)
-    return wait(
-      'WaitingForMembers',
-      soon(input),
-      `waiting for the new members of ${set.config._id} to start`,
-    );
+    return wait('WaitingForMembers', `waiting for the new members of ${set.config._id} to start`);
   const [obstacle] = views.flatMap((view, i) => joinObstacle(input, set, view, missing[i] ?? next) ?? []);
   if (obstacle !== undefined) return obstacle;
   const copies = set.state.adoption?.dataBytes;
@@ -60,8 +57,7 @@ export function awaitMember(input: PlannerInput, set: SharedSet, host: string): 
   const [name, database] = [nameOf(set, host), set.reports.get(host)];
   const member = set.managed.get(host)?.name;
   const holder = holderOf(set.observed, name);
-  if (holder !== null)
-    return wait('InMaintenance', soon(input), `${name} ${maintenanceText(holder)}`, member);
+  if (holder !== null) return wait('InMaintenance', `${name} ${maintenanceText(holder)}`, member);
   const link = brokenLink(set, host);
   const detail = `${nameOf(set, link?.from ?? '')} cannot connect to ${link?.to}: ${link?.message}`;
   // The name of a pod does not resolve while the pod is recreated.
@@ -73,14 +69,19 @@ export function awaitMember(input: PlannerInput, set: SharedSet, host: string): 
   }
   if (database?.state === 'STARTUP2') {
     const percent = database.initialSyncPercent === null ? '' : ` ${database.initialSyncPercent} %`;
-    return wait('InitialSync', input.now + 2 * SECOND, `${name} initial sync${percent}`, member);
+    return waitUntil('InitialSync', input.now + 2 * SECOND, `${name} initial sync${percent}`, member);
   }
   if (database === undefined) {
     const report = set.observed.adoption?.members.find((one) => one.host === host);
     const why = report === undefined ? '' : `: ${messageOf(report)}`;
-    return wait('WaitingForMembers', input.now + 2 * SECOND, `${name} does not respond${why}`, member);
+    return waitUntil('WaitingForMembers', input.now + 2 * SECOND, `${name} does not respond${why}`, member);
   }
-  return wait('WaitingForMembers', recheck(input), link?.message ? detail : `${name} is catching up`, member);
+  return waitUntil(
+    'WaitingForMembers',
+    recheck(input),
+    link?.message ? detail : `${name} is catching up`,
+    member,
+  );
 }
 
 /** MongoDB refuses a reconfiguration that changes the implicit default write concern, so that is made explicit first. */

@@ -1,11 +1,12 @@
 /** An initial sync copies no oplog. The old members keep serving until the new ones have enough of their own. */
+
 import { formatLimit, formatList, formatMoment, HOUR, type Millis, SECOND } from '../../../../base/units.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
 import { editSpec } from '../../../../model/remedies/remedy.ts';
 import { valueAt } from '../../../../model/schema/paths.ts';
 import { parseDuration } from '../../../../model/schema/quantity.ts';
 import type { Decision } from '../../core/decisions.ts';
-import { about, blocked, type PlannerInput, wait } from '../../core/planner.ts';
+import { about, blocked, type PlannerInput, waitUntil } from '../../core/planner.ts';
 import type { Desired } from '../../core/types.ts';
 import { ABORT } from './checks.ts';
 import { nameOf, oplogOf, type SharedSet } from './sharedSet.ts';
@@ -48,7 +49,7 @@ export function awaitOplogWindow(
     ? `at ${formatMoment(last + window)}`
     : `${formatLimit(window)} after the last initial sync began`;
   const detail = `the old members keep serving until the new ones have ${formatLimit(window)} of oplog for change streams to resume from, which is ${end} (${WINDOW_FIELD})`;
-  return wait('OplogWindow', input.now + Math.max(SECOND, last + window - now), detail);
+  return waitUntil('OplogWindow', input.now + Math.max(SECOND, last + window - now), detail);
 }
 
 function tooSmall(members: readonly string[], window: Millis): Decision {

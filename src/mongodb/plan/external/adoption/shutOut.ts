@@ -4,7 +4,7 @@
  */
 import type { Decision } from '../../core/decisions.ts';
 import { hasEnded, hasUnacknowledgedConfig, isStopping, type MemberView } from '../../core/interpret.ts';
-import { actOn, backingOff, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { actOn, backingOff, type PlannerInput, wait } from '../../core/planner.ts';
 import { ownersReports } from './ownerChanges.ts';
 import { sharedSetOf } from './sharedSet.ts';
 
@@ -27,12 +27,7 @@ export function isShutOut(input: PlannerInput, { database }: MemberView): boolea
 export function stopIfShutOut(input: PlannerInput, view: MemberView): Decision | null {
   const { name } = view.member;
   if (hasUnacknowledgedConfig(view.member) && (hasEnded(view) || isStopping(view)))
-    return wait(
-      'WaitingForPrimary',
-      soon(input),
-      `${name} stays stopped until a primary accepts its key`,
-      name,
-    );
+    return wait('WaitingForPrimary', `${name} stays stopped until a primary accepts its key`, name);
   if (!isShutOut(input, view)) return null;
   const step = {
     kind: 'stopBackupMember',

@@ -8,7 +8,6 @@ import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
 import { latestConfigOf, views } from '../../core/interpret.ts';
 import { keyfileAfterImport } from '../../core/keyIds.ts';
 import { holderOf } from '../../core/maintenanceLocks.ts';
-import { withViews } from '../../core/planner.ts';
 import {
   type Model,
   updateDatabases,
@@ -77,9 +76,7 @@ export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
     target: memberTarget,
     guard: ({ member }, input) => {
       const view = findView(input, member);
-      return view && isShutOut(withViews(input), view)
-        ? null
-        : refuse('Stale', `the state of ${member} has changed`);
+      return view && isShutOut(input, view) ? null : refuse('Stale', `the state of ${member} has changed`);
     },
     // The config stays unacknowledged, so that the rollout later sends the next version, which starts the member.
     onIntent: (state, step) => ({ ...withConfigSent(state, step), configVersion: step.configVersion + 1 }),
@@ -177,7 +174,7 @@ const withChangeSent = (
 
 /** A fresh inspection must lead to the same step. */
 function guardPlanned(step: PrimaryCommand, input: GuardInput): Refusal | null {
-  const next = nextOfAdoption({ ...input, all: views(input.state, input.observed) });
+  const next = nextOfAdoption(input);
   return next !== 'done' && next.kind === 'act' && equalValues(next.steps[0], step)
     ? null
     : refuse('Stale', 'the replica set has changed');

@@ -1,4 +1,5 @@
 /** The next step of a takeover, of its end and of its abort. `done`: the stage is complete. */
+
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { BACKUPS_ONLY_FIELD } from '../../../../model/kinds/backupsOnly.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
@@ -6,7 +7,7 @@ import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { isAdoptionAt, staysWithOwner } from '../../core/activity/adoption.ts';
 import { majority } from '../../core/availability/check.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
-import { blocked, type PlannerInput, wait } from '../../core/planner.ts';
+import { blocked, type PlannerInput, waitUntil } from '../../core/planner.ts';
 import { configRow, isBeingReplaced, memberHost, wantedMember } from '../../core/topology.ts';
 import { closedWindow } from '../../core/windows.ts';
 import { removal, votersOf } from '../../lifecycle/membership/reconfiguration.ts';
@@ -123,7 +124,7 @@ function moveVotes(
   const closed = begun ? null : closedWindow(set.desired, set.state, input.now);
   if (closed !== null) {
     const detail = `the votes move in the maintenance window (${closed.text}), which opens at ${new Date(closed.opensAt).toISOString()}`;
-    return wait('MaintenanceWindow', closed.opensAt, detail);
+    return waitUntil('MaintenanceWindow', closed.opensAt, detail);
   }
   const change = nextVoteChange(set, direction);
   if (change !== null) return reconfigure(input, set, change);
@@ -139,7 +140,7 @@ function stuck(input: PlannerInput, set: SharedSet): Decision {
   const unavailable = set.config.members.filter(({ host }) => !isUp(set, host));
   const why = availabilityWith(set, set.config.members).writeProblem ?? 'no member can be elected yet';
   const cause = unavailable.length === 0 ? why : `${names(set, unavailable)} must be available first`;
-  return wait('WouldLoseMajority', recheck(input), `the next vote cannot move safely: ${cause}`);
+  return waitUntil('WouldLoseMajority', recheck(input), `the next vote cannot move safely: ${cause}`);
 }
 
 /** Applications can use a member as a seed only if it works and their connection string names it. */

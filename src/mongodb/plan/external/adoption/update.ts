@@ -1,13 +1,14 @@
 /** Updates the state of an adoption from an inspection of its replica set. */
+
 import { equalValues } from '../../../../base/equal.ts';
-import type { Millis } from '../../../../base/units.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { releaseImportedKey } from '../../changes/keyfile/keyfile.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
-import { type PlannerInput, withViews } from '../../core/planner.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { withState } from '../../core/planner.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
+import type { State } from '../../core/types.ts';
 import { settingsOf, votersOf } from '../../lifecycle/membership/reconfiguration.ts';
 import { withMembersRecreated } from '../../lifecycle/membership/replacements.ts';
 import {
@@ -31,28 +32,28 @@ import { withAdoption } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
 import type { AdoptionState } from './types.ts';
 
-export function updateAdoption(before: State, desired: Desired, observed: Observed, now: Millis): State {
+export function updateAdoption(input: PlannerInput): State {
+  const { state: before, desired } = input;
   if (desired.deleting !== null && isAdoptionAt(before, 'BackupsOnly', 'Moving', 'AwaitingFinish'))
     return withStage(before, 'Aborting');
   if (!isAdoptionAt(before, 'Checking', 'BackupsOnly', 'Moving', 'Aborting', 'Finishing')) return before;
-  const input = (state: State): PlannerInput => withViews({ state, desired, observed, now });
-  const set = sharedSetOf({ state: before, desired, observed });
+  const set = sharedSetOf(input);
   const isLeavingOwner = isAdoptionAt(before, 'Aborting') && before.adoption?.backupsOnly !== undefined;
-  if (set === null && isLeavingOwner) return updateLeaving(input(before));
+  if (set === null && isLeavingOwner) return updateLeaving(input);
   if (set === null || before.adoption === undefined) return before;
   const adoption = tracked(set, before.adoption);
   let state = equalValues(adoption, before.adoption) ? before : { ...before, adoption };
   const { replicaSetId } = set.database;
   if (adoption.stage === 'Checking' && state.replicaSets[0]?.replicaSetId !== replicaSetId)
     state = withReplicaSet(state, set.config._id, { replicaSetId });
-  if (adoption.stage === 'BackupsOnly') return updateBackupsOnly(input(state), set);
+  if (adoption.stage === 'BackupsOnly') return updateBackupsOnly(withState(input, state), set);
   if (adoption.stage === 'Moving' && desired.adoption?.backupsOnly && hasOriginalVotes(set, adoption))
     return withBackupsOnlyStage(state);
   if (isLeavingOwner) state = withJoinedMembers(state, set.rows);
   if (isTakingOver(state)) state = updateResyncs(set, state);
   const lost = state.members.filter((m) => m.lost && rowOf(set, memberHost(m) ?? '') === undefined);
   if (adoption.stage === 'Moving' && lost.length > 0) return withMembersRecreated(state, lost);
-  if (adoption.stage === 'Checking' || nextOfAdoption(input(state)) !== 'done') return state;
+  if (adoption.stage === 'Checking' || nextOfAdoption(withState(input, state)) !== 'done') return state;
   if (adoption.stage === 'Aborting') return withStage(state, 'Aborted');
   if (adoption.stage === 'Finishing') return releaseImportedKey(withStage(state, 'Finished'));
   // The backups of a backups-only adoption go on without a pause.

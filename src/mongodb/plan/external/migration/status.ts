@@ -5,7 +5,7 @@ import type { MigrationStage, MigrationStatus } from '../../../../model/kinds/mi
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
 import { LISTED_NAMES, type MigrationProgress } from '../../../../protocol/migrationProgress.ts';
 import { awaitsCutover } from '../../core/activity/migration.ts';
-import { type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { type Planner, type PlannerInput, verdict, wait } from '../../core/planner.ts';
 import type { Report } from '../../core/problems.ts';
 import { isVerified, jobReport, runningCutover } from './job.ts';
 import { interruptionOf, migrationBlock, migrationWarnings } from './problems.ts';
@@ -88,7 +88,7 @@ function activityOf(input: PlannerInput): Activity {
 /** Reports only. The steps of the job run beside the other planners. */
 export const planMigration: Planner = (input) =>
   awaitsCutover(input.state)
-    ? verdict([migrationBlock(input) ?? wait('Migrating', soon(input), activityOf(input).message)])
+    ? verdict([migrationBlock(input) ?? wait('Migrating', activityOf(input).message)])
     : null;
 
 function progressStatus(progress: MigrationProgress | undefined): Partial<MigrationStatus> {

@@ -12,7 +12,6 @@ import {
   primaryOf,
   replicaSetIds,
   runsAssignedConfig,
-  views,
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
 import {
@@ -32,7 +31,7 @@ import {
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { pendingOf, withReplicaSet } from '../../core/state.ts';
 import { initialConfig, isBeforeInitiate, memberHost } from '../../core/topology.ts';
-import type { MemberState, Observed, State } from '../../core/types.ts';
+import type { MemberState, State } from '../../core/types.ts';
 import { firstVersion } from '../../core/versions.ts';
 import { olderThanData } from '../provisioning/infrastructure.ts';
 
@@ -87,7 +86,6 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
   if (missing.length > 0) {
     return wait(
       'WaitingForMembers',
-      soon(input),
       `waiting for all members to start before initiating ${set.name}; missing: ${missing.map((v) => v.member.name).join(', ')}`,
     );
   }
@@ -113,7 +111,7 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
     first === null ? electable.has(memberHost(v.member) ?? '') : v.member.name === first,
   );
   if (config === null || via === undefined)
-    return wait('WaitingForMembers', soon(input), `members of ${set.name} have not been scheduled yet`);
+    return wait('WaitingForMembers', `members of ${set.name} have not been scheduled yet`);
   return act(
     'Bootstrapping',
     [{ kind: 'initiate', replicaSet: set.name, via: via.member.name, config }],
@@ -147,9 +145,8 @@ export function noPrimary(
   return { ...wait('WaitingForPrimary', soon(input), detail), replicaSet: set.name };
 }
 
-export function updateReplicaSets(state: State, observed: Observed): State {
+export function updateReplicaSets({ state, all }: PlannerInput): State {
   let next = state;
-  const all = views(state, observed);
   for (const set of state.replicaSets) {
     const members = membersIn(all, set.name);
     const ids = replicaSetIds(members, null);

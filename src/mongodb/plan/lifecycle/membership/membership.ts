@@ -32,6 +32,7 @@ import {
   soon,
   verdict,
   wait,
+  waitUntil,
 } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { pendingOf } from '../../core/state.ts';
@@ -98,7 +99,7 @@ function change(input: PlannerInput, state: ReplicaSetState, nextWork: typeof wo
   const members = input.all.filter((v) => v.member.replicaSet === state.name);
   const config = configOf(members);
   const primary = primaryOf(members);
-  if (isConfigStale(state, members)) return [behind(input, state.name)];
+  if (isConfigStale(state, members)) return [behind(state.name)];
   if (config === null || primary === null) return [];
   const set = managedSet(input.state, members, config);
   const work = nextWork(input, set);
@@ -109,7 +110,7 @@ function change(input: PlannerInput, state: ReplicaSetState, nextWork: typeof wo
       .filter((v) => !set.isAvailable(memberHost(v.member) ?? ''))
       .map((v) => v.member.name);
     const detail = `membership changes are waiting for unavailable members: ${down.join(', ')}`;
-    return [wait('WouldLoseMajority', soon(input), detail)];
+    return [wait('WouldLoseMajority', detail)];
   }
   const unarchived = archiveWait(input, set, work);
   if (unarchived !== null) return [unarchived];
@@ -140,11 +141,7 @@ function archiveWait(input: PlannerInput, { views, rows }: ManagedSet, work: Cha
   const hasNewMember = views.some(({ member }) => lacksUnarchivedOplog(input.state, member.name));
   if (last === undefined || !hasNewMember || holders.some((view) => hasRow(work.members, view))) return null;
   const { name } = last.member;
-  return wait(
-    'WaitingForArchive',
-    soon(input),
-    `${name} will be removed when the oplog that only it has is archived`,
-  );
+  return wait('WaitingForArchive', `${name} will be removed when the oplog that only it has is archived`);
 }
 
 /** The first change of a repair that is safe now. It overtakes other changes and operations, which may be waiting for it. */
@@ -237,16 +234,11 @@ function stepDown(input: PlannerInput, primary: MemberView, because: Reason): De
   const busy = members.find((v) => isUnderWay(input, v.member) && isHealthy(v, members));
   const who = busy === primary ? 'it' : busy?.member.name;
   if (busy !== undefined)
-    return wait(
-      'DisruptionInProgress',
-      soon(input),
-      `${name} will step down after the change to ${who} finishes`,
-    );
+    return wait('DisruptionInProgress', `${name} will step down after the change to ${who} finishes`);
   const staying = members.filter((v) => v.member.stage !== 'removing' || v === primary);
   if (electableSecondary(primary, staying) === null)
     return wait(
       'NoElectableSecondary',
-      soon(input),
       `${name} is primary and ${because === 'MemberConfigChanged' ? 'must step down' : 'is being removed'}, but no electable secondary is caught up`,
     );
   // The build may need the vote of an unhealthy member, whose repair would then wait for this change.
@@ -254,7 +246,7 @@ function stepDown(input: PlannerInput, primary: MemberView, because: Reason): De
     ? indexBuildsBefore(input.desired, primary, members)
     : null;
   if (builds !== null)
-    return wait('IndexBuildRunning', soon(input), `the step-down of ${name} is waiting for ${builds}`, name);
+    return wait('IndexBuildRunning', `the step-down of ${name} is waiting for ${builds}`, name);
   return backingOff(input, 'stepDown', replicaSet) ?? stepDownAction(primary.member, because);
 }
 
@@ -370,14 +362,9 @@ function syncing(input: PlannerInput, view: MemberView): Wait {
   const { name, caughtUpSince } = view.member;
   if (isSeeding(view.member)) return seedingWait(input, view);
   if (holderOf(input.observed, name) !== null)
-    return wait(
-      'InitialSync',
-      soon(input),
-      `${name} is in maintenance and will become a voting member afterwards`,
-      name,
-    );
+    return wait('InitialSync', `${name} is in maintenance and will become a voting member afterwards`, name);
   const until = caughtUpSince === null ? soon(input) : input.now + CATCH_UP_RECHECK;
-  return wait('InitialSync', until, syncText(view), name);
+  return waitUntil('InitialSync', until, syncText(view), name);
 }
 
 function syncText(view: MemberView): string {

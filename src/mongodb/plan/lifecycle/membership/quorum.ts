@@ -22,7 +22,6 @@ import {
   blocked,
   type Planner,
   type PlannerInput,
-  soon,
   startAgent,
   verdict,
   wait,
@@ -128,17 +127,10 @@ export const planForcedReconfig: Planner = (input) => {
   const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
   if (primaryOf(members) !== null) return null;
   const config = members.find((v) => v.member.name === via)?.database?.config ?? null;
-  if (config === null)
-    return verdict([wait('AgentNotConnected', soon(input), `the state of ${via} is unknown`, via)]);
+  if (config === null) return verdict([wait('AgentNotConnected', `the state of ${via} is unknown`, via)]);
   if (isReduced(config, keep))
     return verdict(
-      [
-        wait(
-          'WaitingForPrimary',
-          soon(input),
-          `waiting for the remaining members of ${replicaSet} to elect a primary`,
-        ),
-      ],
+      [wait('WaitingForPrimary', `waiting for the remaining members of ${replicaSet} to elect a primary`)],
       true,
     );
   const left = survivorsOnly(config, keep);

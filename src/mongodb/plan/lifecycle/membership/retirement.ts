@@ -9,7 +9,6 @@ import {
   blockForRetry,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
 } from '../../core/planner.ts';
@@ -70,19 +69,19 @@ function awaitLastRouter(input: PlannerInput, member: MemberState): readonly Dec
   const moving = members.some((m) => m.role === 'configServer' && m.stage !== 'active');
   if (!moving && !hasPendingChange(input, last)) return null;
   const detail = `${member.name} will be removed after ${last.name} is updated, because the last router cannot restart without downtime`;
-  return [wait('WaitingForRouter', soon(input), detail, member.name)];
+  return [wait('WaitingForRouter', detail, member.name)];
 }
 
 function awaitShardArchive(input: PlannerInput, { replicaSet }: MemberState): readonly Decision[] | null {
   if (!awaitsArchive(input.state, replicaSet)) return null;
   const detail = `the members of ${replicaSet} will be deleted when its oplog is archived up to its removal`;
-  return [wait('WaitingForArchive', soon(input), detail)];
+  return [wait('WaitingForArchive', detail)];
 }
 
 function takeDown(input: PlannerInput, member: MemberState, because: Reason): readonly Decision[] {
   if (member.serviceId === null && member.volumeId === null) {
     const detail = `${member.name} will be removed after its hosts confirm that it has no service or volume`;
-    return [wait('ObservationStale', soon(input), detail, member.name)];
+    return [wait('ObservationStale', detail, member.name)];
   }
   const kind = member.serviceId !== null ? 'deleteRuntime' : 'deleteVolume';
   const strange = kind === 'deleteVolume' ? foreignVolumeBlock(input, member) : null;

@@ -6,6 +6,7 @@ import { hasDamagedFiles } from '../../core/damage.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, views } from '../../core/interpret.ts';
 import { holdsMembership } from '../../core/operations/membership.ts';
 import { runningWork } from '../../core/operations/running.ts';
+import type { PlannerInput } from '../../core/planner.ts';
 import {
   everyMember,
   forgetMembers,
@@ -23,7 +24,7 @@ import { isOwned } from '../provisioning/ownership.ts';
  * Adds members and shards with new indexes, and marks surplus members: excluded and damaged ones, then from the last
  * position down.
  */
-export function updateScale(state: State, desired: Desired, observed: Observed): State {
+export function updateScale({ state, desired, observed }: PlannerInput): State {
   if (exclusiveRestore(state) !== null) return state;
   if (desired.suspend && desired.deleting === null) return deferRemovals(state, observed);
   if (desired.deleting !== null) return state;
@@ -144,7 +145,7 @@ function withNewMembers(state: State, group: Group, missing: number): State {
 }
 
 /** Drops removed members that have no runtime or volume. Services left by a lost reply are recorded for deletion. */
-export function pruneRemoved(state: State, observed: Observed): State {
+export function pruneRemoved({ state, observed }: PlannerInput): State {
   const { services } = observed;
   const gone = everyMember(state).filter(
     (m) =>

@@ -11,16 +11,15 @@ import {
   isHealthy,
   isOutsideSet,
   runsAssignedConfig,
-  views,
 } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
 import { withMember } from '../../core/state.ts';
 import { isBeingReplaced, isReplacement, isRouter, wantedMember } from '../../core/topology.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
+import type { Desired, State } from '../../core/types.ts';
 import { newestRunOf } from '../../core/versions.ts';
 
-export function updateStages(state: State, desired: Desired, observed: Observed, now: Millis): State {
+export function updateStages({ state, desired, now, all }: PlannerInput): State {
   let next = state;
-  const all = views(state, observed);
   for (const view of all) {
     const stage = view.member.stage;
     const ran = newestRunOf(view);

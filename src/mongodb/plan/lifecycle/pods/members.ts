@@ -1,11 +1,11 @@
 /** Keeps one member for each listed process. Pods have fixed names, and come and go without Belay's consent. */
 
-import type { Millis } from '../../../../base/units.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { asPredecessor, withClientsOf } from '../../core/activity/clients.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { nextDirectory } from '../../core/backupDirectory.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, primaryOf, views } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
 import {
   everyMember,
   initialState,
@@ -57,7 +57,7 @@ export const hasLostVolume = (state: State, observed: Observed, member: MemberSt
   isConnected(observed, member) &&
   observed.services?.every(({ id }) => id !== member.volumeId) === true;
 
-export function updatePods(state: State, desired: Desired, observed: Observed, now: Millis): State {
+export function updatePods({ state, desired, observed, now }: PlannerInput): State {
   if (desired.kubernetes === undefined) return state;
   const next = releaseAbsentPods(trackRetention(state, desired, observed), desired, observed);
   if (!startsEmpty(next, desired, observed)) return next;

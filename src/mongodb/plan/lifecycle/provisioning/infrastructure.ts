@@ -36,6 +36,7 @@ import {
   type Verdict,
   verdict,
   wait,
+  waitUntil,
 } from '../../core/planner.ts';
 import { pendingOf, retryOf } from '../../core/state.ts';
 import { stepText } from '../../core/stepNames.ts';
@@ -60,12 +61,7 @@ export const planPending: Planner = (input) => {
       const facts = input.observed.operations[p.stepId];
       const told = facts?.kind === 'running' && facts.detail !== p.action ? facts.detail : '';
       const detail = told === '' ? '' : `: ${told}`;
-      return wait(
-        'OperationRunning',
-        soon(input),
-        `${stepText(p.action, p.member)} is in progress${detail}`,
-        p.member,
-      );
+      return wait('OperationRunning', `${stepText(p.action, p.member)} is in progress${detail}`, p.member);
     });
   return verdict(waits);
 };
@@ -239,7 +235,7 @@ function servesAlone(
   if (routers.length < 2 || inBatch.at(-1)?.member.name !== name) return null;
   if (serving.some((v) => !inBatch.includes(v) && !restartsSoon(v))) return null;
   const detail = `${name} is the only available router; it will be reconfigured when another one is available`;
-  return wait('WaitingForRouter', soon(input), detail, name);
+  return wait('WaitingForRouter', detail, name);
 }
 
 /** Password rotations skip an excluded member. */
@@ -305,7 +301,7 @@ function starting(
     const cause = `the agent${where} does not report`;
     return [block, { ...wait('AgentNotConnected', soon(input), detail, name), cause }];
   }
-  if (expired) return [wait('ProcessStarting', soon(input), `the certificate of ${name} has expired`, name)];
+  if (expired) return [wait('ProcessStarting', `the certificate of ${name} has expired`, name)];
   if (facts.configError !== null) return [rejected(name, facts.configError)];
   return [block ?? awaitProcess(input, member, facts, activated.configVersion)];
 }
@@ -321,28 +317,23 @@ function awaitProcess(
   if (process.kind === 'exited') {
     const { nextStartAt, message } = process;
     const until = nextStartAt !== null && nextStartAt > input.now ? nextStartAt : soon(input);
-    return wait('ProcessStarting', until, `${name} stopped: ${message}; restarting`, name);
+    return waitUntil('ProcessStarting', until, `${name} stopped: ${message}; restarting`, name);
   }
   if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
-    if (facts.work) return wait('ProcessStarting', soon(input), `${name} ${workText(facts.work)}`, name);
-    if (facts.refusing) return wait('ProcessStarting', soon(input), `${name} refuses its agent too`, name);
+    if (facts.work) return wait('ProcessStarting', `${name} ${workText(facts.work)}`, name);
+    if (facts.refusing) return wait('ProcessStarting', `${name} refuses its agent too`, name);
     if (database?.kind === 'unreachable' && database.starved)
-      return wait(
-        'AgentNotConnected',
-        soon(input),
-        `the state of ${name} is unknown: ${database.message}`,
-        name,
-      );
+      return wait('AgentNotConnected', `the state of ${name} is unknown: ${database.message}`, name);
     const why = database?.kind === 'unreachable' ? `: ${database.message}` : '';
     const what =
       member.unresponsiveSince === undefined
         ? unresponsiveText(process, input.now, why)
         : NOT_RESPONDING + why;
-    return wait('ProcessStarting', soon(input), `${name} ${what}`, name);
+    return wait('ProcessStarting', `${name} ${what}`, name);
   }
   if (facts.configVersion >= configVersion) return null;
   const detail = `${name} is applying configuration ${configVersion}`;
-  return wait('SnapshotNotAcknowledged', soon(input), detail, name);
+  return wait('SnapshotNotAcknowledged', detail, name);
 }
 
 /** Describes an unresponsive process. The error of the connection, `why`, is expected of one that stops. */

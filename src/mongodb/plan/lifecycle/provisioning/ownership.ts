@@ -8,7 +8,6 @@ import {
   onHost,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
 } from '../../core/planner.ts';
@@ -30,7 +29,7 @@ export const planOwnership: Planner = (input) => {
     // This text is the first event of a change, so it describes the work rather than the missing observation.
     const who = unplaced.map((m) => m.name).join(', ');
     const detail = input.observed.servicesError ?? `checking for existing services before creating ${who}`;
-    return verdict([wait('ObservationStale', soon(input), detail)], true);
+    return verdict([wait('ObservationStale', detail)], true);
   }
   const conflicts = unplaced.map((m) => conflict(input, m, services)).filter((d) => d !== null);
   if (conflicts.length > 0) return verdict(conflicts, true);

@@ -9,14 +9,13 @@ import {
   blockForRetry,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
 } from '../../core/planner.ts';
 import { memberOf, pendingOf, withMember } from '../../core/state.ts';
 import { nextStage } from '../../core/stepDefinition.ts';
 import { componentOf, isBeforeInitiate } from '../../core/topology.ts';
-import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
+import type { Desired, MemberState, State } from '../../core/types.ts';
 import { isOwned } from './ownership.ts';
 
 function wanted(desired: Desired, member: MemberState): Pick<Desired, 'cpus' | 'memoryBytes'> {
@@ -69,7 +68,7 @@ export function awaitResources(input: PlannerInput): Decision | null {
   );
   return member === undefined
     ? null
-    : wait('OperationRunning', soon(input), `waiting for the CPU and memory of ${member.name}`, member.name);
+    : wait('OperationRunning', `waiting for the CPU and memory of ${member.name}`, member.name);
 }
 
 /** The runtime was deleted outside Belay, or an interrupted deletion has removed its member. */
@@ -85,11 +84,11 @@ export function isRuntimeLost(
 }
 
 /** An import can fail after creating only the volume, which must be deleted with the database. */
-export function recordStrayVolumes(
-  state: State,
-  desired: Desired,
-  { capabilities, services }: Observed,
-): State {
+export function recordStrayVolumes({
+  state,
+  desired,
+  observed: { capabilities, services },
+}: PlannerInput): State {
   if (!capabilities.dedicatedRuntimes || desired.deleting === null) return state;
   return state.members
     .filter(({ name, host }) => host === null && pendingOf(state, name) === null)
@@ -115,7 +114,7 @@ export function withoutRuntime(state: State, member: string): State {
 }
 
 /** A runtime that its connected host neither reports nor lists is recreated on its volume. */
-export function clearLostRuntimes(state: State, observed: Observed): State {
+export function clearLostRuntimes({ state, observed }: PlannerInput): State {
   const { services } = observed;
   if (services === null) return state;
   let next = state;

@@ -1,5 +1,4 @@
-import type { Bytes, Millis } from '../../../../base/units.ts';
-import type { Remedy } from '../../../../model/remedies/remedy.ts';
+import type { Bytes } from '../../../../base/units.ts';
 
 export type ProvisioningStep =
   | { readonly kind: 'ensureCredentials'; readonly members: readonly string[] }
@@ -32,19 +31,3 @@ export interface Placement {
   /** If false, the platform uses the next free port when this one is in use. */
   readonly portFixed: boolean;
 }
-
-/** Why a platform cannot place a member. The planner reports it as its decision. */
-export type PlacementError =
-  | {
-      readonly kind: 'wait';
-      readonly on: 'NoHostAvailable' | 'MaintenanceGrant';
-      readonly until: Millis;
-      readonly detail: string;
-      readonly member?: string;
-    }
-  | {
-      readonly kind: 'blocked';
-      readonly by: 'NoHosts' | 'NoExecutables' | 'PortTaken';
-      readonly detail: string;
-      readonly advice: readonly [Remedy, ...Remedy[]];
-    };

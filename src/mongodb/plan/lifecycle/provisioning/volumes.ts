@@ -13,7 +13,7 @@ import {
 } from '../../core/planner.ts';
 import { pendingOf, withMember } from '../../core/state.ts';
 import { componentOf } from '../../core/topology.ts';
-import type { Desired, MemberState, State } from '../../core/types.ts';
+import type { MemberState, State } from '../../core/types.ts';
 
 /**
  * Expands volumes without touching runtimes or membership. Runs before the planners that need a running process,
@@ -108,7 +108,7 @@ function capacityCaveat(input: PlannerInput, members: readonly MemberState[]): s
 }
 
 /** A volume without a recorded size is assumed to have the spec's. */
-export function fillVolumeSizes(state: State, desired: Desired): State {
+export function fillVolumeSizes({ state, desired }: PlannerInput): State {
   let next = state;
   for (const member of state.members) {
     const wanted = componentOf(desired, member)?.volumeBytes ?? null;

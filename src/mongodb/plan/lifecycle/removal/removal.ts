@@ -7,7 +7,6 @@ import {
   memberBlocked,
   type Planner,
   type PlannerInput,
-  soon,
   type Verdict,
   verdict,
   wait,
@@ -45,7 +44,6 @@ function removeRuntimes(input: PlannerInput, because: Reason): readonly Decision
     return [
       wait(
         'ObservationStale',
-        soon(input),
         input.observed.servicesError ?? 'the platform has not listed its services yet',
       ),
     ];
@@ -131,7 +129,6 @@ function unreachable(input: PlannerInput, member: MemberState): Decision | null 
 export const waitingToBeRemoved = (input: PlannerInput, { name, host }: MemberState): Decision =>
   wait(
     'AgentNotConnected',
-    soon(input),
     `${input.observed.capabilities.schedulesMembers ? `the agent of ${name}` : `host ${host}`} is not connected; ${name} will be removed when it reconnects`,
     name,
   );

@@ -3,7 +3,7 @@ import type { RouterFacts } from '../../../../protocol/facts.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { guardRouter } from '../../core/guard.ts';
 import { configRowOf, type MemberView, primaryOf } from '../../core/interpret.ts';
-import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { act, backingOff, type Planner, type PlannerInput, verdict, wait } from '../../core/planner.ts';
 import { type Model, updateDatabases } from '../../core/prediction/model.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { withReplicaSet } from '../../core/state.ts';
@@ -35,7 +35,7 @@ export const planShards: Planner = (input) => {
   if (router === null) {
     const names = todo.map((r) => r.name).join(', ');
     const detail = `${names} will be added as a shard when a router reaches the config servers`;
-    return verdict([wait('WaitingForRouter', soon(input), detail)]);
+    return verdict([wait('WaitingForRouter', detail)]);
   }
   return verdict(todo.map((set) => register(input, set, router)));
 };
@@ -43,14 +43,10 @@ export const planShards: Planner = (input) => {
 function register(input: PlannerInput, set: ReplicaSetState, router: MemberView): Decision {
   const members = input.all.filter((v) => v.member.replicaSet === set.name);
   if (primaryOf(members) === null || !members.some((v) => v.member.stage === 'active'))
-    return wait(
-      'WaitingForPrimary',
-      soon(input),
-      `${set.name} will be added as a shard when it has a primary`,
-    );
+    return wait('WaitingForPrimary', `${set.name} will be added as a shard when it has a primary`);
   const behind = behindCluster(input, set.name, members);
   if (behind !== null)
-    return wait('WaitingForMembers', soon(input), `${set.name} will be added as a shard when ${behind}`);
+    return wait('WaitingForMembers', `${set.name} will be added as a shard when ${behind}`);
   // addShard rejects a seed that `hello` does not list.
   const listed = members.filter((view) => {
     const row = configRowOf(view, members);

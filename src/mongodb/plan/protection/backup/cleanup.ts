@@ -8,7 +8,6 @@ import {
   blocked,
   type Planner,
   type PlannerInput,
-  soon,
   verdict,
   wait,
 } from '../../core/planner.ts';
@@ -44,9 +43,7 @@ export const planLastUpload: Planner = (input) => {
   if (since === undefined || Math.abs(input.now - since) >= LAST_UPLOAD_LIMIT) return null;
   const name = lastUploaders(input).find(isArchiving)?.member.name;
   if (name === undefined) return null;
-  return besideGoals(
-    wait('SnapshotNotAcknowledged', soon(input), `${name} is archiving its last writes`, name),
-  );
+  return besideGoals(wait('SnapshotNotAcknowledged', `${name} is archiving its last writes`, name));
 };
 
 /** Needs only a host agent, so it also works for a suspended or broken database. */
@@ -66,7 +63,6 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
     const { name, host } = away.member;
     return wait(
       'AgentNotConnected',
-      soon(input),
       `host ${host} is not connected, and ${name} may still write backups`,
       name,
     );
@@ -74,7 +70,6 @@ function nextDecision(input: PlannerInput, storage: string): Decision {
   if (!areGoalsAcknowledged(input))
     return wait(
       'SnapshotNotAcknowledged',
-      soon(input),
       'the members are stopping their backup work before the backups are deleted',
     );
   const needed = backupsOf(input).find(({ neededBy }) => neededBy !== null);

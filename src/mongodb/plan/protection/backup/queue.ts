@@ -10,7 +10,7 @@ import { awaitsSafetyBackup, restoreStopsBackups } from '../../core/activity/res
 import type { Plan, Step } from '../../core/decisions.ts';
 import { hasEnded } from '../../core/interpret.ts';
 import { busyText } from '../../core/operations/busy.ts';
-import { type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { type PlannerInput, wait } from '../../core/planner.ts';
 import type { ProblemDraft } from '../../core/problems.ts';
 import type { DefinitionOf } from '../../core/stepDefinition.ts';
 import { isResharding } from './agents.ts';
@@ -42,18 +42,15 @@ function conflicts({ state, observed, desired, all, definitionOf }: QueueInput, 
 }
 
 /** Replaces the plan's action with a wait. */
-const heldUntil = (input: PlannerInput, plan: Plan, event: string): Plan => ({
+const heldUntil = (plan: Plan, event: string): Plan => ({
   ...plan,
   act: null,
-  waits: [
-    wait('BackupRunning', soon(input), `waiting for ${event}; next: ${plan.act?.detail}`),
-    ...plan.waits,
-  ],
+  waits: [wait('BackupRunning', `waiting for ${event}; next: ${plan.act?.detail}`), ...plan.waits],
 });
 
 export const holdForBackup = (input: QueueInput, plan: Plan, backup: string): Plan =>
   plan.act?.steps.some((step) => conflicts(input, step))
-    ? heldUntil(input, plan, `backup ${backup} to finish or be cancelled`)
+    ? heldUntil(plan, `backup ${backup} to finish or be cancelled`)
     : plan;
 
 export const conflictsWithJobs = ({ definitionOf }: QueueInput, { act }: Plan): boolean =>
@@ -66,7 +63,7 @@ export function holdForJob(input: QueueInput, plan: Plan): Plan {
   const { job } = backupState(input.state);
   if (job === null || !conflictsWithJobs(input, plan) || Math.abs(input.now - job.startedAt) > JOB_GRACE)
     return plan;
-  return heldUntil(input, plan, 'a backup job to finish');
+  return heldUntil(plan, 'a backup job to finish');
 }
 
 /** The rollout, operation or maintenance task that goes before a queued backup. */

@@ -73,7 +73,7 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
     ...BACKGROUND_STEP,
     target: ({ name }) => name,
     guard: ({ uid, name }, input) =>
-      expiredBackups(withViews(input)).some((backup) => backup.uid === uid)
+      expiredBackups(input).some((backup) => backup.uid === uid)
         ? null
         : refuse('Stale', `backup ${name} is still needed`),
   },

@@ -7,9 +7,9 @@ import { onlySnapshotsText } from '../../../../model/kinds/backupsOnly.ts';
 import { staysWithOwner } from '../../core/activity/adoption.ts';
 import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
 import { inPhysicalRestore, restoreStopsBackups } from '../../core/activity/restore.ts';
-import { views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
+import { applyUpdates, type StateUpdate } from '../../core/planner.ts';
+import type { State } from '../../core/types.ts';
 import {
   isSnapshot,
   isUnfinished,
@@ -49,11 +49,8 @@ const UPDATES = [
   ...METHOD_UPDATES,
 ];
 
-export function updateBackups(state: State, desired: Desired, observed: Observed, now: Millis): State {
-  if (observed.backup === undefined) return state;
-  const all = views(state, observed);
-  return UPDATES.reduce((next, update) => update({ state: next, desired, observed, now, all }), state);
-}
+export const updateBackups: StateUpdate = (input) =>
+  input.observed.backup === undefined ? input.state : applyUpdates(input, UPDATES);
 
 function forgetOld({ state, observed, now }: PlannerInput): State {
   const { ended, goals } = backupState(state);

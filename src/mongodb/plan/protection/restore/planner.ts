@@ -13,6 +13,7 @@ import {
   soon,
   verdict,
   wait,
+  waitUntil,
 } from '../../core/planner.ts';
 import { planDeploy, planProvisioning } from '../../lifecycle/provisioning/infrastructure.ts';
 import { planOwnership } from '../../lifecycle/provisioning/ownership.ts';
@@ -41,7 +42,8 @@ export const planActiveRestore: Planner = (input) => {
   );
   const retries = input.state.retries.filter((r) => r.action === kind && r.nextTryAt > input.now);
   const until = Math.min(soon(input), ...retries.map((r) => r.nextTryAt));
-  const own = steps.length > 0 ? act('Restoring', steps, detail) : wait('RestoreInProgress', until, detail);
+  const own =
+    steps.length > 0 ? act('Restoring', steps, detail) : waitUntil('RestoreInProgress', until, detail);
   const loadsData = isPast(restore, restore.switches ? 'initiateSets' : 'verifySafetyBackup');
   return verdict(
     [
@@ -127,7 +129,7 @@ export const planQueuedRestore: Planner = (input) => {
   if (obstacle !== null) {
     const progress = preparationProgress(input, request.uid);
     const detail = `restore ${request.name} waits: ${obstacle}${progress ? ` (${progress.message})` : ''}`;
-    return verdict([wait('RestoreQueued', soon(input), detail)]);
+    return verdict([wait('RestoreQueued', detail)]);
   }
   const detail =
     request.source === null

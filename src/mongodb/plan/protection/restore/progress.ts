@@ -1,13 +1,14 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
 
-import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import { formatDuration, MINUTE } from '../../../../base/units.ts';
 import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import { type PlannerInput, withViews } from '../../core/planner.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { applyUpdates, withState } from '../../core/planner.ts';
 import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { backupLeader } from '../backup/agents.ts';
@@ -52,12 +53,12 @@ import { adoptNewerData, forgetLostVolumes, switchMissedMembers } from './switch
 import { trackExpiry } from './ttlExpiry.ts';
 import type { ActiveRestore, RestoreFailure, RestoreOutcome, RestoreStage } from './types.ts';
 
-export function trackRestores(before: State, desired: Desired, observed: Observed, now: Millis): State {
-  const inputOf = (state: State): PlannerInput => withViews({ state, desired, observed, now });
-  let next = trackExpiry(inputOf(adoptNewerData(inputOf(before))));
+export function trackRestores(input: PlannerInput): State {
+  const { desired, observed } = input;
+  let next = applyUpdates(input, [adoptNewerData, trackExpiry]);
   if (next.restore === undefined && observed.restores === undefined && !desired.clone) return next;
   next = markClone(forgetReported(next, observed), desired);
-  for (const update of [
+  next = applyUpdates(withState(input, next), [
     resolveInterrupted,
     switchMissedMembers,
     linkRestores,
@@ -66,10 +67,9 @@ export function trackRestores(before: State, desired: Desired, observed: Observe
     trackPreparation,
     rejectRequests,
     abandonBackup,
-  ])
-    next = update(inputOf(next));
+  ]);
   while (next.restore?.active !== undefined) {
-    const moved = proceed(inputOf(next), next.restore.active);
+    const moved = proceed(withState(input, next), next.restore.active);
     if (moved === next) break;
     next = moved;
   }

@@ -7,8 +7,7 @@ import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { formatConfigHash, parseConfigHash } from '../../core/configHash.ts';
 import { hasEnded, hasUnacknowledgedConfig, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { withViews } from '../../core/planner.ts';
-import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
+import type { MemberState, State } from '../../core/types.ts';
 import { isUnreachable } from './members.ts';
 
 const STOP_LIMIT: Millis = MINUTE;
@@ -40,10 +39,10 @@ const hasStopped = (state: State, view: MemberView): boolean =>
   hasEnded(view) &&
   (view.facts?.configVersion ?? 0) >= (view.member.activated?.configVersion ?? 0);
 
-export function trackStops(state: State, desired: Desired, observed: Observed, now: Millis): State {
+export function trackStops(input: PlannerInput): State {
+  const { state, now } = input;
   if (state.clusterAuth?.stopping === undefined) return state;
   const { stopping, ...clusterAuth } = state.clusterAuth;
-  const input = withViews({ state, desired, observed, now });
   const absent = input.all.some((view) => !hasStopped(state, view) && isUnreachable(input, view));
   if (absent || state.retired?.length) return withKeyfileOnly(state);
   if (input.all.every((view) => !mayRun(view) || hasStopped(state, view))) return { ...state, clusterAuth };

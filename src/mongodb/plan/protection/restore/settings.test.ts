@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { seen } from '../../../../../test/support/plan/fixtures.ts';
 import { MINUTE } from '../../../../base/units.ts';
+import { withViews } from '../../core/planner.ts';
 import { specForBackup } from './cloneSpec.ts';
 import { newConfig } from './members.ts';
 import { trackRestores } from './progress.ts';
@@ -241,7 +242,7 @@ test.each([
     active: { ...newRestore(request, scene.now), stage: 'attachStorage', job },
   });
   const observed = { ...scene.observed, members: [primary!, ...others] };
-  const active = trackRestores(state, scene.desired, observed, scene.now).restore!.active!;
+  const active = trackRestores(withViews({ ...scene, state, observed })).restore!.active!;
   expect(active.stage).toBe(stage);
   expect(wantedCluster(scene, { ...active, touched: true })).toEqual({ defaultWriteConcern: '{"w":2}' });
 });

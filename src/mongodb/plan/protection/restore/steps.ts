@@ -2,7 +2,6 @@ import { DAY, type Millis } from '../../../../base/units.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
-import { withViews } from '../../core/planner.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import {
   BACKGROUND_STEP,
@@ -47,9 +46,8 @@ const TASK: StepDefinition<StageStep> = {
   target: (step) => step.target,
   guard: (step, input) => {
     const restore = input.state.restore?.active;
-    const plannerInput = withViews(input);
     const current = restore?.uid === step.restore && restore.stage === step.kind;
-    return current && openTasks(plannerInput, restore).some(({ via }) => via?.member.name === step.via)
+    return current && openTasks(input, restore).some(({ via }) => via?.member.name === step.via)
       ? null
       : refuse('Stale', `${step.via} can no longer run this step`);
   },
@@ -92,7 +90,7 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
     ...ONLINE_STEP,
     target: clusterTarget,
     guard: ({ request }, input) => {
-      const obstacle = restoreObstacle(withViews(input), request);
+      const obstacle = restoreObstacle(input, request);
       return obstacle === null ? null : refuse('OperationPending', obstacle);
     },
     conflicts: { ...NO_CONFLICTS, locksHeld: restoringMembers },

@@ -7,6 +7,7 @@ import type { DatabaseFacts } from '../../../../protocol/facts.ts';
 import { epochAt, withPredecessor } from '../../core/activity/clients.ts';
 import type { StepOutcome } from '../../core/decisions.ts';
 import type { RunningOperation } from '../../core/operations/types.ts';
+import { withViews } from '../../core/planner.ts';
 import { applyOutcome } from '../../steps.ts';
 import { nextEpoch } from './memberData.ts';
 import { restartWarnings, trackTerms } from './terms.ts';
@@ -108,7 +109,8 @@ test('a forced reconfiguration skips the elections that the lost members may hav
   const { state, observed } = f.scene();
   const work = { kind: 'ForceReconfig', replicaSet: 'orders', via: 'orders-0', keep: [], sentAt: NOW };
   const operation = { uid: 'o', work } as unknown as RunningOperation;
-  f.state = { ...trackTerms({ ...state, operation }, f.desired, observed, NOW), operation: null };
+  const input = withViews({ state: { ...state, operation }, desired: f.desired, observed, now: NOW });
+  f.state = { ...trackTerms(input), operation: null };
   expect(f.steps()).toMatchObject([{ kind: 'raiseTerm', term: 1007 }]);
 });
 

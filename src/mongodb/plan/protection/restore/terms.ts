@@ -18,9 +18,16 @@ import { awaitsClone, isSwitchingData } from '../../core/activity/restore.ts';
 import { parseDirectory } from '../../core/backupDirectory.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { guardPrimary } from '../../core/guard.ts';
-import { type MemberView, primaryOf, views } from '../../core/interpret.ts';
+import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { runningWork } from '../../core/operations/running.ts';
-import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
+import {
+  act,
+  applyUpdates,
+  backingOff,
+  type Planner,
+  type PlannerInput,
+  verdict,
+} from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
 import { retryOf, withoutRetry } from '../../core/state.ts';
 import {
@@ -29,7 +36,7 @@ import {
   replicaSetTarget,
   type StepTable,
 } from '../../core/stepDefinition.ts';
-import type { Desired, Observed, State } from '../../core/types.ts';
+import type { State } from '../../core/types.ts';
 import { hasPrimaries } from './members.ts';
 import type { TermStep } from './types.ts';
 
@@ -112,15 +119,12 @@ function endRaises(input: PlannerInput): State {
   }, input.state);
 }
 
-export function trackTerms(before: State, desired: Desired, observed: Observed, now: Millis): State {
-  const isIdle = before.clients === undefined && before.earlierData === undefined;
-  if (isIdle && observed.restores === undefined && runningWork(before, 'ForceReconfig') === undefined)
-    return before;
-  const all = views(before, observed);
-  return [beginSearch, abandonSearch, followForcedReconfig, endRaises].reduce(
-    (state, update) => update({ state, desired, observed, now, all }),
-    before,
-  );
+export function trackTerms(input: PlannerInput): State {
+  const { state, observed } = input;
+  const isIdle = state.clients === undefined && state.earlierData === undefined;
+  if (isIdle && observed.restores === undefined && runningWork(state, 'ForceReconfig') === undefined)
+    return state;
+  return applyUpdates(input, [beginSearch, abandonSearch, followForcedReconfig, endRaises]);
 }
 
 function termSteps(input: PlannerInput): readonly TermStep[] {
@@ -168,8 +172,8 @@ const LEAST_LEAD: Millis = 2 * MINUTE;
 const reportedClusterTime = (all: readonly MemberView[]): Millis =>
   Math.max(0, ...all.map(({ database }) => database?.futureClusterTime ?? 0));
 
-export function trackClusterTime(state: State, observed: Observed): State {
-  const reported = reportedClusterTime(views(state, observed));
+export function trackClusterTime({ state, all }: PlannerInput): State {
+  const reported = reportedClusterTime(all);
   const isLater = reported > (state.clients?.futureClusterTime ?? 0);
   return isLater ? withClients(state, { futureClusterTime: reported }) : state;
 }

@@ -3,7 +3,7 @@ import { equalValues } from '../../../../../base/equal.ts';
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { StepOf } from '../../../core/decisions.ts';
 import { refuse } from '../../../core/guard.ts';
-import { type PlannerInput, withViews } from '../../../core/planner.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
 import { BACKGROUND_STEP, type StepTable } from '../../../core/stepDefinition.ts';
 import type { State } from '../../../core/types.ts';
 import { backupsOf, hasArchive, isEarlier, storageOf } from '../catalog/backups.ts';
@@ -57,7 +57,7 @@ export const ARCHIVE_STEPS: StepTable<StepOf<'pruneOplog'>> = {
     ...BACKGROUND_STEP,
     target: ({ storage }) => storage,
     guard: (step, input) =>
-      archivePruning(withViews(input)).some((allowed) => equalValues(allowed, step))
+      archivePruning(input).some((allowed) => equalValues(allowed, step))
         ? null
         : refuse('Stale', 'the oplog is still needed'),
     onIntent: (state, step) => withPruned(state, step, false),

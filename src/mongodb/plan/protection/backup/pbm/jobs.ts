@@ -3,7 +3,7 @@ import type { Millis } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import type { StepOf } from '../../../core/decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../../../core/guard.ts';
-import { type PlannerInput, withViews } from '../../../core/planner.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
 import { withFailure, withoutRetry } from '../../../core/state.ts';
 import { FAILED_JOB, type JOB_STEP } from '../../../core/stepNames.ts';
 import type { State } from '../../../core/types.ts';
@@ -91,19 +91,18 @@ function guardJob({ task }: StepOf<typeof JOB_STEP>, input: GuardInput): Refusal
     (isContinuous(input) || task.snapshot.source.continuous)
   )
     return null;
-  const plannerInput = withViews(input);
-  const own = storageOf(plannerInput, policyOf(plannerInput)?.storage);
-  if (own === undefined || inventoryOf(plannerInput)?.storage !== own.location)
+  const own = storageOf(input, policyOf(input)?.storage);
+  if (own === undefined || inventoryOf(input)?.storage !== own.location)
     return refuse('Stale', 'the PBM config is not confirmed');
   if (task.kind === 'deletePitr') {
-    const allowed = oplogPruning(plannerInput);
+    const allowed = oplogPruning(input);
     return allowed?.kind === 'deletePitr' && allowed.olderThan >= task.olderThan
       ? null
       : refuse('Stale', 'the oplog is still needed');
   }
   const needed =
     task.kind === 'deleteBackup' &&
-    backupsOf(plannerInput).some(({ status, neededBy }) => status.pbmName === task.name && neededBy !== null);
+    backupsOf(input).some(({ status, neededBy }) => status.pbmName === task.name && neededBy !== null);
   return needed ? refuse('Stale', `a restore needs backup ${task.name}`) : null;
 }
 

@@ -3,7 +3,7 @@
 import { MINUTE } from '../../../../../base/units.ts';
 import { storageOfProfile } from '../../../../../model/mongodb/pbm/support.ts';
 import { refuse } from '../../../core/guard.ts';
-import { type PlannerInput, withViews } from '../../../core/planner.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
 import { BACKGROUND_STEP, clusterTarget, type StepTable } from '../../../core/stepDefinition.ts';
 import { JOB_STEP } from '../../../core/stepNames.ts';
 import { backupLeader } from '../agents.ts';
@@ -41,8 +41,7 @@ export const PBM_STEPS: StepTable<PbmStep> = {
   claimPbm: {
     ...BACKGROUND_STEP,
     target: () => CLAIM_TARGET,
-    guard: (_, input) =>
-      claimSteps(withViews(input)).length > 0 ? null : refuse('Stale', 'the adoption has changed'),
+    guard: (_, input) => (claimSteps(input).length > 0 ? null : refuse('Stale', 'the adoption has changed')),
     onIntent: (state) => withPbmClaim(state, 'sent'),
     onSuccess: (state) => withPbmClaim(state, 'held'),
   },

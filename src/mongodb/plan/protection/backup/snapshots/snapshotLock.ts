@@ -13,7 +13,6 @@ import type { GuardInput, Refusal } from '../../../core/guard.ts';
 import { refuse } from '../../../core/guard.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf, replicaSetOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { withViews } from '../../../core/planner.ts';
 import type { StepTable } from '../../../core/stepDefinition.ts';
 import { BACKGROUND_STEP, memberTarget, NO_CONFLICTS } from '../../../core/stepDefinition.ts';
 import type { Desired, State } from '../../../core/types.ts';
@@ -82,7 +81,7 @@ const withoutUnsentLock = (state: State, { member, resend }: StepOf<'lockSnapsho
 function guardLock({ member, stallsWrites }: StepOf<'lockSnapshot'>, input: GuardInput): Refusal | null {
   const job = sentJobs(input.state).find(({ via }) => via === member);
   if (job === undefined) return refuse('Stale', `the snapshot of ${member} has ended`);
-  const { obstacle, stall } = requestedLock(withViews(input), job);
+  const { obstacle, stall } = requestedLock(input, job);
   if (obstacle !== null) return refuse('WouldInterrupt', obstacle);
   return stall === 'bounded' && !stallsWrites ? refuse('Stale', `writes have come to need ${member}`) : null;
 }

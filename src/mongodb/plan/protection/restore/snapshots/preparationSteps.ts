@@ -2,9 +2,10 @@
 
 import type { RecoveryReport } from '../../../../../protocol/recovery.ts';
 import { recoveryOf, withAttempt } from '../../../core/agentJob.ts';
+import { findView } from '../../../core/cluster.ts';
 import { refuse } from '../../../core/guard.ts';
 import type { MemberView } from '../../../core/interpret.ts';
-import { type PlannerInput, withViews } from '../../../core/planner.ts';
+import type { PlannerInput } from '../../../core/planner.ts';
 import { MEMBER_JOB, type StepTable } from '../../../core/stepDefinition.ts';
 import { keptMember } from '../members.ts';
 import { withRestore } from '../state.ts';
@@ -60,9 +61,8 @@ export const PREPARATION_STEPS: StepTable<PreparationStep> = {
   },
   cancelPreparation: {
     ...MEMBER_JOB,
-    guard: ({ member, requestId }, cluster) => {
-      const input = withViews(cluster);
-      const view = input.all.find((each) => each.member.name === member);
+    guard: ({ member, requestId }, input) => {
+      const view = findView(input, member);
       const job = recoveryOf(view, requestId);
       return view && job && isUnwanted(input, view, job)
         ? null
