@@ -54,7 +54,7 @@ export const runOf = (
   limits: config.limits,
 });
 
-/** What a process can be given while it runs. */
+/** Hashes the certificates apart from the other inputs, because a running process can reload them. */
 function certificatesOf({ tlsMode, caPem, certificatePem, clusterPem }: MemberGoalConfig): string {
   if (tlsMode === 'disabled') return '';
   return createHash('sha256')

@@ -1,6 +1,6 @@
 /**
- * Keeps one database process as it should be: started, adopted after this agent's own restart, restarted when it ends
- * or its config changes, stopped. The process never depends on the agent's life (fail-static).
+ * Starts, restarts and stops one database process. The process keeps running when the agent ends, and the next agent
+ * adopts it.
  */
 import { backoff } from '../../../base/backoff.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -22,20 +22,20 @@ import { crashEvidence } from './crash.ts';
 import { EXIT_PORT, type Exit, type ExitCause, judgeExit, namesFullDisk } from './exits.ts';
 import type { Tail } from './serverLog.ts';
 
-/** How a member is to be run. Equal `inputs` mean the same run: a changed one costs a restart. */
+/** Describes how to run a member. A change of `inputs` restarts the process. */
 export interface RunPlan {
   readonly version: string;
   readonly configVersion: number;
   readonly inputs: string;
-  /** What its certificates come to; empty without TLS. */
+  /** A hash of the member's certificates, used to detect a change. Empty without TLS. */
   readonly certificates: string;
-  /** The running process is told of other certificates (`tookCertificates` follows); otherwise they cost a restart. */
+  /** Whether the running process can load new certificates. If it cannot, new certificates restart it. */
   readonly certificatesOnline: boolean;
   readonly limits: { readonly memoryBytes: Bytes | null; readonly cpus: number | null };
   readonly environment: Readonly<Record<string, string>>;
   /**
-   * Before every start: looks at the data it is to run on, and writes configuration, certificates and keyfile, while nothing
-   * runs with the old ones. Gives the executable's path; what it throws is why nothing is started now.
+   * Checks the data and writes the configuration, certificates and keyfile. It runs before every start, when no process
+   * uses the old files. Returns the executable's path, or throws the reason why the process cannot start.
    */
   readonly prepare: () => Promise<string>;
 }
@@ -44,7 +44,7 @@ export type Goal =
   | { readonly kind: 'nothing' }
   | { readonly kind: 'stopped'; readonly configVersion: number }
   | { readonly kind: 'run'; readonly plan: RunPlan }
-  /** It must not run; the reason is for people. */
+  /** The process must not run. The message is shown to the user. */
   | {
       readonly kind: 'refused';
       readonly code: string;
@@ -52,14 +52,14 @@ export type Goal =
       readonly configVersion: number;
     };
 
-/** What is remembered of a process across restarts of the agent; written before it is started, with number 0, and after. */
+/** Lets a restarted agent adopt the process. It is written before the start, with pid 0, and again after it. */
 export interface RunRecord extends ProcessIdentity {
   readonly since: Millis;
   readonly executable: string;
   readonly version: string;
   readonly configVersion: number;
   readonly inputs: string;
-  /** Absent in the notes of earlier agents. */
+  /** Absent in the records of earlier agents. */
   readonly certificates?: string;
   /** It answered once with this config. */
   readonly confirmed: boolean;
@@ -107,9 +107,9 @@ export interface SupervisorOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly changed: () => void;
-  /** Takes secrets out of a message; the last words of a process are not ours to trust. */
+  /** Removes secrets from a message, because the log of a failed process can contain them. */
   readonly redact?: (message: string) => string;
-  /** Who has its port just now, in a sentence; null: nobody. */
+  /** Describes the process that holds the member's port. Returns null if the port is free. */
   readonly portHolder?: () => string | null;
   /** Awaited before a process is stopped for a restart; must be bounded. */
   readonly beforeRestart?: () => Promise<void>;
@@ -187,7 +187,7 @@ export class Supervisor {
     };
   }
 
-  /** Of the process that runs; null: none does. */
+  /** The version of the running process, or null if none runs. */
   get version(): string | null {
     return this.#run?.version ?? null;
   }
@@ -233,7 +233,7 @@ export class Supervisor {
     else if (record?.confirmed) this.#takenOver = record.configVersion;
   }
 
-  /** A process that runs is not given up because a full disk takes no note of it: an agent that comes later finds it all the same. */
+  /** Records a running process. A failed write is only logged, because a later agent finds the process without it. */
   #noteRunning(record: RunRecord): void {
     try {
       this.#options.control.writeRecord(record);
@@ -247,7 +247,7 @@ export class Supervisor {
     }
   }
 
-  /** Without a record it is not known what a process runs with: empty inputs fit no goal. */
+  /** A process without a record gets empty inputs. They match no goal, so the process is restarted. */
   #recordOf(record: RunRecord | null): RunRecord {
     const since = this.#options.clock.now();
     return record ?? { ...UNKNOWN_RUN, since };
@@ -262,7 +262,7 @@ export class Supervisor {
     this.#pollAdopted();
   }
 
-  /** A new goal; `fresh` (a new config, a person) tries at once whatever happened before. */
+  /** Sets the goal. `fresh` resets the backoff, for a new config or a user's request. */
   setGoal(goal: Goal, fresh: boolean): void {
     if (this.#leaving) return;
     this.#goal = goal;
@@ -288,7 +288,7 @@ export class Supervisor {
     this.#options.changed();
   }
 
-  /** Looks whether the process still lives; for one that gives no exit event. */
+  /** Checks whether an adopted process is alive, because it sends no exit event. */
   look(): void {
     if (this.#run && this.#adopted && !this.#options.control.isAlive(this.#run))
       this.#exited({
@@ -320,7 +320,7 @@ export class Supervisor {
         this.#failedStart(message, code);
       }
     } while (this.#again && !this.#closed);
-    // In the same breath as the last look at `again`: an order that comes later begins its own rounds.
+    // No await may come between the last check of `again` and this reset, or a call of `converge` would be lost.
     this.#turning = false;
     this.#busy = null;
   }
@@ -341,7 +341,7 @@ export class Supervisor {
     else this.#rest(goal);
   }
 
-  /** An agent of another release may render differently: the version of the config decides, not the rendering. */
+  /** Compares config versions if the inputs differ, because an agent of another release may render them differently. */
   #sameRun(run: RunRecord, plan: RunPlan): boolean {
     if (run.inputs === plan.inputs) return plan.certificatesOnline || hasCertificates(run, plan);
     return run.configVersion === plan.configVersion && run.version === plan.version && run.confirmed;
@@ -350,7 +350,7 @@ export class Supervisor {
   /** The running process already is what the newer config wants: it is taken over without a restart. */
   #keep(run: RunRecord, plan: RunPlan): void {
     const { configVersion, inputs, certificates } = plan;
-    // Not what it should be until it took its certificates.
+    // The config does not count as applied until the process has loaded its certificates.
     if (run.inputs === inputs && !hasCertificates(run, plan)) return;
     if (run.configVersion === configVersion && run.inputs === inputs) return;
     this.#run = { ...run, configVersion, inputs, certificates };
@@ -493,7 +493,7 @@ export class Supervisor {
     void this.converge();
   }
 
-  /** Something of ours failed before there was a process (a full disk, for one). */
+  /** Records a failure that occurred before the process was spawned, such as a full disk. */
   #failedStart(message: string, code?: string): void {
     if (this.#run) this.#run = null;
     this.#failures++;
@@ -569,20 +569,20 @@ export class Supervisor {
     this.#options.changed();
   }
 
-  /** It is being stopped for good. */
+  /** The process is being stopped permanently. */
   get leaving(): boolean {
     return this.#leaving;
   }
   #leaving = false;
 
-  /** Stops the process for good and resolves when it is gone: whatever is wanted of it meanwhile, it is not started again. */
+  /** Stops the process and resolves when it has exited. Later goals are ignored. */
   async stop(): Promise<void> {
     this.#goal = { kind: 'nothing' };
     this.#leaving = true;
     await this.converge();
   }
 
-  /** Lets go without touching the process. */
+  /** Ends the supervision and leaves the process running. */
   close(): void {
     this.#closed = true;
     this.#cancelTimer();

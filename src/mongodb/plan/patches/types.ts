@@ -29,7 +29,7 @@ export interface PatchAttempt {
   readonly version: string;
   /** Only during `Applying` is `version` the desired one. */
   readonly stage: 'Installing' | 'Applying' | 'Reverting';
-  /** While present, no other member changes its build. */
+  /** The members that may change their build. If it is absent, all members may. */
   readonly only?: readonly string[] | undefined;
   /** The first member has stayed healthy for `patchObservation`. */
   readonly proven?: true | undefined;

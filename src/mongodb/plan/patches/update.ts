@@ -21,6 +21,10 @@ import type { PatchAttempt, PatchFailure, PatchState } from './types.ts';
 /** The download begins this long before a window, so that it takes none of the window's time. */
 const INSTALL_AHEAD: Millis = HOUR;
 
+/** Values of `PatchAttempt.only`, which lists the members that may change their build. */
+const ALL_MEMBERS = undefined;
+const NO_MEMBERS: readonly string[] = [];
+
 type Update = (input: PlannerInput, patch: PatchState) => PatchState;
 
 export function updatePatch(input: PlannerInput): State {
@@ -50,7 +54,10 @@ const newestDeployed = (state: State, version: string): string =>
 const allRun = (state: State, version: string): boolean =>
   state.members.every((member) => member.deployedVersion === version && !isRestarting(state, member));
 
-/** A `spec.version` that reaches the release ends its attempt. After a lower one, the build that the user has left stays skipped. */
+/**
+ * Reacts to a change of `spec.version`. The attempt ends if the spec now names its release or a later one. If the user
+ * lowered the version, the newer build that the members run is skipped, so that it is not applied again automatically.
+ */
 const followSpec: Update = ({ desired, state }, patch) => {
   const specVersion = specVersionOf(desired);
   if (specVersion === patch.specVersion) return patch;
@@ -61,7 +68,10 @@ const followSpec: Update = ({ desired, state }, patch) => {
   return { ...patch, specVersion, attempt, skipped: goesBack ? { version: left } : patch.skipped };
 };
 
-/** A member has a newer build than the state knows of, as after a restore of the control plane. The others follow it. */
+/**
+ * Starts an attempt if a member runs a newer build than the state records, so that the other members get it too. This
+ * happens after a restore of the control plane.
+ */
 const keepNewerBuild: Update = ({ desired, state }, patch) => {
   const known = patchedVersion(desired.version, patch.skipped?.version);
   const version = newestDeployed(state, known);
@@ -87,7 +97,7 @@ const forgetOldReleases: Update = ({ desired, state }, patch) => {
 export const abandon = (patch: PatchState, version: string, failure?: PatchFailure): PatchState => ({
   ...patch,
   // No member restarts until `revert` has chosen them.
-  attempt: { version, stage: 'Reverting', only: [] },
+  attempt: { version, stage: 'Reverting', only: NO_MEMBERS },
   skipped: { version, failure },
 });
 
@@ -140,12 +150,12 @@ function releaseFailure(input: PlannerInput, version: string): PatchFailure | nu
 }
 
 /**
- * The rollout would give the release to a member that is down, at any time, and its failure would then count against the
- * release. Such a member gets it only if a collation from the patched members has stopped it.
+ * Chooses the members that may get the release now. A member that is down is left out, because its failure would count
+ * against the release. The exception is a member that was stopped by a collation from the patched members.
  */
 function movableMembers({ all }: PlannerInput, version: string, isClosed: boolean): PatchAttempt['only'] {
   const down = all.filter((view) => view.member.deployedVersion !== version && isDown(view));
-  if (down.length === 0 && !isClosed) return undefined;
+  if (down.length === 0 && !isClosed) return ALL_MEMBERS;
   return down
     .filter(({ facts }) => facts?.process.kind === 'exited' && facts.process.otherCollation)
     .map(({ member }) => member.name);
@@ -162,5 +172,5 @@ function revert(input: PlannerInput, patch: PatchState, attempt: PatchAttempt): 
     .filter((view) => view.member.name === first || view.member.stage === 'upgrading' || isFailing(view))
     .map(({ member }) => member.name);
   const isLimited = failing.length > 0 || closedWindow(desired, state, now) !== null;
-  return { ...patch, attempt: { ...attempt, only: isLimited ? failing : undefined } };
+  return { ...patch, attempt: { ...attempt, only: isLimited ? failing : ALL_MEMBERS } };
 }
