@@ -98,7 +98,6 @@ export class Requests {
 export function disconnected(host?: string): BelayError {
   const who = host === undefined ? 'The agent' : `The agent of host ${host}`;
   return new BelayError('AgentNotConnected', `${who} is not connected`, {
-    retry: 'later',
     fix: 'Start `belay agent` on the host, or check its log for connection errors.',
   });
 }

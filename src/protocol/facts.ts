@@ -225,6 +225,7 @@ export const databaseFacts = union('kind', {
   },
 });
 export type DatabaseFacts = z.output<typeof databaseFacts>;
+export type Reachable = Extract<DatabaseFacts, { readonly kind: 'reachable' }>;
 
 /** The agent killed a process that did not shut down in time. */
 const killFacts = object({

@@ -83,14 +83,12 @@ export const storeNewer = (found: number, known: number): BelayError =>
 
 export const storeLocked = (where: string, cause: unknown): BelayError =>
   new BelayError('StoreLocked', `another process holds the write lock of ${where}`, {
-    retry: 'later',
     fix: 'Stop the other Belay process that uses this store, or use PostgreSQL to run several control planes.',
     cause,
   });
 
 export const storeFull = (where: string, cause: unknown): BelayError =>
   new BelayError('StoreFull', `no space left for ${where}; the write was rolled back`, {
-    retry: 'later',
     fix: "Free space on the store's disk; Belay recovers without a restart.",
     cause,
   });

@@ -256,7 +256,6 @@ function translate(failure: unknown, where: string, committing = false): BelayEr
   }
   if (/^(SQLITE_(READONLY|CANTOPEN|PERM|IOERR|AUTH)|E[A-Z]+$)/.test(code)) {
     return new BelayError('StoreUnavailable', `${where} cannot be used: ${message}`, {
-      retry: 'later',
       fix: 'Check that the directory exists and is writable, and that its disk is healthy.',
       cause: failure,
     });

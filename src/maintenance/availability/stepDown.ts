@@ -1,16 +1,13 @@
 import { checkAvailability } from '../../mongodb/plan/core/availability/check.ts';
+import type { StepDownRequest } from '../../mongodb/plan/core/types.ts';
 import type { Fleet } from './fleet.ts';
 import { modelOf } from './rules/sets.ts';
-import type { Entry, Mode, Pending } from './types.ts';
+import type { Entry, Pending } from './types.ts';
 
 /** A primary that must step down before a task is granted. */
-export interface RequestedStepDown {
+export interface RequestedStepDown extends Omit<StepDownRequest, 'member'> {
   /** Key of the member. */
   readonly node: string;
-  readonly task: string;
-  readonly owner: string;
-  readonly priority: number;
-  readonly mode: Mode;
 }
 
 export const awaitsStepDown = ({ refusal }: Pick<Pending, 'refusal'>): boolean =>

@@ -1,5 +1,6 @@
 import type { Millis } from '../../base/units.ts';
 import type { FreshHealth } from '../../mongodb/plan/core/freshHealth.ts';
+import type { InMaintenance } from '../../mongodb/plan/core/types.ts';
 import type { FleetSpec, RequestedStepDown } from '../availability/index.ts';
 
 /** Supplies the fleet as one part per topology, database or host. */
@@ -16,11 +17,7 @@ export interface FleetSource {
 }
 
 /** A maintenance task that holds a lock. A null `until` means until the task is deleted. */
-export interface Holder {
-  readonly task: string;
-  readonly owner: string;
-  readonly until: Millis | null;
-}
+export type Holder = Omit<InMaintenance, 'member'>;
 
 /** The cached view of users' maintenance tasks that planners need. */
 export interface TaskView {

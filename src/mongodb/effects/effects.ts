@@ -55,8 +55,9 @@ export function perform(
 ): Promise<Effect> {
   const { observed, stepId, fence } = context;
   const work: Work = { ...deps, ...subject, reading: observed, stepId, fence };
-  return within(deps.clock, EFFECT_LIMIT, step.kind, effect(work, step), 'unknown-outcome').catch(
-    (failure: unknown) => notSent(step, failure),
+  const effect = async (): Promise<Effect> => (EFFECTS[step.kind] as StepEffect<Step>)(work, step);
+  return within(deps.clock, EFFECT_LIMIT, step.kind, effect(), 'unknown-outcome').catch((failure: unknown) =>
+    notSent(step, failure),
   );
 }
 
@@ -66,8 +67,4 @@ function notSent(step: Step, failure: unknown): Effect {
     return { outcome: { kind: 'unknown', message: failure.message } };
   }
   throw failure;
-}
-
-async function effect(work: Work, step: Step): Promise<Effect> {
-  return (EFFECTS[step.kind] as StepEffect<Step>)(work, step);
 }

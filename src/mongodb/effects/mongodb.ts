@@ -1,10 +1,11 @@
 /** Implements the engine's Provider for the kind MongoDB. */
 
+import { parseJson } from '../../base/attempt.ts';
 import type { LockRequest } from '../../base/lock.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.ts';
-import type { NewEvent, StoredObject } from '../../engine/store.ts';
+import type { NewEvent, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
 import { PLACEMENT_ANNOTATION, type Risk, type RiskCode, risksOf } from '../../model/kinds/risk.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
@@ -177,43 +178,29 @@ function report(
       })),
       ...observation.userObjects
         .filter((user) => !leaving.includes(user))
-        .map((user) => ({
-          key: keyOf(user.object),
-          uid: user.object.metadata.uid,
-          value: userStatus(user, { state, desired }, planned),
-        })),
+        .map((user) => ({ ...identify(user.object), value: userStatus(user, { state, desired }, planned) })),
       ...observation.operationObjects.map((operation) => ({
-        key: keyOf(operation),
-        uid: operation.metadata.uid,
+        ...identify(operation),
         value: {
-          ...operationStatus(requestOf(operation), {
-            observed: observation,
-            desired,
-            state,
-            plan: planned,
-            now,
-          }),
+          ...operationStatus(requestOf(operation), { ...plannerInput, plan: planned }),
           ...askedBy(operation),
         },
       })),
     ],
     releases: [
-      ...leaving.map(({ object: user }) => ({
-        key: keyOf(user),
-        uid: user.metadata.uid,
-        finalizer: USER_FINALIZER,
-      })),
+      ...leaving.map((user) => ({ ...identify(user.object), finalizer: USER_FINALIZER })),
       ...observation.operationObjects
         .filter((operation) => state.ended.some((ended) => ended.uid === operation.metadata.uid))
-        .map((operation) => ({
-          key: keyOf(operation),
-          uid: operation.metadata.uid,
-          finalizer: OPERATION_FINALIZER,
-        })),
+        .map((operation) => ({ ...identify(operation), finalizer: OPERATION_FINALIZER })),
     ],
     secretPrefixesToDelete: leaving.flatMap((user) => user.ownedRows),
   };
 }
+
+const identify = (object: StoredObject): { readonly key: ObjectKey; readonly uid: string } => ({
+  key: keyOf(object),
+  uid: object.metadata.uid,
+});
 
 /** The finalizer is removed when the database user is dropped or the cluster is being deleted. */
 const mayLeave = (user: UserObject, desired: Desired, state: State): boolean =>
@@ -230,10 +217,6 @@ const riskProblems = (code: RiskCode, risks: readonly Risk[]): readonly ProblemD
   }));
 
 function warningsOf(object: StoredObject): readonly string[] {
-  try {
-    const list = JSON.parse(object.metadata.annotations[WARNINGS_ANNOTATION] ?? '[]') as unknown;
-    return Array.isArray(list) ? list.filter((item) => typeof item === 'string') : [];
-  } catch {
-    return [];
-  }
+  const list = parseJson(object.metadata.annotations[WARNINGS_ANNOTATION] ?? '[]');
+  return Array.isArray(list) ? list.filter((item) => typeof item === 'string') : [];
 }

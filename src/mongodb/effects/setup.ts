@@ -111,7 +111,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     clock,
     log,
     metrics,
-    ...(gate === undefined ? {} : { gate }),
+    ...(gate && { gate }),
   });
   engine.add({
     kind: executor.kind,
@@ -211,13 +211,11 @@ function wakeForUsers(engine: Engine, userIndex: UserIndex, change: ObjectChange
 /** Requeues the cluster when an operation is created or cancelled. */
 function wakeForOperations(engine: Engine, change: ObjectChanged): void {
   const object = change.after ?? change.before;
-  if (!isKind(object, 'Operation') || !needsReconcile(change)) return;
-  const cluster = engine.informer.get(databaseKeyOf(object));
-  if (cluster !== null) engine.wake('MongoDB', cluster.metadata.uid);
+  if (isKind(object, 'Operation') && needsReconcile(change)) wakeCluster(engine, object);
 }
 
-function wakeCluster(engine: Engine, user: StoredObject<'MongoDBUser'>): void {
-  const cluster = engine.informer.get(databaseKeyOf(user));
+function wakeCluster(engine: Engine, object: StoredObject<'MongoDBUser' | 'Operation'>): void {
+  const cluster = engine.informer.get(databaseKeyOf(object));
   if (cluster !== null) engine.wake('MongoDB', cluster.metadata.uid);
 }
 

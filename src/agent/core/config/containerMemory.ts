@@ -1,5 +1,5 @@
 /** Sizes the cache of a member in a pod. The control plane does not know the memory of the container. */
-import { BelayError } from '../../../base/error.ts';
+import { permanent } from '../../../base/error.ts';
 import type { Bytes } from '../../../base/units.ts';
 import { cacheGb, MEMORY_VARIABLE } from '../../../model/mongodb/cacheSize.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
@@ -8,10 +8,11 @@ import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
 export function containerMemory(env: NodeJS.ProcessEnv = process.env): Bytes | null {
   const text = env[MEMORY_VARIABLE] ?? '';
   if (/^\d*$/.test(text)) return Number(text) || null;
-  throw new BelayError('Malformed', `${MEMORY_VARIABLE} must be a whole number of bytes`, {
-    retry: 'never',
-    fix: 'Correct or unset the variable, and start the agent again.',
-  });
+  throw permanent(
+    'Malformed',
+    `${MEMORY_VARIABLE} must be a whole number of bytes`,
+    'Correct or unset the variable, and start the agent again.',
+  );
 }
 
 /** Memory that the database declares takes precedence. */

@@ -1,6 +1,7 @@
 /** Which configurations a member accepts, and which of them need a restart. Pure. */
+
 import { createHash } from 'node:crypto';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, permanent } from '../../../base/error.ts';
 import type { OwnerMarker } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { RunPlan } from '../process/supervisor.ts';
@@ -18,25 +19,15 @@ export function checkGoalConfig(
   { serviceId, owner, current, leaving }: Recipient,
 ): void {
   if (owner?.clusterUid !== config.clusterUid || owner.member !== config.member) {
-    throw new BelayError(
-      'OwnershipConflict',
-      `service ${serviceId} is not ${config.member} of ${config.cluster}`,
-      {
-        retry: 'never',
-      },
-    );
+    throw permanent('OwnershipConflict', `service ${serviceId} is not ${config.member} of ${config.cluster}`);
   }
-  if (leaving)
-    throw new BelayError('ServiceNotFound', `service ${serviceId} is being removed`, { retry: 'later' });
+  if (leaving) throw new BelayError('ServiceNotFound', `service ${serviceId} is being removed`);
   if ((config.data?.epoch ?? 0) < (current?.data?.epoch ?? 0))
-    throw new BelayError('StaleSnapshot', `${config.member} has switched to a newer data directory`, {
-      retry: 'later',
-    });
+    throw new BelayError('StaleSnapshot', `${config.member} has switched to a newer data directory`, {});
   if (current && config.configVersion < current.configVersion) {
-    throw new BelayError(
+    throw permanent(
       'StaleSnapshot',
       `configuration ${config.configVersion} of ${config.member} is older than ${current.configVersion}`,
-      { retry: 'never' },
     );
   }
 }

@@ -1,8 +1,10 @@
 /** Which server executables this machine has, by version. */
+
 import { execFile } from 'node:child_process';
 import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
-import { BelayError } from '../../../base/error.ts';
+import { attempt } from '../../../base/attempt.ts';
+import { permanent } from '../../../base/error.ts';
 import { PRODUCTS, VERSION_LINE } from '../../../install/products.ts';
 import { processEnvironment } from '../../../system/environment.ts';
 import { VERSION_TIMEOUT } from '../limits.ts';
@@ -67,13 +69,10 @@ export function openExecutables(
       if (file !== undefined) return file;
       const there = [...byVersion.keys()].sort().join(', ') || 'none';
       const broken = candidates(product).flatMap((candidate) => failures.get(candidate) ?? []);
-      throw new BelayError(
+      throw permanent(
         'NoExecutables',
         [`no ${product} ${version} on this host (found: ${there})`, ...broken].join('; '),
-        {
-          retry: 'never',
-          fix: `Run belay install ${version}, or put it at ${join(binDir ?? 'BIN_DIR', version, 'bin', product)}.`,
-        },
+        `Run belay install ${version}, or put it at ${join(binDir ?? 'BIN_DIR', version, 'bin', product)}.`,
       );
     },
   };
@@ -81,13 +80,9 @@ export function openExecutables(
 
 function versioned(binDir: string | null, product: string): readonly string[] {
   if (binDir === null) return [];
-  try {
-    return readdirSync(binDir)
-      .filter((name) => VERSION_FOLDER.test(name))
-      .map((name) => join(binDir, name, 'bin', product));
-  } catch {
-    return [];
-  }
+  return attempt(() => readdirSync(binDir), [])
+    .filter((name) => VERSION_FOLDER.test(name))
+    .map((name) => join(binDir, name, 'bin', product));
 }
 
 function plain(binDir: string | null, path: string, product: string): readonly string[] {

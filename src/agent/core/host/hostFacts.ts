@@ -1,9 +1,10 @@
 /** What is said of this machine. */
+
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { availableParallelism, machine, release, totalmem, type } from 'node:os';
 import pkg from '../../../../package.json' with { type: 'json' };
 import type { HostFacts } from '../../../protocol/facts.ts';
+import { readKernelFile } from '../../../system/procfs.ts';
 import { readSpace, steadySpace } from './space.ts';
 
 export interface HostFactsOptions {
@@ -44,10 +45,6 @@ function memoryBytes(): number {
 
 /** Equal on all agents of one machine, and says nothing else about it. */
 function fingerprint(): string | null {
-  try {
-    const id = readFileSync('/etc/machine-id', 'utf8').trim();
-    return id === '' ? null : createHash('sha256').update(`belay ${id}`).digest('hex').slice(0, 16);
-  } catch {
-    return null;
-  }
+  const id = readKernelFile('/etc/machine-id')?.trim();
+  return id ? createHash('sha256').update(`belay ${id}`).digest('hex').slice(0, 16) : null;
 }

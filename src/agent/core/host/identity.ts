@@ -1,8 +1,10 @@
 /** The host's place in the installation: kept in one private file, made by joining, renewed before it ends. */
+
 import { X509Certificate } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { pause } from '../../../base/clock.ts';
+import { asBelayError, permanent } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Secret } from '../../../base/secret.ts';
 import {
@@ -68,10 +70,11 @@ export async function loadOrJoin(options: JoinOptions): Promise<Membership> {
 async function join(options: JoinOptions): Promise<Membership> {
   const { path, joinToken, clock, log, signal } = options;
   if (joinToken === null) {
-    throw new BelayError('JoinTokenMissing', 'this host has not joined yet and has no join token', {
-      retry: 'never',
-      fix: 'Create one on the control plane with `belay host token NAME` and pass it in BELAY_JOIN_TOKEN.',
-    });
+    throw permanent(
+      'JoinTokenMissing',
+      'this host has not joined yet and has no join token',
+      'Create one on the control plane with `belay host token NAME` and pass it in BELAY_JOIN_TOKEN.',
+    );
   }
   for (let attempt = 0; ; attempt++) {
     const url = options.urls[attempt % options.urls.length] as string;
@@ -90,22 +93,10 @@ async function join(options: JoinOptions): Promise<Membership> {
       const error = asBelayError(failure);
       if (error.retry === 'never') throw error;
       log.warn('failed to join, retrying', { url, error: error.message });
-      await pause(clock, signal);
+      if (!signal.aborted) await pause(clock, JOIN_RETRY, signal);
+      if (signal.aborted) throw permanent('Closed', 'the agent is shutting down');
     }
   }
-}
-
-function pause(clock: Clock, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const stop = (): void =>
-      reject(new BelayError('Closed', 'the agent is shutting down', { retry: 'never' }));
-    if (signal.aborted) stop();
-    signal.addEventListener('abort', stop, { once: true });
-    clock.at(clock.now() + JOIN_RETRY, () => {
-      signal.removeEventListener('abort', stop);
-      resolve();
-    });
-  });
 }
 
 /** True when so little of the certificate's life is left that a new one should be got. */

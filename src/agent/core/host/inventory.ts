@@ -1,8 +1,9 @@
 /** The services and volumes of this host, as they lie on disk. */
+
 import { existsSync, readdirSync, renameSync } from 'node:fs';
 import { rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { BelayError } from '../../../base/error.ts';
+import { permanent } from '../../../base/error.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../protocol/facts.ts';
@@ -208,8 +209,7 @@ export class Inventory {
   }
 
   async #discard(folder: string, id: string): Promise<void> {
-    if (!isId(id))
-      throw new BelayError('Invalid', `"${id}" is not a valid ID on this host`, { retry: 'never' });
+    if (!isId(id)) throw permanent('Invalid', `"${id}" is not a valid ID on this host`);
     if (!existsSync(folder)) return;
     const target = join(this.#layout.trash, `${id}-${process.hrtime.bigint()}`);
     try {

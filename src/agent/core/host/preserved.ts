@@ -85,6 +85,5 @@ export async function prepareVolumeDeletion(
   throw new BelayError(
     'VolumeInUse',
     `${insideVolume(paths)} may hold the only copy of some writes; move it out of the volume`,
-    { retry: 'later' },
   );
 }

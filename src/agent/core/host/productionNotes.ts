@@ -1,5 +1,7 @@
 /** Compares this host with the production notes of the MongoDB manual. A setting that cannot be read is not reported. */
+
 import { statfsSync } from 'node:fs';
+import { attempt } from '../../../base/attempt.ts';
 import type { HostFacts, HostWarning } from '../../../protocol/facts.ts';
 import { parseMounts } from '../../../system/mounts.ts';
 import { readKernelFile } from '../../../system/procfs.ts';
@@ -97,11 +99,7 @@ const ulimits = (read: Read): readonly Deviation[] =>
     }));
 
 function filesystem(directory: string): readonly Deviation[] {
-  try {
-    if (statfsSync(directory).type === XFS) return [];
-  } catch {
-    return [];
-  }
+  if (attempt(() => statfsSync(directory).type, XFS) === XFS) return [];
   return [
     {
       code: 'Filesystem',

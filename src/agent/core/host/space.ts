@@ -1,7 +1,9 @@
 /** Disk space, told only when it changed by a step worth telling. */
+
 import { statfsSync } from 'node:fs';
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { attempt } from '../../../base/attempt.ts';
 import type { Bytes } from '../../../base/units.ts';
 import { SPACE_STEP } from '../limits.ts';
 
@@ -12,12 +14,8 @@ export interface Space {
 
 /** Space of the disk below a path; null when it cannot be read. */
 export function readSpace(path: string): Space | null {
-  try {
-    const { blocks, bavail, bsize } = statfsSync(path);
-    return { totalBytes: blocks * bsize, freeBytes: bavail * bsize };
-  } catch {
-    return null;
-  }
+  const stats = attempt(() => statfsSync(path), null);
+  return stats && { totalBytes: stats.blocks * stats.bsize, freeBytes: stats.bavail * stats.bsize };
 }
 
 /** The space to tell: what was told before, unless it moved by a step since. A busy disk is no stream of reports. */

@@ -50,18 +50,13 @@ export function judgeExit(
   const say = (text: string): string => (last === '' ? text : `${text}: ${last}`).slice(0, MESSAGE_LENGTH);
   if (!started && (exit.code === 14 || exit.code === 100) && BAD_OPTION.test(last))
     return { message: say('invalid configuration options'), rejectsConfig: true, retry: false };
-  const known = (cause: ExitCause, message: string): ExitVerdict => ({
-    message,
-    rejectsConfig: false,
-    retry: true,
-    cause,
-  });
+  const retried = (message: string): ExitVerdict => ({ message, rejectsConfig: false, retry: true });
+  const known = (cause: ExitCause, message: string): ExitVerdict => ({ ...retried(message), cause });
   if (exit.outOfMemory) return known('outOfMemory', 'the kernel killed the process because memory ran out');
   // WiredTiger also advises a repair when it cannot write.
   if (namesFullDisk(last)) return known('diskFull', 'the disk is full');
   const { limit, osError } = crashEvidence(exit, tail);
-  if (limit !== undefined)
-    return { message: `${reachedText(limit)} (${osError?.message})`, rejectsConfig: false, retry: true };
+  if (limit !== undefined) return retried(`${reachedText(limit)} (${osError?.message})`);
   if (exit.code === 14 && logLines(tail.log).some(({ id }) => id === REPAIR_NEEDED)) {
     const [file] = DATA_FILE.exec(last) ?? [];
     return known('dataDamaged', `the data files are damaged${file === undefined ? '' : ` (${file})`}`);
@@ -73,36 +68,25 @@ export function judgeExit(
     case 2:
       return { message: say('invalid configuration options'), rejectsConfig: true, retry: false };
     case EXIT_PORT:
-      return {
-        message: portHolder ?? say('the port could not be opened'),
-        rejectsConfig: false,
-        retry: true,
-      };
+      return retried(portHolder ?? say('the port could not be opened'));
     case 62:
-      return {
-        message: say('the data files are incompatible with this MongoDB version'),
-        rejectsConfig: false,
-        retry: false,
-      };
+      return { ...retried(say('the data files are incompatible with this MongoDB version')), retry: false };
     case 100:
-      return { message: say('the data directory could not be used'), rejectsConfig: false, retry: true };
+      return retried(say('the data directory could not be used'));
     case 1:
       return { message: say('the process could not start'), rejectsConfig: !started, retry: true };
     case 14:
-      return { message: say('a fatal error occurred'), rejectsConfig: false, retry: true };
+      return retried(say('a fatal error occurred'));
     case 0:
-      return { message: 'the process was shut down outside Belay', rejectsConfig: false, retry: true };
+      return retried('the process was shut down outside Belay');
     case null:
-      return {
-        message:
-          exit.signal === null
-            ? say('the process exited with an unknown status')
-            : say(`the process was terminated by ${exit.signal}`),
-        rejectsConfig: false,
-        retry: true,
-      };
+      return retried(
+        exit.signal === null
+          ? say('the process exited with an unknown status')
+          : say(`the process was terminated by ${exit.signal}`),
+      );
     default:
-      return { message: say(`the process exited with code ${exit.code}`), rejectsConfig: false, retry: true };
+      return retried(say(`the process exited with code ${exit.code}`));
   }
 }
 

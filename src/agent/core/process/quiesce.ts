@@ -1,4 +1,4 @@
-import { BelayError } from '../../../base/error.ts';
+import { permanent } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 
 /** The server's own default. The agent's stop timeout is sized for it, so it is also the maximum. */
@@ -9,12 +9,9 @@ export function quiesceMillis(env: NodeJS.ProcessEnv = process.env): Millis | nu
   const text = env['BELAY_QUIESCE_MILLIS'] ?? '';
   if (text === '') return null;
   if (/^\d+$/.test(text) && Number(text) <= DEFAULT_QUIESCE) return Number(text);
-  throw new BelayError(
+  throw permanent(
     'Malformed',
     `BELAY_QUIESCE_MILLIS must be a whole number from 0 to ${DEFAULT_QUIESCE}`,
-    {
-      retry: 'never',
-      fix: 'Correct or unset the variable, and start the agent again.',
-    },
+    'Correct or unset the variable, and start the agent again.',
   );
 }

@@ -1,4 +1,5 @@
 /** Reads the end of a server's log. Pure. */
+import { parseJson } from '../../../base/attempt.ts';
 
 /** The end of the log file and of standard output. */
 export interface Tail {
@@ -22,12 +23,8 @@ export const isError = ({ s, attr }: LogLine): boolean =>
 /** The entries of the server's last run. */
 export function logLines(text: string): readonly LogLine[] {
   return sinceLastStart(text.split('\n')).flatMap((line) => {
-    try {
-      const parsed = JSON.parse(line) as Partial<LogLine>;
-      return typeof parsed.s === 'string' && typeof parsed.msg === 'string' ? [parsed as LogLine] : [];
-    } catch {
-      return [];
-    }
+    const parsed = parseJson(line) as Partial<LogLine> | null | undefined;
+    return typeof parsed?.s === 'string' && typeof parsed.msg === 'string' ? [parsed as LogLine] : [];
   });
 }
 

@@ -7,6 +7,13 @@ import type { SystemUsername } from './systemUsers.ts';
 import { COMMAND_LIMIT } from './within.ts';
 import { member, ref, type Work } from './work.ts';
 
+/** The commands that take a login, without it. */
+export type WithoutLogin<Command> = Command extends { readonly as?: Login }
+  ? 'as' extends keyof Command
+    ? Omit<Command, 'as'>
+    : never
+  : never;
+
 export async function command(
   work: Work,
   via: string,
@@ -26,21 +33,22 @@ export async function runAs(
   work: Work,
   via: string,
   wanted: SystemUsername,
-  what: (as: Login) => MemberCommand,
+  what: WithoutLogin<MemberCommand>,
 ): Promise<CommandOutcome> {
   const { credentials, state } = work;
   const user = state.adoption?.monitorUser === undefined ? wanted : 'clusterMonitor';
-  const answer = await run(work, via, what(await credentials.login(state.uid, user)));
+  const runWith = (as: Login): Promise<CommandOutcome> => run(work, via, { ...what, as });
+  const answer = await runWith(await credentials.login(state.uid, user));
   if (answer.kind !== 'refused' || answer.class !== 'credentials') return answer;
   const next = await credentials.stagedLogin(state.uid, user);
-  return next === null ? answer : run(work, via, what(next));
+  return next === null ? answer : runWith(next);
 }
 
 export async function commandAs(
   work: Work,
   via: string,
   user: SystemUsername,
-  what: (as: Login) => MemberCommand,
+  what: WithoutLogin<MemberCommand>,
 ): Promise<Effect> {
   return { outcome: outcomeOf(await runAs(work, via, user, what), {}) };
 }

@@ -20,9 +20,9 @@ import { requiredNames } from '../../plan/core/certificates/publicNames.ts';
 import { isImportedKey, ORIGINAL_KEY } from '../../plan/core/keyIds.ts';
 import { serviceHostname } from '../../plan/core/topology.ts';
 import type { AssignedCertificate, Desired, MemberState } from '../../plan/core/types.ts';
+import { fingerprintOf } from '../changes/tls/chain.ts';
 import type { DatabaseCas } from './databaseCas.ts';
 import {
-  clusterSecrets,
   importedKeySecret,
   keyFileSecret,
   memberCertificateSecret,
@@ -108,7 +108,6 @@ export class Credentials {
     const keys = parseKeyfile(keyfile.reveal());
     if (!keys.ok)
       throw new BelayError('Invalid', `the keyfile of the external replica set ${keys.error}`, {
-        retry: 'later',
         fix: 'put the content of the file that security.keyFile names into its Secret',
       });
     await this.#secrets.put(importedKeySecret(uid), new Secret(keys.value.at(-1) ?? keys.value[0]));
@@ -166,7 +165,6 @@ export class Credentials {
     const value = await this.#secrets.get(name);
     if (value !== null) return value;
     throw new BelayError('SecretMissing', `secret ${name} is missing from the store`, {
-      retry: 'later',
       fix: 'restore it from a backup of the store; a new secret would not match the existing database',
     });
   }
@@ -215,7 +213,8 @@ export class Credentials {
     const renewBefore = timingOf(desired).certificateRenewBefore;
     const current = await this.#stored(memberCertificateSecret(uid, member.name));
     const used = member.activated?.certificate?.fingerprint ?? null;
-    const again = current !== null && successor && (used === null || fingerprintOf(current) === used);
+    const again =
+      current !== null && successor && (used === null || fingerprintOf(current.certificate) === used);
     const good = current !== null && !again && this.#isGood(ca, current, names, now, renewBefore);
     if (good && !successor) return this.#given(ca, current, false);
     const staged = await this.#stored(stagedCertificateSecret(uid, member.name));
@@ -226,7 +225,7 @@ export class Credentials {
       await this.#secrets.put(memberCertificateSecret(uid, member.name), first);
       return this.#given(ca, read(first), false);
     }
-    const other = staged !== null && fingerprintOf(staged) !== used;
+    const other = staged !== null && fingerprintOf(staged.certificate) !== used;
     if (other && this.#isGood(ca, staged, names, now, renewBefore)) return this.#given(ca, staged, true);
     const next = await this.#issue(ca, desired, uid, member, names);
     await this.#secrets.put(stagedCertificateSecret(uid, member.name), next);
@@ -285,7 +284,7 @@ export class Credentials {
     const { pem, part, certificate } = stored;
     const { trust, issuer } = ca.authority;
     const given = {
-      fingerprint: fingerprintOf(stored),
+      fingerprint: fingerprintOf(certificate),
       notAfter: certificate.validToDate.getTime(),
       issuer: ca.issuerOf(part) ?? issuer,
       trust,
@@ -322,10 +321,6 @@ export class Credentials {
     if (this.#proofs.size >= PROOFS_KEPT) this.#proofs.clear();
     this.#proofs.set(text, made);
     return made;
-  }
-
-  prefix(uid: string): string {
-    return clusterSecrets(uid);
   }
 }
 
@@ -371,7 +366,3 @@ function read(pem: Secret<string>): Stored {
 
 /** Memoized, because every member config needs its certificate. */
 const parsed = remembered(1000, (part) => new X509Certificate(part));
-
-/** The SHA-256 fingerprint in the agents' format: hex without colons. */
-const fingerprintOf = ({ certificate }: Stored): string =>
-  certificate.fingerprint256.replaceAll(':', '').toLowerCase();

@@ -169,4 +169,4 @@ export async function giveLogins(work: Work, name: string, configVersion: number
 }
 
 export const takeCertificate = (work: Work, name: string, configVersion: number): Promise<CommandOutcome> =>
-  runAs(work, name, 'clusterAdmin', (as) => ({ kind: 'rotateCertificates', as, configVersion }));
+  runAs(work, name, 'clusterAdmin', { kind: 'rotateCertificates', configVersion });

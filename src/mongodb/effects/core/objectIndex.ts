@@ -16,7 +16,7 @@ export class ObjectIndex<Kind extends string> {
 
   /** `groupsOf` names the groups that an object of one of these kinds belongs to. */
   constructor(
-    informer: Informer,
+    informer: Pick<Informer, 'all' | 'onChange'>,
     kinds: readonly Kind[],
     groupsOf: (object: StoredObject<Kind>) => readonly string[],
   ) {
@@ -36,7 +36,11 @@ export class ObjectIndex<Kind extends string> {
     for (const kind of kinds) for (const after of informer.all<string>(kind)) update({ before: null, after });
   }
 
-  protected group(key: string): StoredObject<Kind>[] {
+  keys(): string[] {
+    return [...this.#groups.keys()];
+  }
+
+  group(key: string): StoredObject<Kind>[] {
     return [...(this.#groups.get(key)?.values() ?? [])];
   }
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../../base/clock.ts';
+import { monotonicNow } from '../../../base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 
 /** Every reachable agent retries within this time. */
@@ -15,29 +16,25 @@ const LONGEST: Millis = 2 * MINUTE;
 
 export class ReconnectGrace {
   readonly #clock: Clock;
+  /** Both are monotonic times, so that setting the clock back does not stall the control plane. */
   readonly #startedAt: Millis;
-  readonly #hosts = new Set<string>();
   #until: Millis;
+  readonly #hosts = new Set<string>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#startedAt = this.#steady();
+    this.#startedAt = monotonicNow(this.#clock);
     this.#until = this.#startedAt + FIRST;
   }
 
   /** The current end of the grace period, which may be in the past. */
   get until(): Millis {
-    return this.#clock.now() + this.#until - this.#steady();
-  }
-
-  /** Monotonic, so that setting the clock back does not stall the control plane. */
-  #steady(): Millis {
-    return this.#clock.monotonic?.() ?? this.#clock.now();
+    return this.#clock.now() + this.#until - monotonicNow(this.#clock);
   }
 
   /** Records a connection. Only a host's first one extends the period. */
   heard(host: string): void {
-    const now = this.#steady();
+    const now = monotonicNow(this.#clock);
     if (now >= this.#until || this.#hosts.has(host)) return;
     this.#hosts.add(host);
     this.#until = Math.min(Math.max(this.#until, now + GAP), this.#startedAt + LONGEST);

@@ -1,7 +1,7 @@
 /** Types and helpers shared by all effects. */
 
 import type { Clock } from '../../../base/clock.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, permanent } from '../../../base/error.ts';
 import type { Agents, MemberRef, Precondition } from '../../../channel/agents.ts';
 import type { Informer } from '../../../engine/informer.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
@@ -68,7 +68,7 @@ export const agentTooOld = (work: Work, name: string, feature: Feature): Effect 
 
 export function member(work: Pick<Work, 'state'>, name: string): MemberState {
   const found = memberOf(work.state, name);
-  if (found === null) throw new BelayError('NotPlaced', `member ${name} does not exist`, { retry: 'never' });
+  if (found === null) throw permanent('NotPlaced', `member ${name} does not exist`);
   return found;
 }
 
@@ -82,7 +82,7 @@ export function primaryPrecondition(
 }
 
 export const notPlaced = (name: string): BelayError =>
-  new BelayError('NotPlaced', `${name} has not been scheduled yet`, { retry: 'later' });
+  new BelayError('NotPlaced', `${name} has not been scheduled yet`);
 
 export function ref({ name, host, serviceId }: MemberState): MemberRef {
   if (host === null || serviceId === null) throw notPlaced(name);

@@ -45,11 +45,10 @@ export const LIFECYCLE_EFFECTS: EffectTable<
   reconfig: async (work, { via, config, forcedBy }) => {
     const force = forcedBy !== undefined && ({ force: true } as const);
     const options = { config, maxTimeMillis: RECONFIG_LIMIT, ...force };
-    const reply = await runAs(work, via, 'clusterAdmin', (as) => ({ kind: 'reconfig', as, ...options }));
+    const reply = await runAs(work, via, 'clusterAdmin', { kind: 'reconfig', ...options });
     // Older agents do not report the term.
     const term = reply.kind === 'done' ? reply.result['term'] : undefined;
     return { outcome: outcomeOf(reply, typeof term === 'number' ? { term } : {}) };
   },
-  addShard: (work, { via, shard }) =>
-    commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'addShard', as, shard })),
+  addShard: (work, { via, shard }) => commandAs(work, via, 'clusterAdmin', { kind: 'addShard', shard }),
 };

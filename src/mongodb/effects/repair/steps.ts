@@ -10,12 +10,7 @@ export const REPAIR_EFFECTS: EffectTable<RepairStep> = {
     if (target.activated === null) throw notPlaced(name);
     const { certificate, settings, assigned } = await nextCertificate(work, target);
     const { mutualTls: _, ...files } = settings;
-    const reply = await runAs(work, name, 'clusterAdmin', (as) => ({
-      kind: 'installCertificate',
-      as,
-      restart,
-      ...files,
-    }));
+    const reply = await runAs(work, name, 'clusterAdmin', { kind: 'installCertificate', restart, ...files });
     // Repeating the command is harmless, and the number of failures decides on a restart.
     if (reply.kind !== 'done')
       return {

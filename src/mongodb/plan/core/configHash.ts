@@ -3,6 +3,7 @@
  * servers. A member restarts when the string changes, so the format is fixed.
  */
 
+import { attempt } from '../../../base/attempt.ts';
 import type { Bytes } from '../../../base/units.ts';
 import type { TlsMode } from '../../../model/index.ts';
 import type { ClusterAuthMode } from '../../../model/mongodb/clusterAuth.ts';
@@ -30,11 +31,10 @@ export const formatConfigHash = ({ configServers, ...settings }: HashedConfig): 
 export function parseConfigHash(hash: string | undefined): HashedConfig | null {
   const [, json, configServers] = /^(\{.*\})(?: (.*))?$/s.exec(hash ?? '') ?? [];
   if (json === undefined) return null;
-  try {
-    return { ...JSON.parse(json), ...(configServers !== undefined && { configServers }) };
-  } catch {
-    return null;
-  }
+  return attempt(
+    () => ({ ...JSON.parse(json), ...(configServers !== undefined && { configServers }) }),
+    null,
+  );
 }
 
 /** JSON with sorted keys. */

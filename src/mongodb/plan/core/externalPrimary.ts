@@ -1,8 +1,6 @@
 /** The primary of a replica set that Belay backs up without running its primary. */
-import type { DatabaseFacts } from '../../../protocol/facts.ts';
+import type { Reachable } from '../../../protocol/facts.ts';
 import type { Observed, State } from './types.ts';
-
-type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
 /**
  * Its report from the last inspection; undefined if it did not respond. A takeover has it too if it continues a backups-only

@@ -1,12 +1,13 @@
 /** Derives health and quorum from raw reports, for planners, guards and status. Unknown is never healthy. */
+
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { DEFAULT_TIMING } from '../../../model/kinds/timing.ts';
 import type {
   ConfigMember,
-  DatabaseFacts,
   MemberFacts,
   MemberStateName,
   PeerFacts,
+  Reachable,
   ReplSetConfig,
 } from '../../../protocol/facts.ts';
 import { checkAvailability, majority, type ReplicaSetModel } from './availability/check.ts';
@@ -21,8 +22,6 @@ import { membersIn } from './memberIndex.ts';
 import type { ReplicaSetState } from './replicaSetState.ts';
 import { isBeforeInitiate, memberHost } from './topology.ts';
 import type { MemberState, Observed, ObservedMember, State } from './types.ts';
-
-type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
 /** A member's persisted state joined with its latest report. */
 export interface MemberView {

@@ -1,12 +1,14 @@
 /** The patch releases that the hosts of a database have, or find in their installation sources. */
+
 import type { Millis } from '../../../base/units.ts';
 import { type BuildCatalog, EMPTY_CATALOG } from '../../../model/mongodb/buildCatalog.ts';
 import { distributionOf } from '../../../model/mongodb/catalog.ts';
 import { withdrawalOf } from '../../../model/mongodb/faults.ts';
 import { compareVersions, type Distribution, seriesOf } from '../../../model/mongodb/series.ts';
+import type { Cluster } from './cluster.ts';
 import { dependsOnSource } from './collation.ts';
 import { isRouter } from './topology.ts';
-import type { MemberState, Observed, State } from './types.ts';
+import type { MemberState, Observed } from './types.ts';
 
 /** Who compiled a build. A mirror holds the vendors' archives. */
 export type BuildSource = Distribution | 'conda';
@@ -19,10 +21,7 @@ export interface PatchOffer {
   readonly firstSeen: Millis | null;
 }
 
-interface Input {
-  readonly observed: Observed;
-  readonly state: State;
-}
+type Input = Pick<Cluster, 'observed' | 'state'>;
 
 export const catalogOf = ({ releases }: Pick<Observed, 'releases'>): BuildCatalog =>
   releases?.catalog ?? EMPTY_CATALOG;

@@ -4,6 +4,7 @@ import type { Millis } from '../../../base/units.ts';
 import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
+import type { Cluster } from './cluster.ts';
 import type {
   Advice,
   Block,
@@ -19,13 +20,10 @@ import { type MemberView, views } from './interpret.ts';
 import { RETRY_CAP } from './limits.ts';
 import { memberOf, retryOf } from './state.ts';
 import { stepName, stepText } from './stepNames.ts';
-import type { Desired, MemberState, Observed, RetryState, State } from './types.ts';
+import type { MemberState, RetryState, State } from './types.ts';
 
 /** The planner input. `all` is `views(state, observed)`. */
-export interface PlannerInput {
-  readonly observed: Observed;
-  readonly desired: Desired;
-  readonly state: State;
+export interface PlannerInput extends Cluster {
   readonly now: Millis;
   readonly all: readonly MemberView[];
 }

@@ -9,18 +9,12 @@ import type { Millis } from '../../../base/units.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
 import { NEW_ADOPTION } from './activity/adoption.ts';
 import { MIGRATION_EXPIRY } from './activity/migration.ts';
+import { INFRASTRUCTURE_ACTIONS } from './inputs/state.ts';
 import { ADOPTION_KEYFILE } from './keyIds.ts';
 import { RETRY_CAP } from './limits.ts';
 import type { ReplicaSetState } from './replicaSetState.ts';
 import { type Group, groupsOf, memberName, processOf } from './topology.ts';
-import type {
-  Desired,
-  InfrastructureAction,
-  MemberState,
-  PendingOperation,
-  RetryState,
-  State,
-} from './types.ts';
+import type { Desired, MemberState, PendingOperation, RetryState, State } from './types.ts';
 
 export function initialState(desired: Desired): State {
   const groups = groupsOf(desired);
@@ -247,17 +241,7 @@ export function withFailure(
   };
 }
 
-const INFRASTRUCTURE: ReadonlySet<string> = new Set<InfrastructureAction>([
-  'growVolume',
-  'resize',
-  'openRoute',
-  'closeRoute',
-  'import',
-  'deploy',
-  'upgrade',
-  'deleteRuntime',
-  'deleteVolume',
-]);
+const INFRASTRUCTURE: ReadonlySet<string> = new Set(INFRASTRUCTURE_ACTIONS);
 
 /** Infrastructure steps are in progress while they are in `state.pending`. */
 export const isInfrastructure = (kind: string): boolean => INFRASTRUCTURE.has(kind);

@@ -1,8 +1,10 @@
 /** The status of members and replica sets, and client endpoints. */
+
 import type { MemberHealth, MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { ConfigMember, ProcessFacts, ReplSetConfig } from '../../../protocol/facts.ts';
 import { syncPercent } from '../core/activity/seeding.ts';
 import { wasRemovedByOwner } from '../core/backupMember.ts';
+import type { Cluster } from '../core/cluster.ts';
 import type { Plan, Step } from '../core/decisions.ts';
 import {
   configRowOf,
@@ -23,14 +25,11 @@ import { settingsOf } from '../core/memberSettings.ts';
 import type { ReplicaSetState } from '../core/replicaSetState.ts';
 import { pendingOf } from '../core/state.ts';
 import { isRouter, memberHost } from '../core/topology.ts';
-import type { Desired, MemberState, Observed, State } from '../core/types.ts';
+import type { MemberState, State } from '../core/types.ts';
 import { newestRunOf } from '../core/versions.ts';
 import { liveConfigStatus, restrictionStatus } from './liveConfig.ts';
 
-interface MemberStatusInput {
-  readonly observed: Observed;
-  readonly desired: Desired;
-  readonly state: State;
+interface MemberStatusInput extends Cluster {
   readonly plan: Plan;
 }
 

@@ -1,17 +1,12 @@
 /** The newest patch release that a database could run now. It comes from the agents' reports, never from Belay's catalog. */
+
 import { distributionOf } from '../../../model/mongodb/catalog.ts';
 import { isAdopting } from '../core/activity/adoption.ts';
+import type { Cluster } from '../core/cluster.ts';
 import { patchOffers } from '../core/patchOffers.ts';
-import type { Desired, Observed, State } from '../core/types.ts';
-
-interface Input {
-  readonly observed: Observed;
-  readonly desired: Desired;
-  readonly state: State;
-}
 
 /** Of the same series and distribution as the spec's version, not withdrawn, and on offer for every member. */
-export function newerVersionStatus(input: Input): { readonly newerVersion?: string } {
+export function newerVersionStatus(input: Cluster): { readonly newerVersion?: string } {
   const { desired, state } = input;
   if (isAdopting(state) || desired.deleting !== null) return {};
   const newest = patchOffers(input, desired.version).find(

@@ -1,11 +1,11 @@
 import type { Operation } from '../../../model/index.ts';
 import type { Decision, Plan } from '../core/decisions.ts';
-import { views } from '../core/interpret.ts';
 import { runningOperations } from '../core/operations/running.ts';
 import type { OperationRequest, RunningOperation } from '../core/operations/types.ts';
 import type { PlannerInput } from '../core/planner.ts';
+import { withViews } from '../core/planner.ts';
 import { stepText } from '../core/stepNames.ts';
-import type { Desired, Observed, State } from '../core/types.ts';
+import type { State } from '../core/types.ts';
 import { operationProgress, operationWait } from '../operations.ts';
 import { releasedPod } from '../repair/operations/replaceVolume.ts';
 
@@ -16,15 +16,9 @@ const text = (at: number): string => new Date(at).toISOString();
 /** The status of an Operation. It contains no elapsed times, which would cause a write on every reconcile. */
 export function operationStatus(
   request: OperationRequest,
-  input: {
-    readonly observed: Observed;
-    readonly desired: Desired;
-    readonly state: State;
-    readonly plan: Plan;
-    readonly now: number;
-  },
+  input: Omit<PlannerInput, 'all'> & { readonly plan: Plan },
 ): OperationStatus {
-  const { state, observed, plan } = input;
+  const { state, plan } = input;
   const common = {
     observedGeneration: 1,
     conditions: [],
@@ -44,7 +38,7 @@ export function operationStatus(
       finishedAt: text(over.finishedAt),
     };
   }
-  const seen = { ...input, all: views(state, observed) };
+  const seen = withViews(input);
   const operation = runningOperations(state).find(({ uid }) => uid === request.uid);
   if (operation !== undefined) return running(seen, operation, common, plan);
   const why = operationWait(seen, request);

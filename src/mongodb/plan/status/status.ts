@@ -12,6 +12,7 @@ import { isTakingOver, MONITOR_USER, staysWithOwner } from '../core/activity/ado
 import { awaitsCutover } from '../core/activity/migration.ts';
 import { awaitsClone } from '../core/activity/restore.ts';
 import { brief } from '../core/brief.ts';
+import type { Cluster } from '../core/cluster.ts';
 import type { Plan } from '../core/decisions.ts';
 import { isHealthy, isRefusing, type MemberView, primaryOf, views } from '../core/interpret.ts';
 import { membersIn } from '../core/memberIndex.ts';
@@ -26,7 +27,7 @@ import {
 } from '../core/problems.ts';
 import { scopeOf } from '../core/remedyScope.ts';
 import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from '../core/topology.ts';
-import type { Desired, Observed, State } from '../core/types.ts';
+import type { Desired, State } from '../core/types.ts';
 import { activeOverride } from '../core/windows.ts';
 import { ownersConnectionString } from '../external/adoption/ownersConnection.ts';
 import { adoptionStatus } from '../external/adoption/status.ts';
@@ -46,10 +47,7 @@ import { diskSpaceReport } from './space.ts';
 import { waitsStatus } from './stalls.ts';
 import { statusWarnings } from './statusWarnings.ts';
 
-export interface StatusInput {
-  readonly observed: Observed;
-  readonly desired: Desired;
-  readonly state: State;
+export interface StatusInput extends Cluster {
   readonly plan: Plan;
   readonly now: Millis;
   /** The warnings that come from the object's annotations and from its MongoDBUsers. */

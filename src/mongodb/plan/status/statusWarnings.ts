@@ -4,13 +4,13 @@ import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/mode.ts';
 import { migrationProblems, shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
+import type { Cluster } from '../core/cluster.ts';
 import { isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
 import { limitWarnings } from '../core/health/limits.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem, problemsOf } from '../core/problems.ts';
 import { groupsOf, isReplacement } from '../core/topology.ts';
-import type { Desired, Observed, State } from '../core/types.ts';
 import { adoptionWarnings } from '../external/adoption/status.ts';
 import { comparisonWarnings } from '../external/discovery/comparison.ts';
 import { foreignVolume, removeByHand } from '../lifecycle/provisioning/ownership.ts';
@@ -25,12 +25,6 @@ import { preservedFilesWarnings } from './preservedFiles.ts';
 import { overcommitWarnings } from './space.ts';
 import { unappliedFields } from './unappliedFields.ts';
 import { waitingBuildProblems } from './waitingBuilds.ts';
-
-interface WarningInput {
-  readonly observed: Observed;
-  readonly desired: Desired;
-  readonly state: State;
-}
 
 export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state, observed, all } = input;
@@ -58,7 +52,7 @@ export function statusWarnings(input: PlannerInput): readonly ProblemDraft[] {
   ];
 }
 
-function sharedHosts({ state, desired }: WarningInput): string[] {
+function sharedHosts({ state, desired }: Cluster): string[] {
   return groupsOf(desired).flatMap((group) => {
     const hosts = state.members.flatMap((m) =>
       m.replicaSet === group.name && m.host !== null ? [m.host] : [],
@@ -70,7 +64,7 @@ function sharedHosts({ state, desired }: WarningInput): string[] {
 }
 
 /** Warns about members that share a host or failure domain, and about unknown failure domains. */
-export function placementWarnings(input: WarningInput): readonly ProblemDraft[] {
+export function placementWarnings(input: Cluster): readonly ProblemDraft[] {
   // The Kubernetes scheduler spreads pods, and the control plane does not see their nodes.
   if (capabilitiesOf(input.desired).externalRuntimes) return [];
   const members = input.state.members.filter((m) => !isReplacement(input.state, m));
@@ -100,7 +94,7 @@ export function placementWarnings(input: WarningInput): readonly ProblemDraft[] 
 }
 
 /** Warns about replaced members that cannot be cleaned up now. */
-function cleanupWarnings({ state, observed }: WarningInput): readonly ProblemDraft[] {
+function cleanupWarnings({ state, observed }: Cluster): readonly ProblemDraft[] {
   return (state.retired ?? []).flatMap((m): readonly ProblemDraft[] => {
     const { name, host } = m;
     if (host === null || isOnLostHost(observed, m)) return [];

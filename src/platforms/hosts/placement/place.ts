@@ -140,10 +140,7 @@ function chooseHost(
   const first = firstVersion(input.desired, input.state, member);
   const needed = [...new Set([first, input.desired.version])];
   const candidates = connected.filter((h) => needed.every((version) => canProvide(h, product, version)));
-  const probing = awaitProbes(
-    input,
-    connected.filter((h) => !candidates.includes(h)),
-  );
+  const probing = awaitProbes(connected.filter((h) => !candidates.includes(h)));
   if (probing !== null) return err(probing);
   if (candidates.length === 0) {
     const unreachable = allowed.filter((h) => !h.connected).map((h) => h.name);

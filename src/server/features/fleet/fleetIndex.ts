@@ -1,26 +1,19 @@
 /** Answers fleet queries from the informer's cache. An event updates one entry, and a query reads no stored object. */
+import type { z } from 'zod';
+import type { FLEET_FILTER } from '../../../api/fleet.ts';
 import { type FleetPage, type FleetRow, RELATED_KINDS } from '../../../api/fleet.ts';
 import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { HEALTH_LEVELS, type HealthLevel, levelOf } from '../../../model/display/fleet.ts';
+import { HEALTH_LEVELS, levelOf } from '../../../model/display/fleet.ts';
 import { type Summary, summarize } from '../../../model/display/summary.ts';
 import type { MongoDB } from '../../../model/index.ts';
 import { warningText } from '../../../model/kinds/statusProblem.ts';
+import { ObjectIndex } from '../../../mongodb/effects/core/objectIndex.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 
 type Related = StoredObject<(typeof RELATED_KINDS)[number]>;
 
-const isRelated = (object: StoredObject | null): object is Related =>
-  RELATED_KINDS.some((kind) => kind === object?.kind);
-
-interface FleetQuery {
-  readonly search: string;
-  readonly namespace?: string | undefined;
-  readonly type?: string | undefined;
-  readonly health?: HealthLevel | undefined;
-  readonly offset: number;
-  readonly limit: number;
-}
+type FleetQuery = z.output<typeof FLEET_FILTER> & { readonly limit: number };
 
 interface Entry {
   readonly key: string;
@@ -34,12 +27,12 @@ const leadsLevel = ({ label, health }: FleetRow): boolean =>
 
 export class FleetIndex {
   readonly #entries = new Map<string, Entry>();
-  readonly #related = new Map<string, Map<string, Related>>();
+  readonly #related: ObjectIndex<Related['kind']>;
   #sorted: readonly Entry[] | null = null;
 
   constructor(informer: Pick<Informer, 'all' | 'onChange'>) {
-    for (const kind of ['MongoDB', ...RELATED_KINDS])
-      for (const after of informer.all(kind)) this.#update({ before: null, after });
+    this.#related = new ObjectIndex(informer, RELATED_KINDS, (object) => [referenceOf(object)]);
+    for (const after of informer.all('MongoDB')) this.#update({ before: null, after });
     informer.onChange((change) => this.#update(change));
   }
 
@@ -73,29 +66,19 @@ export class FleetIndex {
 
   /** The objects of any namespace that refer to a database, newest first. */
   related(kind: string, namespace: string, name: string): readonly Related[] {
-    return [...(this.#related.get(`${kind}/${namespace}/${name}`)?.values() ?? [])].sort((a, b) =>
-      b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp),
-    );
+    return this.#related
+      .group(`${kind}/${namespace}/${name}`)
+      .sort((a, b) => b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp));
   }
 
   #update({ before, after }: ObjectChanged): void {
     const object = after ?? before;
-    if (object === null) return;
+    if (object?.kind !== 'MongoDB') return;
     const { uid } = object.metadata;
-    if (object.kind === 'MongoDB') {
-      const known = this.#entries.get(uid);
-      if (after === null || known === undefined) this.#sorted = null;
-      if (after === null) this.#entries.delete(uid);
-      else this.#entries.set(uid, Object.assign(known ?? {}, entryOf(after)));
-    } else if (isRelated(object)) {
-      if (isRelated(before)) {
-        const siblings = this.#related.get(referenceOf(before));
-        if (siblings?.delete(uid) && siblings.size === 0) this.#related.delete(referenceOf(before));
-      }
-      if (after === null) return;
-      const key = referenceOf(object);
-      this.#related.set(key, (this.#related.get(key) ?? new Map()).set(uid, after));
-    }
+    const known = this.#entries.get(uid);
+    if (after === null || known === undefined) this.#sorted = null;
+    if (after === null) this.#entries.delete(uid);
+    else this.#entries.set(uid, Object.assign(known ?? {}, entryOf(after)));
   }
 }
 

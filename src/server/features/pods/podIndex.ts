@@ -2,6 +2,7 @@ import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import { isKind, type StoredObject } from '../../../engine/store.ts';
 import type { KubernetesSpec } from '../../../model/kinds/kubernetes.ts';
 import { KEPT_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
+import { ObjectIndex } from '../../../mongodb/effects/core/objectIndex.ts';
 import { PROJECT_LABEL } from '../projects/projects.ts';
 
 export const HOSTNAME_ANNOTATION = 'belay.dev/hostname';
@@ -16,10 +17,14 @@ const projectOfHost = (object: StoredObject | null): string | undefined =>
 export class PodIndex {
   readonly #informer: Informer;
   readonly #databases = new Map<string, StoredObject<'MongoDB'>>();
-  readonly #hosts = new Map<string, Map<string, StoredObject>>();
+  readonly #hosts: ObjectIndex<'Host'>;
 
   constructor(informer: Informer) {
     this.#informer = informer;
+    this.#hosts = new ObjectIndex(informer, ['Host'], (host) => {
+      const project = projectOfHost(host);
+      return project ? [project] : [];
+    });
     informer.onChange((change) => this.#update(change));
   }
 
@@ -27,13 +32,6 @@ export class PodIndex {
     const [was, is] = [kubernetesOf(before), kubernetesOf(after)];
     if (was && this.#databases.get(was.project) === before) this.#databases.delete(was.project);
     if (is && isKind(after, 'MongoDB')) this.#add(is.project, after);
-    const [left, joined] = [projectOfHost(before), projectOfHost(after)];
-    if (left && before) {
-      this.#hosts.get(left)?.delete(before.metadata.uid);
-      if (this.#hosts.get(left)?.size === 0) this.#hosts.delete(left);
-    }
-    if (joined && after)
-      this.#hosts.set(joined, (this.#hosts.get(joined) ?? new Map()).set(after.metadata.uid, after));
   }
 
   /** A removed database must not hide the project's current one. */
@@ -45,11 +43,11 @@ export class PodIndex {
 
   /** The projects that have registered agents. */
   projects(): readonly string[] {
-    return [...this.#hosts.keys()];
+    return this.#hosts.keys();
   }
 
   hostsOf(project: string): readonly StoredObject[] {
-    return [...(this.#hosts.get(project)?.values() ?? [])];
+    return this.#hosts.group(project);
   }
 
   databaseOf(project: string): StoredObject<'MongoDB'> | null {

@@ -22,7 +22,7 @@ export async function setBalancer(
   autoMerge?: boolean,
 ): Promise<Effect> {
   const options = { enabled, maxTimeMillis: BALANCER_LIMIT, ...(autoMerge !== undefined && { autoMerge }) };
-  const reply = await runAs(work, via, 'clusterAdmin', (as) => ({ kind: 'setBalancer', as, ...options }));
+  const reply = await runAs(work, via, 'clusterAdmin', { kind: 'setBalancer', ...options });
   // Older agents do not report the previous settings.
   const { wasEnabled, autoMergeWas } = reply.kind === 'done' ? reply.result : {};
   return {

@@ -1,4 +1,4 @@
-import { BelayError } from '../../../../base/error.ts';
+import { permanent } from '../../../../base/error.ts';
 import { type PublicRoutes, platformOf } from '../../../../platforms/platform.ts';
 import type { ExposureStep } from '../../../plan/changes/exposure/types.ts';
 import { everyMember } from '../../../plan/core/state.ts';
@@ -35,8 +35,9 @@ function reservedPorts(work: Work, name: string, host: string): readonly number[
 function routes({ platforms, desired }: Work): PublicRoutes {
   const found = platformOf(platforms, desired).routes;
   if (found !== undefined) return found;
-  throw new BelayError('Unsupported', `platform ${desired.platform} does not support public routes`, {
-    retry: 'never',
-    fix: 'Remove spec.exposure.',
-  });
+  throw permanent(
+    'Unsupported',
+    `platform ${desired.platform} does not support public routes`,
+    'Remove spec.exposure.',
+  );
 }

@@ -20,15 +20,14 @@ export const ROLLOUT_EFFECTS: EffectTable<RolloutStep> = {
       precondition: primaryPrecondition(work, member(work, step.member)),
     }),
   upgrade: (work, step) => deploy(work, step.member, step.version),
-  stepDown: (work, step) =>
-    commandAs(work, step.member, 'clusterAdmin', (as) => ({ kind: 'stepDown', as, ...STEP_DOWN })),
+  stepDown: (work, step) => commandAs(work, step.member, 'clusterAdmin', { kind: 'stepDown', ...STEP_DOWN }),
   applySettings: async (work, step) => {
     const { member: name, configVersion } = step;
     const { userConfig, hash } = configInputs(work.state, work.desired, member(work, name), configVersion);
     const change = { kind: 'applySettings', configVersion, userConfig, hash } as const;
     // No other system user may both set parameters and configure profiling.
     const reply = isRouter(member(work, name))
-      ? await runAs(work, name, 'backup', (as) => ({ ...change, as }))
+      ? await runAs(work, name, 'backup', { ...change })
       : await run(work, name, change);
     return { outcome: outcomeOf(reply, settingsResult(work.state, step)) };
   },
@@ -48,5 +47,5 @@ export const ROLLOUT_EFFECTS: EffectTable<RolloutStep> = {
     return command(work, via, { kind: 'setFcv', as, version });
   },
   resizeOplog: (work, step) =>
-    commandAs(work, step.member, 'clusterAdmin', (as) => ({ kind: 'resizeOplog', as, sizeMB: step.sizeMB })),
+    commandAs(work, step.member, 'clusterAdmin', { kind: 'resizeOplog', sizeMB: step.sizeMB }),
 };

@@ -7,16 +7,15 @@ import type { EffectTable, StepEffect } from '../../core/work.ts';
 const changeShard =
   (change: 'drain' | 'keep' | 'remove'): StepEffect<{ readonly via: string; readonly replicaSet: string }> =>
   (work, { via, replicaSet: shard }) =>
-    commandAs(work, via, 'clusterAdmin', (as) => ({
+    commandAs(work, via, 'clusterAdmin', {
       kind: 'changeShard',
-      as,
       shard,
       change,
       modern: hasDrainCommands(work.state),
-    }));
+    });
 
 const startMove: StepEffect<StepOf<'moveData'>> = (work, { via, move, to }) =>
-  commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'startMove', as, move, to }));
+  commandAs(work, via, 'clusterAdmin', { kind: 'startMove', move, to });
 
 export const SHARD_REMOVAL_EFFECTS: EffectTable<ShardRemovalStep> = {
   drainShard: changeShard('drain'),

@@ -1,9 +1,10 @@
 /** Validates a supplied certificate as mongod will use it: as a TLS server, and as a client of the other members. */
 
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { duplexPair } from 'node:stream';
 import { connect, createServer } from 'node:tls';
+import { attempt } from '../../../../base/attempt.ts';
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { type Secret, secret } from '../../../../base/secret.ts';
 import type { Millis } from '../../../../base/units.ts';
@@ -50,14 +51,6 @@ function parseAll(
     return ok([new X509Certificate(first), ...rest.map((block) => new X509Certificate(block))]);
   } catch {
     return err(`${what} contains a damaged certificate`);
-  }
-}
-
-function parseKey(pem: Secret<string>): KeyObject | null {
-  try {
-    return createPrivateKey({ key: pem.reveal(), passphrase: '' });
-  } catch {
-    return null;
   }
 }
 
@@ -126,7 +119,7 @@ function readChain(files: Files, now: Millis, usages: readonly Usage[]): Result<
   const trusted = parseAll(files.ca.reveal(), 'the CA');
   if (!trusted.ok) return trusted;
   const [leaf, ...intermediates] = given.value;
-  const key = parseKey(files.key);
+  const key = attempt(() => createPrivateKey({ key: files.key.reveal(), passphrase: '' }), null);
   if (key === null) return err('tls.key is not an unencrypted PEM private key');
   if (!leaf.checkPrivateKey(key)) return err('tls.key does not match the first certificate in tls.crt');
   const usage = usages.find((one) => !allows(leaf, one));

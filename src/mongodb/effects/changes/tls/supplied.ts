@@ -296,7 +296,6 @@ export class SuppliedCertificates {
     return this.#secrets.ensure(name, () => {
       if (pem !== undefined) return pem;
       throw new BelayError('SecretMissing', `secret ${name} is missing from the store`, {
-        retry: 'later',
         fix: 'restore it from a backup of the store',
       });
     });

@@ -82,7 +82,7 @@ export const changeUsers = (
   change: Partial<Extract<MemberCommand, { kind: 'reconcileUsers' }>>,
   user: SystemUsername = USER_ADMIN,
 ): Promise<CommandOutcome> =>
-  runAs(work, via, user, (as) => ({ kind: 'reconcileUsers', as, roles: [], users: [], drop: [], ...change }));
+  runAs(work, via, user, { kind: 'reconcileUsers', roles: [], users: [], drop: [], ...change });
 
 /**
  * Routers cache users and roles for 30 seconds by default. Invalidates the cache of every reachable router but `via`, which

@@ -1,16 +1,18 @@
 /** Commands on the primary of a replica set under adoption, sent by the agent that inspected it. */
+
 import { BelayError } from '../../../../base/error.ts';
 import { SECOND } from '../../../../base/units.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import { mapAt } from '../../../../model/schema/paths.ts';
 import type { ExternalCommand } from '../../../../protocol/external.ts';
-import type { CommandOf, Login } from '../../../../protocol/goalConfig.ts';
+import type { CommandOf } from '../../../../protocol/goalConfig.ts';
 import { isDataAccessUser } from '../../../plan/changes/users/dataAccess.ts';
 import { ADOPTED_PREFIX, sharesKey } from '../../../plan/core/activity/adoption.ts';
 import { sharedSetOf } from '../../../plan/external/adoption/sharedSet.ts';
 import { STEP_DOWN_PERIOD } from '../../../plan/external/adoption/takeover.ts';
 import type { AdoptionStep, PrimaryCommand } from '../../../plan/external/adoption/types.ts';
 import { systemUsers } from '../../changes/users/systemUsers.ts';
+import type { WithoutLogin } from '../../core/commands.ts';
 import { outcomeOf } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { publish } from '../../core/memberConfigs.ts';
@@ -47,28 +49,27 @@ export const ADOPTION_EFFECTS: EffectTable<AdoptionStep> = {
   },
   stopBackupMember: (work, { member, configVersion }) =>
     publish(work, member, configVersion, { run: 'stopped' }),
-  returnPbm: (work, step) => send(work, step, (as) => ({ kind: 'returnPbm', as, owner: work.state.uid })),
+  returnPbm: (work, step) => send(work, step, { kind: 'returnPbm', owner: work.state.uid }),
   setWriteConcern: (work, step) => {
     const { replication } = sharedSetOf({ ...work, observed: work.reading })?.database ?? {};
     // The command replaces wtimeout and j too.
     const defaultWriteConcern = { ...mapAt(replication?.defaultConcerns, 'defaultWriteConcern'), w: step.w };
-    return send(work, step, (as) => ({ kind: 'setDefaultConcerns', as, concerns: { defaultWriteConcern } }));
+    return send(work, step, { kind: 'setDefaultConcerns', concerns: { defaultWriteConcern } });
   },
   changeMembers: (work, step) =>
-    send(work, step, (as) => ({ kind: 'reconfig', as, config: step.config, maxTimeMillis: SERVER_WAIT })),
+    send(work, step, { kind: 'reconfig', config: step.config, maxTimeMillis: SERVER_WAIT }),
   movePrimary: (work, step) =>
-    send(work, step, (as) => ({
+    send(work, step, {
       kind: 'stepDown',
-      as,
       forSeconds: STEP_DOWN_PERIOD / SECOND,
       catchUpSeconds: SERVER_WAIT / SECOND,
-    })),
+    }),
 };
 
 type UserChange = Partial<Pick<CommandOf<'reconcileUsers'>, 'roles' | 'users' | 'drop' | 'dropRoles'>>;
 
 const changeUsers = (work: Work, step: PrimaryCommand, change: UserChange): Promise<Effect> =>
-  send(work, step, (as) => ({ kind: 'reconcileUsers', as, roles: [], users: [], drop: [], ...change }));
+  send(work, step, { kind: 'reconcileUsers', roles: [], users: [], drop: [], ...change });
 
 /** Drops these users and the roles of the system users. */
 const removalOf = (users: readonly string[]): UserChange => ({
@@ -89,14 +90,14 @@ async function onlyMonitor({ state, credentials }: Work): Promise<UserChange> {
 async function send(
   work: Work,
   { primary }: PrimaryCommand,
-  command: (as: Login) => ExternalCommand['command'],
+  command: WithoutLogin<ExternalCommand['command']>,
 ): Promise<Effect> {
   const { agents, reading, userSecrets, clock, fence } = work;
   const access = await externalAccess(work, (name) => userSecrets.password(name), clock.now());
   if (!access.ok) throw new BelayError('SecretMissing', access.error.message);
   const { login, ...tls } = access.value;
   const via = reading.adoption?.via;
-  const request = { ...tls, host: primary, command: command(login) };
+  const request = { ...tls, host: primary, command: { ...command, as: login } };
   const answer = via && (await agents.runExternal?.(via, request, { timeoutMillis: COMMAND_LIMIT, fence }));
   if (!answer) throw new BelayError('AgentNotConnected', `no host reaches ${primary}`);
   return { outcome: outcomeOf(answer) };

@@ -41,7 +41,7 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
       ({ name, blocked }) => name === replicaSet && blocked,
     );
     const unblock = (): Promise<Effect> =>
-      commandAs(work, via, 'backup', (as) => ({ kind: 'setWriteBlock', as, blocked: false }));
+      commandAs(work, via, 'backup', { kind: 'setWriteBlock', blocked: false });
     const steps = [
       () => reopen(work, via),
       () => clearMethodSettings(work, via),

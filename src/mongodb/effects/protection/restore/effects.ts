@@ -34,7 +34,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   stopRouters: stage((work, via) => publish(work, via, work.state.configVersion, { run: 'stopped' })),
   restoreSettings: stage(restoreSettings),
   dropIndexes: stage((work, via, { unfinishedIndexes: indexes = [] }) =>
-    commandAs(work, via, 'backup', (as) => ({ kind: 'dropIndexes', as, indexes })),
+    commandAs(work, via, 'backup', { kind: 'dropIndexes', indexes }),
   ),
   checkResult: stage(checkResult),
   resumeBalancer: stage((work, via, { balancer }) =>

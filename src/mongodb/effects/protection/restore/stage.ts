@@ -33,7 +33,7 @@ export const stage =
   };
 
 export const setWriteBlock = (blocked: boolean): StepEffect<StageStep> =>
-  stage((work, via) => commandAs(work, via, 'backup', (as) => ({ kind: 'setWriteBlock', as, blocked })));
+  stage((work, via) => commandAs(work, via, 'backup', { kind: 'setWriteBlock', blocked }));
 
 export const inputOf = ({ state, desired, reading, clock }: Work): PlannerInput =>
   withViews({ state, desired, observed: reading, now: clock.now() });

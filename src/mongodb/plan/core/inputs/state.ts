@@ -155,16 +155,18 @@ export interface AssignedCertificate extends CertificateOffer {
   readonly publicNames?: readonly string[];
 }
 
-export type InfrastructureAction =
-  | 'import'
-  | 'deploy'
-  | 'upgrade'
-  | 'growVolume'
-  | 'resize'
-  | 'openRoute'
-  | 'closeRoute'
-  | 'deleteRuntime'
-  | 'deleteVolume';
+export const INFRASTRUCTURE_ACTIONS = [
+  'import',
+  'deploy',
+  'upgrade',
+  'growVolume',
+  'resize',
+  'openRoute',
+  'closeRoute',
+  'deleteRuntime',
+  'deleteVolume',
+] as const;
+export type InfrastructureAction = (typeof INFRASTRUCTURE_ACTIONS)[number];
 
 /** A platform operation in progress. Its result is recorded only after it is observed to succeed. */
 export interface PendingOperation {

@@ -5,6 +5,7 @@ import type {
   ConfigMember,
   DatabaseFacts,
   MemberFacts,
+  Reachable,
   ReplSetConfig,
   ServiceFacts,
 } from '../../../../protocol/facts.ts';
@@ -24,8 +25,6 @@ export interface Model extends Cluster {
   readonly awaitingConfig?: Readonly<Record<string, MemberFacts>>;
   readonly deleted?: true;
 }
-
-type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
 /** The placeholder id of a runtime or volume that the preview creates. */
 export const modelId = (member: string): string => `new ${member}`;

@@ -1,6 +1,6 @@
 /** Predicts recovery, so that a preview can continue while a member is down. */
 
-import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { MemberFacts, Reachable, ReplSetConfig } from '../../../../protocol/facts.ts';
 import { assignedAuthMode } from '../clusterAuth.ts';
 import { configOf, primaryOf, primaryReportOf, views } from '../interpret.ts';
 import { memberOf } from '../state.ts';
@@ -8,8 +8,6 @@ import { isRouter, memberHost } from '../topology.ts';
 import type { MemberState, Observed, ObservedMember, State } from '../types.ts';
 import { clusterFcv } from '../versions.ts';
 import { startedRouter } from './routers.ts';
-
-type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
 /** The observation with every member healthy. Null if no member of a replica set reports its configuration. */
 export function recovered(observed: Observed, state: State): Observed | null {

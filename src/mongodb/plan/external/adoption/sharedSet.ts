@@ -1,9 +1,10 @@
 /** Interprets an inspection of the replica set that external and managed members share. */
+
 import { hash } from '../../../../base/rng.ts';
 import { SECOND } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
 import type { OplogFacts } from '../../../../protocol/external.ts';
-import type { ConfigMember, DatabaseFacts, PeerFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { ConfigMember, PeerFacts, Reachable, ReplSetConfig } from '../../../../protocol/facts.ts';
 import { type Availability, checkAvailability } from '../../core/availability/check.ts';
 import { observedReplicaSet } from '../../core/availability/observed.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
@@ -13,8 +14,6 @@ import { everyMember } from '../../core/state.ts';
 import { memberHost, replicaSetName } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
 import { type Membership, settingsOf, votersOf } from '../../lifecycle/membership/reconfiguration.ts';
-
-type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
 export interface SharedSet extends Cluster, Membership {
   /** `host:port`. */

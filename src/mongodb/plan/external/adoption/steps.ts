@@ -1,5 +1,5 @@
 import { equalValues } from '../../../../base/equal.ts';
-import type { DatabaseFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { Reachable, ReplSetConfig } from '../../../../protocol/facts.ts';
 import { isDataAccessUser } from '../../changes/users/dataAccess.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
@@ -44,8 +44,6 @@ import { isShutOut } from './shutOut.ts';
 import { withAdoption } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
 import type { AdoptionState, AdoptionStep, PrimaryCommand } from './types.ts';
-
-type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
 const COMMON = { ...BACKGROUND_STEP, target: replicaSetTarget, guard: guardPlanned };
 

@@ -1,14 +1,13 @@
 /** Applies the definition of health to a watched replica set, whose members the control plane asks directly. */
+
 import { splitHostPort } from '../../../../base/address.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Timing } from '../../../../model/kinds/timing.ts';
-import type { ConfigMember, DatabaseFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { ConfigMember, Reachable, ReplSetConfig } from '../../../../protocol/facts.ts';
 import type { ReplicaSetModel } from '../../core/availability/check.ts';
 import type { FreshHealth } from '../../core/freshHealth.ts';
 import { isHealthy, type MemberView, remoteView, replicaSetOf } from '../../core/interpret.ts';
 import { plannedMember } from '../../core/state.ts';
-
-export type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
 /** One member's answer. An arbiter has no users, so it answers only `hello`. */
 export type Reading =

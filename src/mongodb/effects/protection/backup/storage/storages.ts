@@ -2,7 +2,7 @@
 
 import path from 'node:path';
 import { commandLine } from '../../../../../base/commandLine.ts';
-import { BelayError } from '../../../../../base/error.ts';
+import { BelayError, permanent } from '../../../../../base/error.ts';
 import type { Secret } from '../../../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import type { Agents } from '../../../../../channel/agents.ts';
@@ -270,9 +270,7 @@ export class Storages {
 /** A backup in a container's own filesystem would be lost with the container. */
 export function usableOn(platform: keyof typeof CAPABILITIES, storage: StorageTarget): StorageTarget {
   if (CAPABILITIES[platform].sharedFilesystem || storage.type !== 'filesystem') return storage;
-  throw new BelayError('Unsupported', 'members on Zerops share no filesystem; use an S3 storage', {
-    retry: 'never',
-  });
+  throw permanent('Unsupported', 'members on Zerops share no filesystem; use an S3 storage');
 }
 
 /** Throws the error of a failed storage command. */

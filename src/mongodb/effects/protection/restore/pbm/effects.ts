@@ -43,7 +43,7 @@ const job = (
   );
 
 const dropData = stage((work, via, { namespaces }) =>
-  commandAs(work, via, 'backup', (as) => ({ kind: 'dropData', as, namespaces })),
+  commandAs(work, via, 'backup', { kind: 'dropData', namespaces }),
 );
 
 const suspendUsers = stage(async (work, via, restore) => {
@@ -51,7 +51,7 @@ const suspendUsers = stage(async (work, via, restore) => {
     ...SYSTEM_USERNAMES.map((user) => systemPrefix(work.state) + user),
     recoveryUserOf(restore),
   ];
-  const effect = await commandAs(work, via, 'userAdmin', (as) => ({ kind: 'suspendUsers', as, except }));
+  const effect = await commandAs(work, via, 'userAdmin', { kind: 'suspendUsers', except });
   if (!restore.routersStopped) await invalidateRouterCaches(work, via);
   return effect;
 });
@@ -71,7 +71,7 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
     // addShard discovers the other members from the primary.
     const primary = primaryOf(viewsOfSet(inputOf(work), target))?.member;
     const shard = `${target}/${primary && memberHost(primary)}`;
-    return commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'addShard', as, shard }));
+    return commandAs(work, via, 'clusterAdmin', { kind: 'addShard', shard });
   }),
   createRecoveryUser: stage(async (work, via, restore) => {
     const user = recoveryUserOf(restore);
@@ -130,6 +130,6 @@ export const PBM_STAGE_EFFECTS: EffectTable<Extract<StageStep, { kind: PbmStage 
     return { ...effect, also: { secretPrefixesToDelete: [recoverySecret(work.state, user)] } };
   }),
   setDefaultConcerns: stage((work, via, { defaultConcerns: concerns = {} }) =>
-    commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'setDefaultConcerns', as, concerns })),
+    commandAs(work, via, 'clusterAdmin', { kind: 'setDefaultConcerns', concerns }),
   ),
 };

@@ -111,12 +111,7 @@ async function checkSelection(
     );
   const collections = Object.fromEntries(names.map((name) => [name, uuids[name] ?? '']));
   const since = source.prefix === work.state.backupPrefix ? source.restoreTo : 0;
-  const reply = await runAs(work, via, 'backup', (as) => ({
-    kind: 'checkSelection',
-    as,
-    collections,
-    since,
-  }));
+  const reply = await runAs(work, via, 'backup', { kind: 'checkSelection', collections, since });
   if (reply.kind !== 'done') throw new BelayError('NoAnswer', reply.message);
   const { conflict } = reply.result;
   if (typeof conflict === 'string') throw new BelayError(NOT_RESTORABLE, conflict);
