@@ -8,6 +8,9 @@ export const ok = <T>(value: T): { readonly ok: true; readonly value: T } => ({ 
 /** The expected bad outcome. */
 export const err = <E>(error: E): { readonly ok: false; readonly error: E } => ({ ok: false, error });
 
+export const valueOr = <T, Fallback>(result: Result<T, unknown>, fallback: Fallback): T | Fallback =>
+  result.ok ? result.value : fallback;
+
 /** How an effect ended. `unknown` means sent but not answered: observe before retrying. */
 export type Outcome<Value> =
   | { readonly kind: 'done'; readonly result: Value }

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { parseJson } from '../../base/attempt.ts';
 import { BelayError, permanent } from '../../base/error.ts';
-import type { OwnerMarker } from '../../protocol/facts.ts';
+import { type OwnerMarker, ownerMarker } from '../../protocol/facts.ts';
 import type { ResourceRef } from '../platform.ts';
 import { ignoring } from './api.ts';
 import { dataDirectory, volumeName } from './names.ts';
@@ -18,15 +18,6 @@ const MAY_NOT_REVEAL = [
   'notAllowedForApplicationToken',
   'notAllowedForIntegrationToken',
 ];
-
-const text = z.string();
-const markerSchema = z.object({
-  installation: text,
-  clusterUid: text,
-  member: text,
-  hostname: text,
-  proof: text,
-});
 
 export const encodeMarker = (owner: OwnerMarker): string =>
   Buffer.from(JSON.stringify(owner)).toString('base64url');
@@ -45,11 +36,11 @@ export async function readOwnership(project: Project, service: Service): Promise
   const hidden = marker?.content === MASK;
   const readable = hidden
     ? await project.api
-        .get(`/user-data/${marker.id}/reveal`, z.object({ content: text }))
+        .get(`/user-data/${marker.id}/reveal`, z.object({ content: z.string() }))
         .catch(ignoring(...MAY_NOT_REVEAL))
     : marker;
   const owner =
-    markerSchema.safeParse(parseJson(Buffer.from(readable?.content ?? '', 'base64url').toString())).data ??
+    ownerMarker.safeParse(parseJson(Buffer.from(readable?.content ?? '', 'base64url').toString())).data ??
     null;
   return {
     owner,

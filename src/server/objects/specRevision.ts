@@ -1,5 +1,7 @@
 /** Decides at admission whether a MongoDB moves to the current spec revision (see model/kinds/specRevision.ts). */
+
 import { equalValues } from '../../base/equal.ts';
+import { valueOr } from '../../base/result.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, parseBytes, type Warning } from '../../model/index.ts';
 import { mongodbSpecSchema } from '../../model/kinds/mongodb.ts';
@@ -49,10 +51,7 @@ const comparable = (spec: MongoDBSpec): unknown => ({
   paused: false,
 });
 
-function bytes(size: string): number {
-  const parsed = parseBytes(size);
-  return parsed.ok ? parsed.value : 0;
-}
+const bytes = (size: string): number => valueOr(parseBytes(size), 0);
 
 function withStoredSizes(given: MongoDBSpec, stored: MongoDBSpec): MongoDBSpec {
   if (given.type !== 'ShardedCluster' || stored.type !== 'ShardedCluster') return given;

@@ -1,4 +1,5 @@
 /** No member starts on a build that cannot open the collations in its data. */
+
 import { distributionOf } from '../../../model/mongodb/catalog.ts';
 import {
   BUNDLED_ICU,
@@ -13,7 +14,7 @@ import { editSpec, manual } from '../../../model/remedies/remedy.ts';
 import type { Block, Decision } from './decisions.ts';
 import type { MemberView } from './interpret.ts';
 import { needsBinary } from './pendingChange.ts';
-import { about, blocked, onHost, type PlannerInput, wait } from './planner.ts';
+import { blockedAt, onHost, type PlannerInput, wait } from './planner.ts';
 import { isBeingReplaced, isRouter } from './topology.ts';
 import type { CollationReading, MemberState, Observed } from './types.ts';
 
@@ -57,18 +58,16 @@ function blockFor(
     'save the definitions of these objects, drop them, and create them again when all members run the new build',
     'until then, stop applications that create them or rely on a unique one',
   ];
-  return about(
+  return blockedAt(
     { members: [member.name], cause },
-    blocked(
-      'IncompatibleCollation',
-      running === version ? `${member.name}${where} was not started: ${cause}` : cause,
-      running === version
-        ? manual(
-            `give ${member.name}${where} a build of ${version} with ICU ${use.icu}, from the same source as the other members'`,
-          )
-        : editSpec(`set spec.version to ${running}, or to another build with ICU ${use.icu}`, 'spec.version'),
-      manual(steps.filter(Boolean).join('; ')),
-    ),
+    'IncompatibleCollation',
+    running === version ? `${member.name}${where} was not started: ${cause}` : cause,
+    running === version
+      ? manual(
+          `give ${member.name}${where} a build of ${version} with ICU ${use.icu}, from the same source as the other members'`,
+        )
+      : editSpec(`set spec.version to ${running}, or to another build with ICU ${use.icu}`, 'spec.version'),
+    manual(steps.filter(Boolean).join('; ')),
   );
 }
 

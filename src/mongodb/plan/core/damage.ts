@@ -48,6 +48,9 @@ export function isDamaged(input: Pick<PlannerInput, 'state' | 'all'>, view: Memb
   return member.stage === 'active' && !isHealthy(view, input.all);
 }
 
+export const isOnConnectedHost = ({ hosts }: Observed, { host }: Pick<MemberState, 'host'>): boolean =>
+  hosts.some(({ name, connected }) => connected && name === host);
+
 export const isOnLostHost = ({ hosts }: Observed, { host }: Pick<MemberState, 'host'>): boolean =>
   hosts.some(({ name, lost }) => lost && name === host);
 

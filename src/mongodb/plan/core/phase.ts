@@ -1,5 +1,6 @@
 /** The phase in the persisted state. */
 
+import { isOnConnectedHost } from './damage.ts';
 import type { PlannerInput } from './planner.ts';
 import type { MemberState, State } from './types.ts';
 
@@ -9,9 +10,7 @@ export function updatePhase({ state, desired, observed }: PlannerInput): State {
     state.members.every((m) => m.stage === 'active');
   const atRest = (m: MemberState): boolean => m.stage === 'planned' || m.stage === 'removing';
   // Reachable runtimes of replaced members are stopped too.
-  const left = (state.retired ?? []).some(
-    (m) => m.serviceId !== null && observed.hosts.some((h) => h.name === m.host && h.connected),
-  );
+  const left = (state.retired ?? []).some((m) => m.serviceId !== null && isOnConnectedHost(observed, m));
   const gone =
     state.members.every((m) => m.serviceId === null && atRest(m)) && state.pending.length === 0 && !left;
   const suspended = desired.suspend && gone;

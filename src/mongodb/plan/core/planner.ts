@@ -70,11 +70,14 @@ export const blocked = (by: BlockReason, detail: string, ...advice: Block['advic
   advice,
 });
 
-export const about = (subject: Subject, block: Block): Block => ({ ...block, ...subject });
+/** A block that concerns some members or a replica set. */
+export const blockedAt = (subject: Subject, ...block: Parameters<typeof blocked>): Block => ({
+  ...blocked(...block),
+  ...subject,
+});
 
-/** A block that concerns one member. */
 export const memberBlocked = (member: string, ...block: Parameters<typeof blocked>): Block =>
-  about({ members: [member] }, blocked(...block));
+  blockedAt({ members: [member] }, ...block);
 
 /** The target of a step is a member, a replica set or something else. */
 export function subjectOf(state: State, target: string): Subject {
@@ -113,16 +116,14 @@ export function backingOff(input: PlannerInput, action: string, target: string):
 
 /** A permanent rejection is retried when the spec or the observation changes (`refusals.ts`). */
 const refusedFor = ({ state }: PlannerInput, retry: RetryState): Decision =>
-  about(
+  blockedAt(
     {
       ...subjectOf(state, retry.member),
       cause: `step "${stepName(retry.action)}" was refused: ${retry.message}`,
     },
-    blocked(
-      'Refused',
-      `${stepText(retry.action, retry.member)} was refused: ${retry.message}`,
-      manual('correct the spec or the reported cause; Belay retries after any change, or within ten minutes'),
-    ),
+    'Refused',
+    `${stepText(retry.action, retry.member)} was refused: ${retry.message}`,
+    manual('correct the spec or the reported cause; Belay retries after any change, or within ten minutes'),
   );
 
 /** A suffix for a member's name. The host of a pod or service has only an internal name. */
@@ -183,7 +184,7 @@ function lostVolume(input: PlannerInput, name: string): Block {
   const restore = inPod
     ? LOST_CLAIM
     : manual(`restore ${volumeId ? `volume ${volumeId}` : 'the volume'} of ${name} on its host`);
-  return about({ cause }, blocked('VolumeLost', `${name} cannot start: ${cause}`, restore, recover(name)));
+  return blockedAt({ cause }, 'VolumeLost', `${name} cannot start: ${cause}`, restore, recover(name));
 }
 
 function failureBlock(input: PlannerInput, code: string, target: string, detail: string): Block | null {

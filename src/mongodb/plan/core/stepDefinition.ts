@@ -6,7 +6,7 @@ import type { Cluster } from './cluster.ts';
 import type { Step, StepOf, StepResult } from './decisions.ts';
 import { type GuardInput, guardMemberIdle, type Refusal } from './guard.ts';
 import { runningWork, withUpdatedOperation } from './operations/running.ts';
-import type { OperationWork } from './operations/types.ts';
+import type { OperationWork, RunningOperation } from './operations/types.ts';
 import { type Model, withOperationDone } from './prediction/model.ts';
 import { memberOf, withoutPending } from './state.ts';
 import type {
@@ -193,7 +193,7 @@ export function withWork<K extends OperationWork['kind']>(
   kind: K,
   change: (work: WorkOf<K>) => Partial<WorkOf<K>>,
 ): State {
-  const operation = runningWork(state, kind);
+  const operation: RunningOperation | undefined = runningWork(state, kind);
   if (operation === undefined) return state;
   return withUpdatedOperation(state, {
     ...operation,

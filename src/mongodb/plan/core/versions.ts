@@ -1,8 +1,10 @@
 /** The versions that a member has run and may run. */
+
 import { compareSeries, seriesOf, upgradeStep } from '../../../model/index.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
 import type { MemberView } from './interpret.ts';
 import { primaryOf } from './interpret.ts';
+import { membersIn } from './memberIndex.ts';
 import type { Desired, MemberState, State } from './types.ts';
 
 /**
@@ -54,7 +56,7 @@ const BEFORE: Readonly<Record<MemberRole, readonly MemberRole[]>> = {
 
 /** The feature compatibility version that the primary reports. */
 export const fcvOf = (all: readonly MemberView[], set: string): string | null =>
-  primaryOf(all.filter((v) => v.member.replicaSet === set))?.database?.featureCompatibilityVersion ?? null;
+  primaryOf(membersIn(all, set))?.database?.featureCompatibilityVersion ?? null;
 
 /** The config servers' current or last known FCV. */
 export function clusterFcv(

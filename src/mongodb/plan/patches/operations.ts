@@ -1,5 +1,7 @@
 /** The operations RetryPatch and SkipPatch. Both only change the state, so they end at once. */
+
 import type { OperationRule } from '../core/operations/rule.ts';
+import { ended, STARTS_AT_ONCE } from '../core/operations/rule.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { nextRelease } from './release.ts';
 import type { PatchState } from './types.ts';
@@ -15,14 +17,13 @@ const patchOperation = (
     input.state.patch === undefined ? null : change(input, input.state.patch);
   return {
     refuse: (input) => (changed(input) === null ? refusal : null),
-    waitFor: () => null,
     // A running operation may be waiting for the patch.
-    isRepair: () => true,
+    ...STARTS_AT_ONCE,
     begin: (input) => ({
-      begun: { members: [], work: { kind: 'Patch' } },
+      work: { kind: 'Patch' },
       state: { ...input.state, patch: changed(input) ?? input.state.patch },
     }),
-    progress: ({ state }) => ({ completed: [], ended: { state: 'Succeeded', message: result(state.patch) } }),
+    progress: ({ state }) => ended('Succeeded', result(state.patch)),
   };
 };
 

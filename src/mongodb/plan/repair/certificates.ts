@@ -42,7 +42,7 @@ export const planUrgentRenewals: Planner = (input) => {
   const ready = due.filter((_, i) => held[i] === null);
   const expired = ready.filter((member) => hasExpired(member, now));
   const batch = expired.length > 0 ? expired : ready.slice(0, 1);
-  if (batch.length === 0) return verdict(held, false);
+  if (batch.length === 0) return verdict(held);
   const steps = batch.map((member): Step => {
     const failures = retryOf(state, 'renewCertificate', member.name)?.failures ?? 0;
     return {

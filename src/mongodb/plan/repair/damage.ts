@@ -22,11 +22,11 @@ const FROZEN = `the process runs but has not responded for over ${formatDuration
 type Members = Pick<PlannerInput, 'state' | 'all'>;
 
 /** Sets or removes one field. Returns the same state if it has that value. */
-export function withDamage<K extends keyof MemberDamage>(
+export function withDamage<K extends keyof MemberDamage | 'failure'>(
   state: State,
   member: MemberState,
   key: K,
-  value: MemberDamage[K] | undefined,
+  value: MemberState[K] | undefined,
 ): State {
   if (equalValues(member[key], value)) return state;
   const changed = ({ [key]: _, ...rest }: MemberState): MemberState =>
@@ -77,16 +77,9 @@ export function trackDamage(input: PlannerInput): State {
         ? (member.unresponsiveSince ?? input.now)
         : undefined;
     const timed = withDamage(state, member, 'unresponsiveSince', since);
-    const diagnosed = withDiagnosis(timed, member, failure);
+    const diagnosed = withDamage(timed, member, 'failure', failure);
     return withDamage(diagnosed, member, 'excluded', isExcluded(input, view) || undefined);
   }, input.state);
-}
-
-export function withDiagnosis(state: State, member: MemberState, failure: MemberFailure | undefined): State {
-  if (equalValues(member.failure, failure)) return state;
-  const changed = ({ failure: _, ...rest }: MemberState): MemberState =>
-    failure === undefined ? rest : { ...rest, failure };
-  return { ...state, members: state.members.map((m) => (m.name === member.name ? changed(m) : m)) };
 }
 
 /** Only fresh evidence ends a diagnosis: a silent agent or another start attempt is none. */

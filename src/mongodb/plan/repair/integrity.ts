@@ -7,7 +7,7 @@ import { isGettingNewData, isGivingUpData } from '../core/activity/filling.ts';
 import { setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { type MemberView, primaryOf } from '../core/interpret.ts';
-import { about, blocked, type Planner, type PlannerInput, recover, verdict } from '../core/planner.ts';
+import { memberBlocked, type Planner, type PlannerInput, recover, verdict } from '../core/planner.ts';
 import { memberHost } from '../core/topology.ts';
 import type { State } from '../core/types.ts';
 import { withDamage } from './damage.ts';
@@ -53,12 +53,12 @@ function fileText({ file, namespace, index }: DamagedFile): string {
 function damagedFilesBlock({ member: { name, damagedFiles } }: MemberView): Decision | null {
   if (damagedFiles === undefined) return null;
   const detail = `${name} has damaged data files: ${formatList(damagedFiles.map(fileText))}`;
-  return about({ members: [name] }, blocked('MemberDamaged', detail, recover(name)));
+  return memberBlocked(name, 'MemberDamaged', detail, recover(name));
 }
 
 /** A member with damaged files serves until it reads them again, so its health does not show them. */
 export const planDamagedFiles: Planner = ({ desired, state, all }) => {
   if (desired.deleting !== null || desired.suspend) return null;
   const staying = all.filter(({ member }) => !isGivingUpData(state, member));
-  return verdict(staying.map(damagedFilesBlock), false);
+  return verdict(staying.map(damagedFilesBlock));
 };

@@ -1,9 +1,10 @@
 /** Replaces the members of hosts that a user has declared lost, and lets deletion and suspension skip them. */
+
 import { manual } from '../../../model/remedies/remedy.ts';
 import { isOnLostHost, peerInContact, setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { isOutsideSet, primaryReportOf } from '../core/interpret.ts';
-import { about, blocked, type PlannerInput, recover, wait } from '../core/planner.ts';
+import { blockedAt, memberBlocked, type PlannerInput, recover, wait } from '../core/planner.ts';
 import { everyMember, forgetMembers, memberOf, withMember, withoutPending } from '../core/state.ts';
 import { isBeingReplaced, isReplacement, wantedMember } from '../core/topology.ts';
 import type { MemberState, Observed, State } from '../core/types.ts';
@@ -81,24 +82,20 @@ export function lostMemberDecision(input: PlannerInput, member: MemberState): De
   }
   const peer = peerInContact(input, member)?.member.name;
   if (peer !== undefined)
-    return about(
-      { members: [name] },
-      blocked(
-        'HostLost',
-        `${lost}, but ${peer} still reaches the member`,
-        manual(`shut down host ${host}, or start its agent`),
-      ),
+    return memberBlocked(
+      name,
+      'HostLost',
+      `${lost}, but ${peer} still reaches the member`,
+      manual(`shut down host ${host}, or start its agent`),
     );
-  return about(
+  return blockedAt(
     {
       members: [name],
       cause: `the host is lost, and no member can be replaced while ${replicaSet} has no primary`,
     },
-    blocked(
-      'HostLost',
-      `${lost}, and the member cannot be replaced while ${replicaSet} has no primary`,
-      manual(`recover a majority of the members of ${replicaSet}`),
-      recover(name),
-    ),
+    'HostLost',
+    `${lost}, and the member cannot be replaced while ${replicaSet} has no primary`,
+    manual(`recover a majority of the members of ${replicaSet}`),
+    recover(name),
   );
 }

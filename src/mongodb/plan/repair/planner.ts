@@ -8,10 +8,9 @@ import { type MemberView, primaryReportOf } from '../core/interpret.ts';
 import { failureOf } from '../core/memberFailure.ts';
 import { runningOperations } from '../core/operations/running.ts';
 import {
-  about,
   act,
   backingOff,
-  blocked,
+  blockedAt,
   onHost,
   type Planner,
   type PlannerInput,
@@ -28,10 +27,7 @@ import { mayResetData } from './resync.ts';
 import type { RepairStep } from './types.ts';
 
 export const planRepairs: Planner = (input) =>
-  verdict(
-    input.all.map((view) => killFrozen(input, view) ?? resync(input, view)),
-    false,
-  );
+  verdict(input.all.map((view) => killFrozen(input, view) ?? resync(input, view)));
 
 const run = (input: PlannerInput, step: RepairStep, detail: string): Decision =>
   backingOff(input, step.kind, step.member) ??
@@ -74,11 +70,7 @@ function resync(input: PlannerInput, view: MemberView): Decision | null {
   );
 }
 
-export const planDamageReports: Planner = (input) =>
-  verdict(
-    input.all.map((view) => report(input, view)),
-    false,
-  );
+export const planDamageReports: Planner = (input) => verdict(input.all.map((view) => report(input, view)));
 
 /** The member has no process to report, and its machine went away before it got one. */
 const isStranded = ({ observed }: PlannerInput, { activated, host, stage }: MemberState): boolean =>
@@ -99,13 +91,11 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
     );
   const failure = failureOf(view);
   if (failure?.cause === 'Unresponsive' && killFrozen(input, view) === null)
-    return about(
+    return blockedAt(
       { members: [name], cause: failure.message },
-      blocked(
-        'MemberUnresponsive',
-        `${name}${onHost(input, member)} is running but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`,
-        { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
-      ),
+      'MemberUnresponsive',
+      `${name}${onHost(input, member)} is running but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`,
+      { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
     );
   if (isSeeding(member)) return null;
   if (member.resync !== undefined && (member.resync.phase === 'leaving' || !database?.tooStale))
@@ -115,12 +105,10 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
     );
   if (!database?.tooStale || isBeingReplaced(input.state, member)) return null;
   if (primaryReportOf(setMembers(input, member)) === null) return null;
-  return about(
+  return blockedAt(
     { members: [name], cause: 'the oplog entries needed to catch up have been overwritten' },
-    blocked(
-      'TooStale',
-      `${name} cannot catch up, because the oplog entries that it needs have been overwritten`,
-      { action: 'ResyncMember', member: name, description: `copy the data to ${name} again` },
-    ),
+    'TooStale',
+    `${name} cannot catch up, because the oplog entries that it needs have been overwritten`,
+    { action: 'ResyncMember', member: name, description: `copy the data to ${name} again` },
   );
 }

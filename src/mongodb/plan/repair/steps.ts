@@ -11,14 +11,11 @@ import { memberTarget, NO_IMPACT, ONLINE_STEP, type StepTable } from '../core/st
 import type { MemberState, State } from '../core/types.ts';
 import { predictSwitch } from '../seeding/steps.ts';
 import { mayRestart, needsRenewal } from './certificates.ts';
-import { frozenProcess, withDamage, withDiagnosis } from './damage.ts';
+import { frozenProcess, withDamage } from './damage.ts';
 import { mayResetData, withDataReset } from './resync.ts';
 import type { RepairStep } from './types.ts';
 
-const COMMON = {
-  ...ONLINE_STEP,
-  target: memberTarget,
-};
+const COMMON = { ...ONLINE_STEP, target: memberTarget };
 const ALREADY_DOWN = 'no additional downtime: the member is already down';
 
 /** A guard that repeats the planner's check. */
@@ -49,7 +46,7 @@ export const REPAIR_STEPS: StepTable<RepairStep> = {
     ...COMMON,
     guard: onlyIf((input, view, { pid }) => frozenProcess(input, view, input.now) === pid),
     onSuccess: updateMember((state, member) =>
-      withDiagnosis(withDamage(state, member, 'unresponsiveSince', undefined), member, undefined),
+      withDamage(withDamage(state, member, 'unresponsiveSince', undefined), member, 'failure', undefined),
     ),
     predict: predictRunning,
     describe: () => ({ impact: ALREADY_DOWN }),

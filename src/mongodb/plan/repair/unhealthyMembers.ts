@@ -17,6 +17,7 @@ import {
   primaryOf,
   stateOf,
 } from '../core/interpret.ts';
+import { membersIn } from '../core/memberIndex.ts';
 import { behind, type Planner, type PlannerInput, verdict, wait } from '../core/planner.ts';
 import { isRouter, stayingMembers, wantedMembers } from '../core/topology.ts';
 import { noPrimary } from '../lifecycle/bootstrap/bootstrap.ts';
@@ -28,11 +29,11 @@ export const planHealth: Planner = (input) => {
   const decisions: Decision[] = [];
   const unread: Decision[] = [];
   for (const set of input.state.replicaSets.filter((r) => r.stage === 'ready')) {
-    const members = input.all.filter((v) => v.member.replicaSet === set.name);
+    const members = membersIn(input.all, set.name);
     // The adoption's own planner watches the owner's members.
     const isOwnSet = !isBackupsOnly(input.state);
     if (isOwnSet && members.some((v) => v.database) && primaryOf(members) === null)
-      decisions.push(noPrimary(input, set, members));
+      decisions.push(noPrimary(set, members));
     // After a reconnect, an agent reports the primary before it has read the configuration.
     if (primaryOf(members) !== null && configOf(members) === null) unread.push(behind(set.name));
     // The first member to start after a suspension finds the others down.
@@ -52,7 +53,7 @@ export const planHealth: Planner = (input) => {
       wait('WaitingForMembers', `waiting for ${has} members to start before scaling to ${wanted}`),
     );
   }
-  return verdict(decisions.length > 0 ? decisions : unread, false);
+  return verdict(decisions.length > 0 ? decisions : unread);
 };
 
 /** Empty for a healthy or unreachable member. */

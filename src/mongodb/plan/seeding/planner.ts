@@ -24,11 +24,7 @@ import { emptyDirectory, nextEpoch } from '../protection/restore/memberData.ts';
 import type { Seed, SeedingStep } from './types.ts';
 import { downloadState, isDownloaded } from './update.ts';
 
-export const planSeeding: Planner = (input) =>
-  verdict(
-    input.all.map((view) => decide(input, view)),
-    false,
-  );
+export const planSeeding: Planner = (input) => verdict(input.all.map((view) => decide(input, view)));
 
 function decide(input: PlannerInput, view: MemberView): Decision | null {
   const { name, seed, stage } = view.member;

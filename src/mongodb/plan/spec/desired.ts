@@ -1,5 +1,6 @@
 /** Converts an admitted document to `Desired`, and lists the spec fields that are not supported. */
 
+import { valueOr } from '../../../base/result.ts';
 import type { Bytes } from '../../../base/units.ts';
 import { keptFields } from '../../../model/convert/conversion.ts';
 import { asksForX509, INTERNAL_CLUSTER } from '../../../model/convert/security.ts';
@@ -229,11 +230,7 @@ function windowOf(window: MaintenanceWindow): DesiredWindow {
 }
 
 /** Admission has already validated the quantity. */
-function bytes(text: string | undefined): Bytes | null {
-  if (text === undefined) return null;
-  const parsed = parseBytes(text);
-  return parsed.ok ? parsed.value : null;
-}
+const bytes = (text: string | undefined): Bytes | null => valueOr(parseBytes(text ?? ''), null);
 
 function cpus(text: string | undefined): number | null {
   if (text === undefined) return null;

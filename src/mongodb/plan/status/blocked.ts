@@ -6,6 +6,7 @@ import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { PROBLEMS } from '../../../model/kinds/problemTable.ts';
 import { manual } from '../../../model/remedies/remedy.ts';
 import type { Phase } from '../../../model/schema/meta.ts';
+import { isOnConnectedHost } from '../core/damage.ts';
 import type { Subject } from '../core/decisions.ts';
 import { healthProblems } from '../core/health/problems.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
@@ -107,9 +108,7 @@ function silentAgents(input: StallInput): readonly ProblemDraft[] {
   return (desired.deleting === null ? state.members : everyMember(state))
     .filter(
       ({ name, host, resync }) =>
-        !resync?.newVolume &&
-        holderOf(observed, name) === null &&
-        !observed.hosts.some((h) => h.name === host && h.connected),
+        !resync?.newVolume && holderOf(observed, name) === null && !isOnConnectedHost(observed, { host }),
     )
     .flatMap((member): readonly ProblemDraft[] => {
       const remedies = hostRecovery(input, member);

@@ -21,6 +21,7 @@ import {
 } from '../core/interpret.ts';
 import { holderOf, lockStatus, maintenanceText } from '../core/maintenanceLocks.ts';
 import { failureOf } from '../core/memberFailure.ts';
+import { membersIn } from '../core/memberIndex.ts';
 import { settingsOf } from '../core/memberSettings.ts';
 import type { ReplicaSetState } from '../core/replicaSetState.ts';
 import { pendingOf } from '../core/state.ts';
@@ -158,7 +159,7 @@ function memberMessage(view: MemberView, plan: Plan): string | null {
 
 export function replicaSetStatus(set: ReplicaSetState, all: readonly MemberView[]): ReplicaSetStatus {
   const { name, stage, role, registered } = set;
-  const members = all.filter((v) => v.member.replicaSet === name);
+  const members = membersIn(all, name);
   const primary = primaryOf(members);
   const q = quorumOf(members);
   const config = primary?.database?.config ?? null;

@@ -5,7 +5,7 @@ import { clusterAuthWarnings } from '../changes/clusterAuth/mode.ts';
 import { migrationProblems, shardRemovalWarnings } from '../changes/shardRemoval/status.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
 import type { Cluster } from '../core/cluster.ts';
-import { isOnLostHost } from '../core/damage.ts';
+import { isOnConnectedHost, isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
 import { limitWarnings } from '../core/health/limits.ts';
 import type { PlannerInput } from '../core/planner.ts';
@@ -98,7 +98,7 @@ function cleanupWarnings({ state, observed }: Cluster): readonly ProblemDraft[] 
   return (state.retired ?? []).flatMap((m): readonly ProblemDraft[] => {
     const { name, host } = m;
     if (host === null || isOnLostHost(observed, m)) return [];
-    if (!observed.hosts.some((h) => h.name === host && h.connected))
+    if (!isOnConnectedHost(observed, { host }))
       return [
         problem(
           'CleanupPending',

@@ -1,8 +1,10 @@
 /** Maintenance tasks as the REST API requests and shows them. */
+
 import type { z } from 'zod';
 import type { COMPLETE, EXTEND, SwitchRow, TaskRequest, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { type BelayError, notFound, permanent } from '../../../base/error.ts';
+import { valueOr } from '../../../base/result.ts';
 import { type TaskReply, YDB_BEHAVIOUR } from '../../../maintenance/availability/index.ts';
 import type { HostView, MaintenanceService } from '../../../maintenance/service/index.ts';
 import { parseDuration } from '../../../model/index.ts';
@@ -107,9 +109,8 @@ export async function extend(
   asked: z.infer<typeof EXTEND>,
   by: Identity | null,
 ): Promise<TaskRow> {
-  const parsed = parseDuration(asked.duration);
   // Already validated by the body schema.
-  const needed = parsed.ok ? parsed.value : 0;
+  const needed = valueOr(parseDuration(asked.duration), 0);
   const before = await maintenance.get(uid);
   throwUnlessDone(before);
   requireOwner(by, before);

@@ -7,6 +7,7 @@ import {
   MIN_DURATION,
   type SETTINGS,
 } from '../../../api/notifications.ts';
+import { valueOr } from '../../../base/result.ts';
 import type { Millis } from '../../../base/units.ts';
 import { parseDuration } from '../../../model/schema/quantity.ts';
 import {
@@ -114,10 +115,7 @@ export function settingsOf(given: Given): Settings {
 }
 
 /** Null for `never`. */
-function millis(text: string): Millis | null {
-  const parsed = parseDuration(text);
-  return parsed.ok ? parsed.value : null;
-}
+const millis = (text: string): Millis | null => valueOr(parseDuration(text), null);
 
 export const intervalOf = ({ interval = DEFAULT_INTERVAL }: Settings): Millis =>
   millis(interval) ?? MIN_DURATION;

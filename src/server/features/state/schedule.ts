@@ -2,6 +2,7 @@
 
 import type { StateSchedule } from '../../../api/state.ts';
 import { belay } from '../../../base/commandLine.ts';
+import { valueOr } from '../../../base/result.ts';
 import { HOUR, MINUTE, type Millis } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { parseDuration } from '../../../model/schema/quantity.ts';
@@ -24,10 +25,7 @@ declare module '../../../base/objectTypes.ts' {
 
 export type StoredSchedule = StoredObject<typeof SCHEDULE_KIND>;
 
-function intervalOf({ spec }: StoredSchedule): Millis {
-  const parsed = parseDuration(spec.every);
-  return parsed.ok ? parsed.value : HOUR;
-}
+const intervalOf = ({ spec }: StoredSchedule): Millis => valueOr(parseDuration(spec.every), HOUR);
 
 /** A rotated master key opens no earlier backup, so it makes one due. */
 export function dueAt(schedule: StoredSchedule, keyId: string): Millis {

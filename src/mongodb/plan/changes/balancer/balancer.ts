@@ -5,6 +5,7 @@ import type { MemberView } from '../../core/interpret.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import { ended, RUNNING } from '../../core/operations/rule.ts';
 import { isRestarting } from '../../core/pendingChange.ts';
 import {
   act,
@@ -156,21 +157,15 @@ function isRolling(input: PlannerInput): boolean {
 }
 
 /** StartBalancer and StopBalancer. The setting persists: later rollouts restore it. */
-const balancer = (enabled: boolean): OperationRule => ({
+const balancer = (enabled: boolean): OperationRule<'StartBalancer' | 'StopBalancer', 'SwitchBalancer'> => ({
   refuse: ({ desired }) => (desired.sharded === null ? 'only a sharded cluster has a balancer' : null),
   // The rollout will restore the earlier setting, which would undo this change.
   waitFor: (input) =>
     input.state.balancer === null ? unsettled(input) : 'the balancer is stopped during a rolling change',
-  begin: ({ state }) => ({
-    begun: { members: [], work: { kind: 'SwitchBalancer', enabled, told: false } },
-    state,
-  }),
-  progress: (_, { work }) => {
-    // An observation may be stale, so only the command's reply counts.
-    const over = work.kind === 'SwitchBalancer' && work.told;
-    const message = enabled ? 'the balancer is enabled' : 'the balancer is stopped';
-    return { completed: [], ended: over ? { state: 'Succeeded', message } : null };
-  },
+  begin: () => ({ work: { kind: 'SwitchBalancer', enabled, told: false } }),
+  // An observation may be stale, so only the command's reply counts.
+  progress: (_, { work }) =>
+    work.told ? ended('Succeeded', `the balancer is ${enabled ? 'enabled' : 'stopped'}`) : RUNNING,
 });
 
 export const START_BALANCER = balancer(true);

@@ -10,7 +10,7 @@ import { certificateNeed } from '../../core/certificates/need.ts';
 import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { hasUnacknowledgedConfig, type MemberView } from '../../core/interpret.ts';
-import { blocked, memberBlocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { blocked, memberBlocked, type PlannerInput, wait } from '../../core/planner.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 
@@ -61,7 +61,7 @@ export function x509Obstacle(input: PlannerInput): Decision | null {
   if (stale !== undefined) {
     const detail = `${stale.name} may still run on data from before a restore; members use X.509 after it has been deleted from host ${stale.host}`;
     return {
-      ...wait('AgentNotConnected', soon(input), detail),
+      ...wait('AgentNotConnected', detail),
       remedy: manual(`start the agent on host ${stale.host}, or delete the host if it is permanently lost`),
     };
   }

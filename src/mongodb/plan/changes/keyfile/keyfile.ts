@@ -9,6 +9,7 @@ import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig } from '..
 import { isImportedKey, keysIn, keysOf } from '../../core/keyIds.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import { ended } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 import { restartRefusal } from '../rollout/restart.ts';
@@ -68,7 +69,8 @@ export const ROTATE_KEYFILE: OperationRule = {
       : `${late.member.name} is not running with the current key; wait for it, or repair or replace it`;
   },
   begin: ({ state }, { uid }) => ({
-    begun: { members: state.members.map(({ name }) => name), work: { kind: 'RotateKeyfile' } },
+    members: state.members.map(({ name }) => name),
+    work: { kind: 'RotateKeyfile' },
     state: withKeys(state, [...keysOf(state), uid]),
   }),
   progress: ({ state, all }, { uid, members }) => {
@@ -79,10 +81,9 @@ export const ROTATE_KEYFILE: OperationRule = {
       .map(({ member }) => member.name);
     const completed = removing ? members.filter((name) => !pending.includes(name)) : [];
     const percent = Math.round((removing ? 100 : 50) - (50 * pending.length) / Math.max(1, all.length));
-    if (!keys.includes(uid))
-      return { completed: [], ended: { state: 'Failed', message: 'the members report a later key' } };
-    const succeeded = { state: 'Succeeded', message: 'every member has only the new key' } as const;
-    return { completed, percent, ended: removing && pending.length === 0 ? succeeded : null };
+    if (!keys.includes(uid)) return ended('Failed', 'the members report a later key');
+    const isOver = removing && pending.length === 0;
+    return { completed, percent, ...(isOver && ended('Succeeded', 'every member has only the new key')) };
   },
   cancel: ({ state }) => {
     const keys = keysOf(state);

@@ -21,7 +21,7 @@ import {
   stateOf,
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
-import { about, blocked, memberBlocked, type PlannerInput, wait } from '../../core/planner.ts';
+import { blockedAt, memberBlocked, type PlannerInput, wait } from '../../core/planner.ts';
 import { groupsOf, isRouter } from '../../core/topology.ts';
 import type { Desired, DesiredMember } from '../../core/types.ts';
 
@@ -67,14 +67,12 @@ export function writeProblem(view: MemberView, all: readonly MemberView[], desir
 function writeConcernBlock({ all, desired }: PlannerInput, view: MemberView): Block | null {
   const problem = desired.interruption ? null : permanentWriteProblem(view, all);
   if (problem === null) return null;
-  return about(
+  return blockedAt(
     { members: [view.member.name], cause: `writes would stall during a restart: ${problem}` },
-    blocked(
-      'WouldInterrupt',
-      `writes would stall while ${view.member.name} restarts: ${problem}`,
-      manual('add data-bearing members, or lower the default write concern with setDefaultRWConcern'),
-      editSpec('set spec.maintenance.interruption: Allowed', 'spec.maintenance.interruption'),
-    ),
+    'WouldInterrupt',
+    `writes would stall while ${view.member.name} restarts: ${problem}`,
+    manual('add data-bearing members, or lower the default write concern with setDefaultRWConcern'),
+    editSpec('set spec.maintenance.interruption: Allowed', 'spec.maintenance.interruption'),
   );
 }
 

@@ -1,25 +1,27 @@
 /** Raises the feature compatibility version on request. */
+
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { seriesOf } from '../../../../model/index.ts';
-import type { Decision, Step, Wait, WaitReason } from '../../core/decisions.ts';
-import { type MemberView, primaryOf } from '../../core/interpret.ts';
+import type { Decision, Step } from '../../core/decisions.ts';
+import { hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
-import type { OperationRequest, OperationWork, RunningOperation } from '../../core/operations/types.ts';
+import { ended, RUNNING } from '../../core/operations/rule.ts';
+import type { Requested, Running } from '../../core/operations/types.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict, wait } from '../../core/planner.ts';
 import { fcvOf } from '../../core/versions.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 
 /** Describes the first member that is not known to run this series. */
 export function notOfSeries(all: readonly MemberView[], series: string): string | null {
-  for (const { member, facts, database } of all) {
+  for (const view of all) {
+    const { member, database } = view;
     if (member.excluded) continue;
     const { name, deployedVersion } = member;
     if (seriesOf(deployedVersion ?? '') !== series)
       return `the deployed version of ${name} is ${deployedVersion ?? 'none'}`;
-    const isDown = facts?.process.kind === 'exited' || facts?.process.kind === 'absent';
-    if (database === null && isDown) return `${name} is down; waiting for it to start`;
+    if (database === null && hasEnded(view)) return `${name} is down; waiting for it to start`;
     if (database === null) return `the running version of ${name} is unknown`;
     if (seriesOf(database.binaryVersion) !== series) return `${name} runs ${database.binaryVersion}`;
   }
@@ -43,33 +45,22 @@ export const planFcv: Planner = (input) => {
   return set === undefined ? null : verdict([raise(input, work, set.name)]);
 };
 
-function raise(
-  input: PlannerInput,
-  work: Extract<OperationWork, { kind: 'RaiseFCV' }>,
-  set: string,
-): Decision {
+function raise(input: PlannerInput, work: Running<'RaiseFCV'>['work'], set: string): Decision {
   const { version } = work;
-  const waiting = (on: WaitReason, detail: string): Wait => wait(on, detail);
   const differs = notOfSeries(input.all, version);
   if (differs !== null)
-    return waiting(
-      'WaitingForMembers',
-      `waiting to set feature compatibility version ${version}: ${differs}`,
-    );
+    return wait('WaitingForMembers', `waiting to set feature compatibility version ${version}: ${differs}`);
   const isSharded = input.desired.sharded !== null;
   const through = isSharded ? workingRouter(input.all) : primaryOf(membersIn(input.all, set));
   if (through === null)
     return isSharded
-      ? waiting(
+      ? wait(
           'WaitingForRouter',
           `waiting for a router to reach the config servers before raising the feature compatibility version of ${set}`,
         )
-      : waiting(
-          'WaitingForPrimary',
-          `${set} has no primary on which to set the feature compatibility version`,
-        );
+      : wait('WaitingForPrimary', `${set} has no primary on which to set the feature compatibility version`);
   if (awaitsReport(work, input.now))
-    return waiting('ObservationStale', `waiting for ${set} to report the new feature compatibility version`);
+    return wait('ObservationStale', `waiting for ${set} to report the new feature compatibility version`);
   const step: Step = { kind: 'setFcv', replicaSet: set, via: through.member.name, version };
   const detail = `raise feature compatibility version ${fcvOf(input.all, set) ?? 'unknown'} → ${version} (irreversible)`;
   return backingOff(input, 'setFcv', set) ?? act('FcvRequested', [step], detail);
@@ -79,7 +70,7 @@ function raise(
  * RaiseFCV, run by `planFcv`. It never lowers the version, and waits until all deployed and running binaries are of the
  * target series. Cancelling does not revert a version that is already raised.
  */
-export const RAISE_FCV: OperationRule = {
+export const RAISE_FCV: OperationRule<'RaiseFCV', 'RaiseFCV'> = {
   refuse: (input, request) => {
     const target = targetOf(input, request);
     if (!/^\d+\.\d+$/.test(target)) return `${target} is not a valid feature compatibility version; use X.Y`;
@@ -97,18 +88,12 @@ export const RAISE_FCV: OperationRule = {
       ? unsettled(input)
       : `${target} requires all members to run ${target}: ${differs}`;
   },
-  begin: (input, request) => ({
-    begun: { members: [], work: { kind: 'RaiseFCV', version: targetOf(input, request), told: [] } },
-    state: input.state,
-  }),
+  begin: (input, request) => ({ work: { kind: 'RaiseFCV', version: targetOf(input, request), told: [] } }),
   progress: (input, operation) => {
-    const version = versionOf(operation);
+    const { version } = operation.work;
     const raised = input.state.replicaSets.every((set) => fcvOf(input.all, set.name) === version);
     const message = `the feature compatibility version is ${version}`;
-    return {
-      completed: [],
-      ended: raised ? { state: 'Succeeded', message } : withoutEffect(input, operation),
-    };
+    return raised ? ended('Succeeded', message) : withoutEffect(input, operation);
   },
   afterAdoption: true,
 };
@@ -116,15 +101,13 @@ export const RAISE_FCV: OperationRule = {
 const MAX_ATTEMPTS = 3;
 
 /** Fails the operation when the command keeps succeeding and a primary still reports another version. */
-function withoutEffect({ state, all, now }: PlannerInput, { work }: RunningOperation): Progress['ended'] {
-  if (work.kind !== 'RaiseFCV' || work.told.length < MAX_ATTEMPTS || awaitsReport(work, now)) return null;
+function withoutEffect({ state, all, now }: PlannerInput, { work }: Running<'RaiseFCV'>): Progress {
+  if (work.told.length < MAX_ATTEMPTS || awaitsReport(work, now)) return RUNNING;
   const set = state.replicaSets.find(({ name }) => (fcvOf(all, name) ?? work.version) !== work.version);
-  if (set === undefined) return null;
+  if (set === undefined) return RUNNING;
   const message = `${set.name} still reports ${fcvOf(all, set.name)} after ${work.told.length} attempts to set ${work.version}; read its primary's mongod.log, upgrade any outdated agents, and run belay raise-fcv again`;
-  return { state: 'Failed', message };
+  return ended('Failed', message);
 }
-
-const versionOf = ({ work }: RunningOperation): string => (work.kind === 'RaiseFCV' ? work.version : '');
 
 const deployed = ({ state }: PlannerInput): readonly string[] => [
   ...new Set(state.members.flatMap((m) => seriesOf(m.deployedVersion ?? '') ?? [])),
@@ -140,8 +123,8 @@ function knownFcv({ state, all }: PlannerInput): string | null {
  * Defaults to the series of the deployed binaries, since the next upgrade may be waiting for that (FcvTooOld). If they
  * differ or already match the FCV, it is the series of `spec.version`.
  */
-function targetOf(input: PlannerInput, { spec }: OperationRequest): string {
-  if (spec.type === 'RaiseFCV' && spec.version !== undefined) return spec.version;
+function targetOf(input: PlannerInput, { spec }: Requested<'RaiseFCV'>): string {
+  if (spec.version !== undefined) return spec.version;
   const wanted = seriesOf(input.desired.version) ?? '';
   const [running, ...others] = deployed(input);
   return running === undefined || others.length > 0 || knownFcv(input) === running ? wanted : running;

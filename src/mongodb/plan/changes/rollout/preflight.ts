@@ -5,14 +5,7 @@ import type { ConfigInputs } from '../../../../protocol/goalConfig.ts';
 import { parseConfigHash } from '../../core/configHash.ts';
 import { configInputs, goalHash, goalOf, stable } from '../../core/configInputs.ts';
 import type { Decision } from '../../core/decisions.ts';
-import {
-  about,
-  blocked,
-  blockForFailure,
-  memberBlocked,
-  type PlannerInput,
-  wait,
-} from '../../core/planner.ts';
+import { blockedAt, blockForFailure, memberBlocked, type PlannerInput, wait } from '../../core/planner.ts';
 import { isBeingReplaced } from '../../core/topology.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { awaitResources } from '../../lifecycle/provisioning/runtimes.ts';
@@ -72,16 +65,14 @@ export function preflightHold(input: PlannerInput): Decision | null {
   for (const { member, host, facts } of checks) {
     if (facts.kind !== 'failed') continue;
     if (facts.code === 'SnapshotRejected')
-      return about(
+      return blockedAt(
         {
           members: [member],
           cause: `MongoDB ${input.desired.version} rejects the configuration: ${facts.message}`,
         },
-        blocked(
-          'SnapshotRejected',
-          `MongoDB ${input.desired.version} rejects the configuration of ${member}: ${facts.message}`,
-          CORRECT_OPTION,
-        ),
+        'SnapshotRejected',
+        `MongoDB ${input.desired.version} rejects the configuration of ${member}: ${facts.message}`,
+        CORRECT_OPTION,
       );
     const detail = `${placeOf(input, member, host)}: ${facts.message}`;
     return (

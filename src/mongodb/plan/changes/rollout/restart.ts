@@ -1,6 +1,7 @@
 import { restartToken } from '../../core/configInputs.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
-import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
+import { ended } from '../../core/operations/rule.ts';
+import type { RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { blockText } from '../../core/remedyScope.ts';
 import type { State } from '../../core/types.ts';
@@ -10,33 +11,33 @@ import { restartBlock } from './availability.ts';
  * Restart: a new token in each member's config makes the rollout restart it, with the usual order and checks. A stopped
  * member that starts with the token counts as restarted. After a cancellation, the rollout finishes the current member.
  */
-export const RESTART: OperationRule = {
+export const RESTART: OperationRule<'Restart'> = {
   // An impossible restart would block later operations, and the scaling that would make it possible.
-  refuse: (input, request) => {
-    const unknown = wanted(request).filter((name) => !input.state.members.some((m) => m.name === name));
+  refuse: (input, { spec }) => {
+    const unknown = spec.members.filter((name) => !input.state.members.some((m) => m.name === name));
     if (unknown.length > 0) return `member ${unknown.join(', ')} does not exist`;
-    return restartRefusal(input, wanted(request));
+    return restartRefusal(input, spec.members);
   },
-  begin: ({ state }, request) => {
-    const names = wanted(request);
+  begin: ({ state }, { spec: { members: names } }) => {
     const members = state.members.map((m) => m.name).filter((n) => names.length === 0 || names.includes(n));
     // The token changes the config, so it needs a new version.
     return {
-      begun: { members, work: { kind: 'Restart' } },
+      members,
+      work: { kind: 'Restart' },
       state: { ...state, configVersion: state.configVersion + 1 },
     };
   },
   progress: ({ state }, operation) => {
     const completed = operation.members.filter((name) => isRestarted(state, operation, name));
     const rest = operation.members.filter((name) => !completed.includes(name));
-    if (!rest.every((name) => isLeaving(state, name))) return { completed, ended: null };
+    if (!rest.every((name) => isLeaving(state, name))) return { completed };
     const restarted =
       completed.length === 1 ? '1 member was restarted' : `${completed.length} members were restarted`;
     const skipped =
       rest.length === 0
         ? ''
         : `; skipped ${rest.join(', ')}, which ${rest.length === 1 ? 'is' : 'are'} being removed`;
-    return { completed, ended: { state: 'Succeeded', message: restarted + skipped } };
+    return { completed, ...ended('Succeeded', restarted + skipped) };
   },
 };
 
@@ -52,9 +53,6 @@ export function restartRefusal(input: PlannerInput, names: readonly string[]): s
   }
   return null;
 }
-
-const wanted = ({ spec }: OperationRequest): readonly string[] =>
-  spec.type === 'Restart' ? spec.members : [];
 
 /** A removed or excluded member needs no restart. */
 function isLeaving(state: State, name: string): boolean {

@@ -189,11 +189,7 @@ function roll(input: PlannerInput, set: Group): readonly Decision[] {
 }
 
 /** The agent reports the member as down. */
-export const isDown = (view: MemberView): boolean =>
-  view.facts !== null &&
-  (view.facts.process.kind === 'exited' ||
-    view.facts.process.kind === 'absent' ||
-    view.facts.configError !== null);
+export const isDown = (view: MemberView): boolean => hasEnded(view) || view.facts?.configError != null;
 
 const hasOtherRouter = ({ all }: PlannerInput, view: MemberView): boolean =>
   all.some((v) => v !== view && isRouter(v.member) && isHealthy(v, all));

@@ -1,4 +1,5 @@
 /** Applies options that the server can set at run time, one member at a time. Needs no lock and no maintenance window. */
+
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../../protocol/settings.ts';
 import { findView } from '../../core/cluster.ts';
@@ -14,10 +15,9 @@ import type { Decision, StepOf, StepResult } from '../../core/decisions.ts';
 import { guardMemberIdle, refuse } from '../../core/guard.ts';
 import { isStopping, type MemberView, runsAssignedConfig, stateOf } from '../../core/interpret.ts';
 import {
-  about,
   actOn,
   backingOff,
-  blocked,
+  blockedAt,
   type Planner,
   type PlannerInput,
   verdict,
@@ -97,9 +97,11 @@ function apply(input: PlannerInput, view: MemberView): Decision {
 
 function refusal({ state }: PlannerInput, { member }: MemberView): Decision {
   const setting = settingsRetry(state, member)?.message;
-  return about(
+  return blockedAt(
     { members: [member.name], cause: `MongoDB rejects ${setting}` },
-    blocked('SnapshotRejected', `${member.name} rejects ${setting}`, CORRECT_OPTION),
+    'SnapshotRejected',
+    `${member.name} rejects ${setting}`,
+    CORRECT_OPTION,
   );
 }
 

@@ -17,9 +17,11 @@ import {
   quorumOf,
   stateOf,
 } from '../../core/interpret.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
+import { ended, RUNNING } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
-import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
+import type { Running } from '../../core/operations/types.ts';
 import { isUnderWay } from '../../core/pendingChange.ts';
 import { actOn, backingOff, type Planner, type PlannerInput, verdict, wait } from '../../core/planner.ts';
 import { predictElection } from '../../core/prediction/election.ts';
@@ -39,8 +41,6 @@ import { stepDownAction } from '../../lifecycle/membership/membership.ts';
 const MAX_ATTEMPTS = 2;
 /** How long the reports may take to show the result of an election. */
 const REPORT_DELAY: Millis = 20 * SECOND;
-
-const targetOf = ({ spec }: OperationRequest): string => (spec.type === 'Switchover' ? spec.member : '');
 
 /** Why the member cannot become primary and stay it; null if it can, or is the primary. */
 function obstacle(cluster: Cluster, name: string): string | null {
@@ -88,35 +88,33 @@ function healthObstacle(
   return healthyVoters < needed ? `only ${healthyVoters} of ${voters} voting members are healthy` : null;
 }
 
-export const SWITCHOVER: OperationRule = {
-  refuse: (input, request) => obstacle(input, targetOf(request)),
+export const SWITCHOVER: OperationRule<'Switchover', 'Switchover'> = {
+  refuse: (input, { spec }) => obstacle(input, spec.member),
   // It must not wait for another member that is down or still joining.
   waitFor: () => null,
-  begin: ({ state }, request) => ({
-    begun: { members: [targetOf(request)], work: { kind: 'Switchover', sentAt: null, attempts: 0 } },
-    state,
+  begin: (_, { spec }) => ({
+    members: [spec.member],
+    work: { kind: 'Switchover', sentAt: null, attempts: 0 },
   }),
   progress: (input, operation) => {
     const [name = ''] = operation.members;
-    const ended = resultOf(input, name, operation);
-    const left = withoutRetry(input.state, 'switchover', name);
-    return { completed: ended?.state === 'Succeeded' ? [name] : [], ended, left };
+    return { ...resultOf(input, name, operation), left: withoutRetry(input.state, 'switchover', name) };
   },
   cancel: ({ state }, { members: [name = ''] }) => withoutRetry(state, 'switchover', name),
 };
 
-const isSettling = ({ work }: RunningOperation, now: Millis): boolean =>
-  work.kind === 'Switchover' && work.sentAt !== null && Math.abs(now - work.sentAt) < REPORT_DELAY;
+const isSettling = ({ work }: Running<'Switchover'>, now: Millis): boolean =>
+  work.sentAt !== null && Math.abs(now - work.sentAt) < REPORT_DELAY;
 
-function resultOf(input: PlannerInput, name: string, operation: RunningOperation): Progress['ended'] {
+function resultOf(input: PlannerInput, name: string, operation: Running<'Switchover'>): Progress {
   const members = viewsOfSet(input, findView(input, name)?.member.replicaSet);
-  if (primaryOf(members)?.member.name === name) return { state: 'Succeeded', message: `${name} is primary` };
-  if (isSettling(operation, input.now)) return null;
-  const { work } = operation;
+  if (primaryOf(members)?.member.name === name)
+    return { completed: [name], ...ended('Succeeded', `${name} is primary`) };
+  if (isSettling(operation, input.now)) return RUNNING;
   const failure = retryOf(input.state, 'switchover', name)?.message ?? 'another member was elected';
-  const spent = work.kind === 'Switchover' && work.attempts >= MAX_ATTEMPTS;
+  const spent = operation.work.attempts >= MAX_ATTEMPTS;
   const message = spent ? `${name} did not become primary: ${failure}` : obstacle(input, name);
-  return message === null ? null : { state: 'Failed', message };
+  return message === null ? RUNNING : ended('Failed', message);
 }
 
 /** A user asked for this election now, so it ignores maintenance windows. */
@@ -127,7 +125,7 @@ export const planSwitchover: Planner = (input) => {
   return verdict([decide(input, view, operation)]);
 };
 
-function decide(input: PlannerInput, { member }: MemberView, operation: RunningOperation): Decision {
+function decide(input: PlannerInput, { member }: MemberView, operation: Running<'Switchover'>): Decision {
   const { name, replicaSet } = member;
   const members = viewsOfSet(input, replicaSet);
   const primary = primaryOf(members);
@@ -202,7 +200,7 @@ export const planStepDown: Planner = (input) => {
 function stepDown(input: PlannerInput, { member, task, owner }: StepDownRequest): Decision | null {
   const view = input.all.find((v) => v.member.name === member);
   if (view === undefined) return null;
-  const members = input.all.filter((v) => v.member.replicaSet === view.member.replicaSet);
+  const members = membersIn(input.all, view.member.replicaSet);
   if (primaryOf(members) !== view) return null;
   const { replicaSet } = view.member;
   const busy = members.find((v) => isUnderWay(input, v.member));

@@ -4,7 +4,7 @@ import { isBackupsOnly } from '../../core/activity/adoption.ts';
 import { upgradeHold } from '../../core/collation.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
-import { blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { blocked, type PlannerInput, wait } from '../../core/planner.ts';
 import { clusterFcv, newestRunOf, reportsNewestRun } from '../../core/versions.ts';
 
 /**
@@ -86,7 +86,6 @@ function seriesObstacle(input: PlannerInput, members: readonly MemberView[]): De
     return {
       ...wait(
         'WaitingForMembers',
-        soon(input),
         `${replicaSet} still reports feature compatibility version ${fcv}, but the cluster has ${series}`,
       ),
       remedy: { action: 'RaiseFCV', description: 'set the feature compatibility version again' },

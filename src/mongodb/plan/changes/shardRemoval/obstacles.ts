@@ -14,7 +14,7 @@ import { runningBackup } from '../../core/activity/backup.ts';
 import { leavingShards } from '../../core/activity/shardRemoval.ts';
 import type { Block, Wait } from '../../core/decisions.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
-import { blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { blocked, type PlannerInput, wait } from '../../core/planner.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import {
   describeFailure,
@@ -165,11 +165,7 @@ export function chunkWait(input: PlannerInput, facts: DrainFacts): Wait {
     orphans ? orphanText(orphans) : failing && describeFailure(input, failing).cause,
   ];
   return {
-    ...wait(
-      balancerWindow ? 'BalancerWindow' : 'ShardDraining',
-      soon(input),
-      detail.filter(Boolean).join('; '),
-    ),
+    ...wait(balancerWindow ? 'BalancerWindow' : 'ShardDraining', detail.filter(Boolean).join('; ')),
     ...(orphans && {
       remedy: manual(
         `wait, or lower setParameter.orphanCleanupDelaySecs and then restart the primary of ${orphans.shard}`,

@@ -49,7 +49,7 @@ import type { ShardRemovalStep } from './types.ts';
 export const planShardRemoval: Planner = (input) =>
   input.desired.deleting !== null || input.desired.suspend
     ? null
-    : verdict([...removalDecisions(input), newShardWait(input)], false);
+    : verdict([...removalDecisions(input), newShardWait(input)]);
 
 export function removalDecisions(input: PlannerInput): readonly Decision[] {
   const { desired, state, observed } = input;

@@ -8,6 +8,7 @@ import type { Decision } from '../../core/decisions.ts';
 import { guardNoRestart } from '../../core/guard.ts';
 import { hasUnacknowledgedConfig } from '../../core/interpret.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import { ended } from '../../core/operations/rule.ts';
 import { actOn, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
@@ -20,7 +21,7 @@ const needsNone = ({ activated }: MemberState): boolean => activated?.tlsMode ==
  * RotateTLS: the rollout replaces one certificate at a time. A member is done once its fingerprint differs from the one
  * at the start, for any reason. It can be cancelled, because all members trust both the old and the new certificates.
  */
-export const ROTATE_TLS: OperationRule = {
+export const ROTATE_TLS: OperationRule<'RotateTLS', 'RotateTLS'> = {
   refuse: ({ state, desired }) =>
     desired.tlsMode === 'disabled' && state.members.every((m) => m.activated?.tlsMode === 'disabled')
       ? 'TLS is disabled: there is no certificate to rotate'
@@ -30,16 +31,12 @@ export const ROTATE_TLS: OperationRule = {
   begin: ({ state }) => {
     const before = state.members.map((m) => [m.name, m.activated?.certificate?.fingerprint ?? null] as const);
     return {
-      begun: {
-        members: before.map(([name]) => name),
-        work: { kind: 'RotateTLS', before: Object.fromEntries(before) },
-      },
-      state,
+      members: before.map(([name]) => name),
+      work: { kind: 'RotateTLS', before: Object.fromEntries(before) },
     };
   },
   progress: ({ state }, operation) => {
-    const { work } = operation;
-    const before = work.kind === 'RotateTLS' ? work.before : {};
+    const { before } = operation.work;
     const completed = operation.members.filter((name) => {
       const member = state.members.find((m) => m.name === name);
       // A removed or excluded member needs no certificate.
@@ -53,7 +50,7 @@ export const ROTATE_TLS: OperationRule = {
     const many = count === 1 ? '1 member has a new certificate' : `${count} members have new certificates`;
     const text = off ? 'TLS was disabled during the rotation, so no certificates are in use' : many;
     const over = count === operation.members.length;
-    return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
+    return { completed, ...(over && ended('Succeeded', text)) };
   },
 };
 

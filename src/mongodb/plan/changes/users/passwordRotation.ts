@@ -4,21 +4,21 @@ import {
   agentCredentialPhase,
   MONITOR,
   type Rotation,
-  rotationOf,
   rotationUnderWay,
 } from '../../core/activity/passwordRotation.ts';
 import { nextVersion } from '../../core/configDelivery.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
-import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
+import { ended, RUNNING } from '../../core/operations/rule.ts';
+import type { RunningOperation } from '../../core/operations/types.ts';
 import { isStale } from '../../core/pendingChange.ts';
 import {
-  about,
   act,
   backingOff,
-  blocked,
+  blockedAt,
   isDue,
   type Planner,
   type PlannerInput,
@@ -122,21 +122,19 @@ function changeAll(
 }
 
 function change(input: PlannerInput, set: ReplicaSetState, users: readonly string[]): Decision {
-  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+  const members = membersIn(input.all, set.name);
   const primary = primaryOf(members);
   const retry = retryOf(input.state, 'rotateUsers', set.name);
   if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, input.now))
-    return about(
+    return blockedAt(
       { replicaSet: set.name },
-      blocked(
-        'CredentialRepairRequired',
-        retry.message,
-        manual(
-          `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,
-        ),
+      'CredentialRepairRequired',
+      retry.message,
+      manual(
+        `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,
       ),
     );
-  if (primary === null) return noPrimary(input, set, members);
+  if (primary === null) return noPrimary(set, members);
   const step: Step = { kind: 'rotateUsers', replicaSet: set.name, via: primary.member.name, users };
   const held = backingOff(input, 'rotateUsers', set.name);
   return (
@@ -148,10 +146,10 @@ function change(input: PlannerInput, set: ReplicaSetState, users: readonly strin
  * RotateUsers, run by `planPasswordRotation`. Agents hold both the old and the new passwords while the replica sets change them,
  * so each always has a valid one. No member restarts. The MCP server's users get a new secret, which `planUsers` applies.
  */
-export const ROTATE_USERS: OperationRule = {
+export const ROTATE_USERS: OperationRule<'RotateUsers', 'RotateUsers'> = {
   refuse: (input, request) => {
     const known: readonly string[] = [...SYSTEM_USERNAMES, ...dataAccessUsers(input).map((u) => u.username)];
-    const unknown = wanted(request).filter((name) => !known.includes(name));
+    const unknown = request.spec.users.filter((name) => !known.includes(name));
     return unknown.length === 0
       ? null
       : `unknown system user ${unknown.join(', ')}; accepted: ${known.join(', ')}`;
@@ -159,7 +157,7 @@ export const ROTATE_USERS: OperationRule = {
   waitFor: (input) => rotationObstacle(input) ?? unsettled(input),
   begin: (input, request) => {
     const { state } = input;
-    const names = wanted(request);
+    const names = request.spec.users;
     const selected = (name: string): boolean => names.length === 0 || names.includes(name);
     const users = SYSTEM_USERNAMES.filter(selected);
     const none = users.length === 0;
@@ -170,18 +168,18 @@ export const ROTATE_USERS: OperationRule = {
     );
     const dataAccessRotations = { ...state.dataAccessRotations, ...Object.fromEntries(mcp) };
     return {
-      begun: { members: state.members.map((m) => m.name), work },
+      members: state.members.map((m) => m.name),
+      work,
       state: mcp.length === 0 ? state : { ...state, dataAccessRotations },
     };
   },
   progress: (input, operation) => {
     const { state } = input;
-    const work = rotationOf(operation);
+    const { work } = operation;
     const mcp = dataAccessUsers(input).filter(
       ({ username }) => state.dataAccessRotations?.[username] === operation.uid,
     );
-    if (work === null || !work.kept || !mcp.every((user) => isGranted(state, user)))
-      return { completed: [], ended: null };
+    if (!work.kept || !mcp.every((user) => isGranted(state, user))) return RUNNING;
     const completed = operation.members.filter((name) => hasNew(state, operation, work, name));
     const users = [...work.users, ...mcp.map((user) => user.username)];
     const text =
@@ -189,19 +187,12 @@ export const ROTATE_USERS: OperationRule = {
         ? `the password of ${users[0]} was changed`
         : `${users.length} passwords were changed`;
     const over = completed.length === operation.members.length;
-    return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
+    return { completed, ...(over && ended('Succeeded', text)) };
   },
   // Cancelling after the commit is safe: agents that are not updated yet hold both passwords.
-  cancel: ({ state }, operation) => {
-    const work = rotationOf(operation);
-    return work?.begun && !work.kept
-      ? 'the password change has started in the database and must finish'
-      : state;
-  },
+  cancel: ({ state }, { work }) =>
+    work.begun && !work.kept ? 'the password change has started in the database and must finish' : state,
 };
-
-const wanted = ({ spec }: OperationRequest): readonly string[] =>
-  spec.type === 'RotateUsers' ? spec.users : [];
 
 /** A removed member needs no passwords, and an excluded one gets them when it returns. */
 function hasNew(state: State, operation: RunningOperation, work: Rotation, name: string): boolean {
@@ -219,7 +210,7 @@ function rotationObstacle(input: PlannerInput): string | null {
   for (const view of input.all) {
     const { role, replicaSet } = view.member;
     const need = needOf(input, view.member);
-    const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
+    const members = membersIn(input.all, replicaSet);
     if (role === 'router' || (need !== 'reload' && need !== 'upgrade') || !isHealthy(view, members)) continue;
     const never = restartBlock(input, view);
     if (never !== null) return blockText(input, never);

@@ -11,9 +11,9 @@ import { UNCONFIRMED } from '../../core/limits.ts';
 import { membersIn } from '../../core/memberIndex.ts';
 import { needsConfig } from '../../core/pendingChange.ts';
 import {
-  about,
   act,
   blocked,
+  blockedAt,
   isDue,
   mergeActions,
   type Planner,
@@ -70,16 +70,14 @@ function systemUsers(input: PlannerInput, set: ReplicaSetState, hash: string): D
   const drift = primary?.database?.authenticated === false || set.loginRefused === true;
   const due = set.stage === 'users' || set.usersHash !== hash || drift || retry !== null;
   if (!due) return null;
-  if (primary === null) return noPrimary(input, set, members);
+  if (primary === null) return noPrimary(set, members);
   if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, input.now)) {
-    return about(
+    return blockedAt(
       { replicaSet: set.name },
-      blocked(
-        'CredentialRepairRequired',
-        retry.message,
-        manual(
-          `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
-        ),
+      'CredentialRepairRequired',
+      retry.message,
+      manual(
+        `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
       ),
     );
   }
@@ -179,7 +177,7 @@ export function userWork(
 
 const noEndpoint = (input: PlannerInput): Decision =>
   input.desired.sharded === null
-    ? noPrimary(input, input.state.replicaSets[0]!, input.all)
+    ? noPrimary(input.state.replicaSets[0]!, input.all)
     : wait('WaitingForRouter', 'users will be updated when a router reaches the config servers');
 
 function needsApply(input: PlannerInput, user: DesiredUser): boolean {

@@ -1,6 +1,6 @@
 /** What the other features know about a rotation of the system users' passwords. */
 
-import type { OperationWork, RunningOperation } from '../operations/types.ts';
+import type { OperationWork } from '../operations/types.ts';
 import type { State } from '../types.ts';
 
 /** The user that agents log in as. */
@@ -8,11 +8,8 @@ export const MONITOR = 'clusterMonitor';
 
 export type Rotation = Extract<OperationWork, { kind: 'RotateUsers' }>;
 
-export const rotationOf = ({ work }: RunningOperation): Rotation | null =>
-  work.kind === 'RotateUsers' ? work : null;
-
-export const rotationUnderWay = (state: Pick<State, 'operation'>): Rotation | null =>
-  state.operation === null ? null : rotationOf(state.operation);
+export const rotationUnderWay = ({ operation }: Pick<State, 'operation'>): Rotation | null =>
+  operation?.work.kind === 'RotateUsers' ? operation.work : null;
 
 /**
  * The rotation phase for agents' credentials, identified by `token`. `both`: send the old and the new password. Null

@@ -2,7 +2,7 @@
 
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { Decision } from '../decisions.ts';
-import { about, blocked, type PlannerInput, wait } from '../planner.ts';
+import { memberBlocked, type PlannerInput, wait } from '../planner.ts';
 import type { MemberState } from '../types.ts';
 import { usesTls } from './supplied.ts';
 
@@ -14,7 +14,7 @@ export function certificateRejection(input: PlannerInput, { name, process }: Mem
   const fix = `apply a Secret with a valid certificate${process ? '' : ', or remove spec.security.tls.certsSecretPrefix'}`;
   return problem === undefined
     ? null
-    : about({ members: [name] }, blocked('InvalidCertificate', problem.message, manual(fix)));
+    : memberBlocked(name, 'InvalidCertificate', problem.message, manual(fix));
 }
 
 /** Withholds the config of a member that has no certificate to start with. */

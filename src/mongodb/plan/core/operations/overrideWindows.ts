@@ -1,6 +1,7 @@
 /** The OverrideWindows operation. */
 
 import { belay } from '../../../../base/commandLine.ts';
+import { valueOr } from '../../../../base/result.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { OperationSpec } from '../../../../model/index.ts';
 import { parseDuration } from '../../../../model/index.ts';
@@ -43,8 +44,7 @@ function overrideOf(
   { duration, reason }: Extract<OperationSpec, { readonly type: 'OverrideWindows' }>,
   now: Millis,
 ): WindowOverride {
-  const lasts = parseDuration(duration);
-  const until = now + (lasts.ok ? lasts.value : 0);
+  const until = now + valueOr(parseDuration(duration), 0);
   return {
     until,
     operation: name,

@@ -47,7 +47,7 @@ export function refusalOf(
   if (rule === undefined) return 'is not supported in this version of Belay';
   const needsOwnSet = staysWithOwner(input) && !BACKUP_MEMBER_OPERATIONS.includes(spec.type);
   const shared = rule.afterAdoption || needsOwnSet ? adoptionObstacle(input.state, input.desired) : null;
-  return shared ?? rule.refuse(input, request);
+  return shared ?? rule.refuse?.(input, request) ?? null;
 }
 
 export function advanceQueue(rules: OperationRules, input: PlannerInput): State {
@@ -97,9 +97,9 @@ function advanceRunning(rules: OperationRules, input: PlannerInput, before: Runn
   const { state, now, observed } = input;
   const rule = rules.forRunning(before);
   if (rule === undefined) return state;
-  const { completed, ended, left: rest } = rule.progress(input, before);
+  const { completed = [], ended, left: rest } = rule.progress(input, before);
   const operation = { ...before, completed };
-  if (ended !== null) return stopOperation(rest ?? state, operation, ended, now);
+  if (ended !== undefined) return stopOperation(rest ?? state, operation, ended, now);
   const back = supersededBy(input, operation);
   if (back !== undefined)
     return stopOperation(
@@ -144,15 +144,9 @@ function beginNext(rules: OperationRules, input: PlannerInput): State {
   if (rule === undefined || never !== null)
     return end(state, endedBeforeStart(request.uid, { state: 'Failed', message: never ?? '' }, now));
   if (waitOf(rules, input, request) !== null) return state;
-  const { begun, state: next } = rule.begin(input, request);
-  const operation = {
-    uid: request.uid,
-    name: request.name,
-    type: request.spec.type,
-    startedAt: now,
-    completed: [],
-    ...begun,
-  };
+  const { uid, name, spec } = request;
+  const { work, members = [], state: next = state } = rule.begin(input, request);
+  const operation = { uid, name, type: spec.type, startedAt: now, completed: [], members, work };
   return withOperations(next, [...runningOperations(next), operation]);
 }
 

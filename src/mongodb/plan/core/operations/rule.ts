@@ -1,13 +1,19 @@
+import type { OperationType } from '../../../../model/index.ts';
 import type { PlannerInput } from '../planner.ts';
 import type { State } from '../types.ts';
-import type { EndedOperation, OperationRequest, RunningOperation } from './types.ts';
-
-export type Begun = Pick<RunningOperation, 'members' | 'work'>;
+import type {
+  EndedOperation,
+  OperationRequest,
+  Requested,
+  Running,
+  RunningOperation,
+  WorkKind,
+} from './types.ts';
 
 /** An operation's progress in one observation. `ended` is its result, if it has finished. */
 export interface Progress {
-  readonly completed: readonly string[];
-  readonly ended: Pick<EndedOperation, 'state' | 'message'> | null;
+  readonly completed?: readonly string[];
+  readonly ended?: Pick<EndedOperation, 'state' | 'message'>;
   /** The state to continue with, if ending the operation changes it. */
   readonly left?: State;
   /** Override the current member and percentage that are derived from `completed`. */
@@ -15,31 +21,39 @@ export interface Progress {
   readonly percent?: number;
 }
 
+export const RUNNING: Progress = {};
+export const ended = (state: EndedOperation['state'], message: string): Progress => ({
+  ended: { state, message },
+});
+
 /**
  * The pure rules of one operation type. They only validate and track progress; planners do the work from
  * `State.operation`, under the usual guards. Progress is persisted, so it survives a crash.
  */
-export interface OperationRule {
+export interface OperationRule<Type extends OperationType = OperationType, Kind extends WorkKind = WorkKind> {
   /** Why the operation is impossible, or null. It then fails without changing anything. */
-  readonly refuse: (input: PlannerInput, request: OperationRequest) => string | null;
+  refuse?(input: PlannerInput, request: Requested<Type>): string | null;
   /** Why the operation must stay Waiting, or null. By default, it waits for a settled cluster. */
-  readonly waitFor?: (input: PlannerInput, request: OperationRequest) => string | null;
+  waitFor?(input: PlannerInput, request: Requested<Type>): string | null;
   /** The operation repairs damage, so it starts beside a running one. */
-  readonly isRepair?: (input: PlannerInput, request: OperationRequest) => boolean;
-  /** Fixes the operation's parameters and returns the updated state. */
-  readonly begin: (
+  isRepair?(input: PlannerInput, request: Requested<Type>): boolean;
+  /** Fixes the operation's parameters and target members, and may update the state. */
+  begin(
     input: PlannerInput,
-    request: OperationRequest,
-  ) => { readonly begun: Begun; readonly state: State };
-  readonly progress: (input: PlannerInput, operation: RunningOperation) => Progress;
+    request: Requested<Type>,
+  ): { readonly work: Running<Kind>['work']; readonly members?: readonly string[]; readonly state?: State };
+  progress(input: PlannerInput, operation: Running<Kind>): Progress;
   /**
    * The state after cancelling, or the reason why cancelling is unsafe now; null while an accepted cancellation is under way.
    * By default, nothing is undone.
    */
-  readonly cancel?: (input: PlannerInput, operation: RunningOperation) => State | string | null;
+  cancel?(input: PlannerInput, operation: Running<Kind>): State | string | null;
   /** Refused during an adoption: it would shut out the external members, or stop the members that they depend on. */
   readonly afterAdoption?: true;
 }
+
+/** For an operation that waits neither for a settled cluster nor for a running operation. */
+export const STARTS_AT_ONCE = { waitFor: () => null, isRepair: () => true } as const;
 
 /** Finds the rule of any feature's operation. */
 export interface OperationRules {

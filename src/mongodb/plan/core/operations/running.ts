@@ -1,6 +1,7 @@
 /** A cluster runs one operation at a time, and any number of repairs beside it. */
+
 import type { State } from '../types.ts';
-import type { RunningOperation } from './types.ts';
+import type { Running, RunningOperation, WorkKind } from './types.ts';
 
 /** Oldest first. */
 export const runningOperations = ({
@@ -23,7 +24,5 @@ export const withUpdatedOperation = (state: State, operation: RunningOperation):
     runningOperations(state).map((other) => (other.uid === operation.uid ? operation : other)),
   );
 
-export const runningWork = (
-  state: State,
-  kind: RunningOperation['work']['kind'],
-): RunningOperation | undefined => runningOperations(state).find(({ work }) => work.kind === kind);
+export const runningWork = <Kind extends WorkKind>(state: State, kind: Kind): Running<Kind> | undefined =>
+  runningOperations(state).find((operation): operation is Running<Kind> => operation.work.kind === kind);

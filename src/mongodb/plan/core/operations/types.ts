@@ -78,6 +78,13 @@ export interface RunningOperation {
   readonly work: OperationWork;
 }
 
+/** A request of this type, and a running operation with this kind of work. */
+export type Requested<Type extends OperationType> = OperationRequest & {
+  readonly spec: { readonly type: Type };
+};
+export type Running<Kind extends WorkKind> = RunningOperation & { readonly work: { readonly kind: Kind } };
+export type WorkKind = OperationWork['kind'];
+
 export interface EndedOperation {
   readonly uid: string;
   readonly state: 'Succeeded' | 'Failed' | 'Cancelled';

@@ -14,8 +14,8 @@ import { checkAvailability, majority, type SetMember } from '../../core/availabi
 import type { Block, Decision, Wait } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import {
-  about,
   blocked,
+  blockedAt,
   freeDisk,
   memberBlocked,
   type PlannerInput,
@@ -61,14 +61,12 @@ function lostMajority(input: PlannerInput): Block | null {
     ({ host }) => input.state.members.find((member) => memberHost(member) === host)?.name ?? host,
   );
   const list = formatList(members);
-  return about(
+  return blockedAt(
     { replicaSet: config._id, members },
-    blocked(
-      'QuorumLost',
-      `${config._id} has lost its majority: ${list} unreachable`,
-      manual(`bring back ${list}`),
-      FORCE_MANUALLY,
-    ),
+    'QuorumLost',
+    `${config._id} has lost its majority: ${list} unreachable`,
+    manual(`bring back ${list}`),
+    FORCE_MANUALLY,
   );
 }
 

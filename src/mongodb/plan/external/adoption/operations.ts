@@ -3,7 +3,8 @@
 import { hasKeys, usesImportedKey } from '../../changes/keyfile/keyfile.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { keysOf } from '../../core/keyIds.ts';
-import type { OperationRule, Progress } from '../../core/operations/rule.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
+import { ended, RUNNING, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
@@ -13,17 +14,9 @@ import { sharedSetOf } from './sharedSet.ts';
 import { abortObstacle, START_ORIGINALS } from './takeover.ts';
 import { withResumed, withStage } from './update.ts';
 
-const RUNNING: Progress = { completed: [], ended: null };
-const ended = (state: 'Succeeded' | 'Cancelled', message: string): Progress => ({
-  completed: [],
-  ended: { state, message },
-});
-
 const begin =
   (update: (state: State) => State): OperationRule['begin'] =>
-  ({ state }) => ({ begun: { members: [], work: { kind: 'Adoption' } }, state: update(state) });
-
-const COMMON = { waitFor: () => null, isRepair: () => true } as const;
+  ({ state }) => ({ work: { kind: 'Adoption' }, state: update(state) });
 
 function notAdopting({ state }: PlannerInput): string | null {
   if (state.adoption === undefined) return 'the database was not adopted';
@@ -32,7 +25,7 @@ function notAdopting({ state }: PlannerInput): string | null {
 
 /** If it is cancelled, the adoption finishes without it. */
 export const FINISH_ADOPTION: OperationRule = {
-  ...COMMON,
+  ...STARTS_AT_ONCE,
   refuse: (input) => {
     if (isAdoptionAt(input.state, 'AwaitingFinish')) return finishRefusal(input);
     if (isAdoptionAt(input.state, 'Finishing')) return null;
@@ -47,7 +40,7 @@ export const FINISH_ADOPTION: OperationRule = {
     const keys = keysOf(state);
     const restarted = keys.length === 1 ? all.filter((view) => hasKeys(view, keys)).length : 0;
     if (usesImportedKey(state) || restarted < all.length)
-      return { ...RUNNING, percent: Math.round((100 * restarted) / all.length) };
+      return { percent: Math.round((100 * restarted) / all.length) };
     const old = state.adoption?.original.map(({ host }) => host).join(', ');
     return ended(
       'Succeeded',
@@ -66,7 +59,7 @@ export function abortRefusal(input: Omit<PlannerInput, 'all'>): string | null {
 }
 
 export const ABORT_ADOPTION: OperationRule = {
-  ...COMMON,
+  ...STARTS_AT_ONCE,
   refuse: (input) =>
     notAdopting(input) ?? (isAdoptionAt(input.state, 'Aborted') ? null : abortRefusal(input)),
   begin: begin((state) =>
@@ -91,7 +84,7 @@ export const ABORT_ADOPTION: OperationRule = {
 };
 
 export const RESUME_ADOPTION: OperationRule = {
-  ...COMMON,
+  ...STARTS_AT_ONCE,
   refuse: (input) => {
     if (isAdoptionAt(input.state, 'BackupsOnly', 'Moving', 'Aborting')) return null;
     return notAdopting(input) ?? `there is nothing to resume at the stage ${input.state.adoption?.stage}`;

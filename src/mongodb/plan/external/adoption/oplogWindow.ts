@@ -1,12 +1,13 @@
 /** An initial sync copies no oplog. The old members keep serving until the new ones have enough of their own. */
 
+import { valueOr } from '../../../../base/result.ts';
 import { formatLimit, formatList, formatMoment, HOUR, type Millis, SECOND } from '../../../../base/units.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
 import { editSpec } from '../../../../model/remedies/remedy.ts';
 import { valueAt } from '../../../../model/schema/paths.ts';
 import { parseDuration } from '../../../../model/schema/quantity.ts';
 import type { Decision } from '../../core/decisions.ts';
-import { about, blocked, type PlannerInput, waitUntil } from '../../core/planner.ts';
+import { blockedAt, type PlannerInput, waitUntil } from '../../core/planner.ts';
 import type { Desired } from '../../core/types.ts';
 import { ABORT } from './checks.ts';
 import { nameOf, oplogOf, type SharedSet } from './sharedSet.ts';
@@ -15,10 +16,8 @@ export const WINDOW_FIELD = 'spec.adoption.minOplogWindow';
 /** MongoDB truncates a full oplog by up to a tenth of its size at a time. */
 const NEARLY_FULL = 0.8;
 
-export function minOplogWindow({ adoption }: Pick<Desired, 'adoption'>): Millis {
-  const parsed = parseDuration(adoption?.minOplogWindow ?? '0s');
-  return parsed.ok ? parsed.value : 0;
-}
+export const minOplogWindow = ({ adoption }: Pick<Desired, 'adoption'>): Millis =>
+  valueOr(parseDuration(adoption?.minOplogWindow ?? '0s'), 0);
 
 /** The wait until the oplogs of these members cover the window, or the block if one is too small; null once they do. */
 export function awaitOplogWindow(
@@ -54,15 +53,13 @@ export function awaitOplogWindow(
 
 function tooSmall(members: readonly string[], window: Millis): Decision {
   const size = `spec.additionalMongodConfig.${OPLOG_SIZE}`;
-  return about(
+  return blockedAt(
     { members },
-    blocked(
-      'OplogTooSmall',
-      `at the current write rate, the oplog of ${formatList(members)} is too small for the ${formatLimit(window)} of ${WINDOW_FIELD}`,
-      editSpec(`raise ${size}, to at least ${MIN_OPLOG_RESIZE_MB}; this needs no restart`, size),
-      editSpec(`lower ${WINDOW_FIELD}`, WINDOW_FIELD),
-      ABORT,
-    ),
+    'OplogTooSmall',
+    `at the current write rate, the oplog of ${formatList(members)} is too small for the ${formatLimit(window)} of ${WINDOW_FIELD}`,
+    editSpec(`raise ${size}, to at least ${MIN_OPLOG_RESIZE_MB}; this needs no restart`, size),
+    editSpec(`lower ${WINDOW_FIELD}`, WINDOW_FIELD),
+    ABORT,
   );
 }
 

@@ -11,7 +11,7 @@ import { type JobState, jobState } from '../../core/agentJob.ts';
 import { stable } from '../../core/configInputs.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import { runningWork } from '../../core/operations/running.ts';
-import type { OperationWork, RunningOperation } from '../../core/operations/types.ts';
+import type { Running, RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
@@ -22,12 +22,8 @@ import type { AssignedJob } from './types.ts';
 const SILENCE_LIMIT: Millis = 30 * SECOND;
 
 type Input = Omit<PlannerInput, 'all'>;
-export type RunningCutover = RunningOperation & {
-  readonly work: Extract<OperationWork, { kind: 'Cutover' }>;
-};
 
-export const runningCutover = (state: State): RunningCutover | undefined =>
-  runningWork(state, 'Cutover') as RunningCutover | undefined;
+export const runningCutover = (state: State): Running<'Cutover'> | undefined => runningWork(state, 'Cutover');
 
 const digest = (value: unknown): string => hash(stable(value)).toString(36);
 

@@ -1,16 +1,19 @@
 /** Cutover and RestartMigration. The agent's job does the work, and its report decides the result. */
 
+import { valueOr } from '../../../../base/result.ts';
 import { formatDuration, formatList, MINUTE, type Millis } from '../../../../base/units.ts';
 import { DEFAULT_CUTOVER_TIMEOUT } from '../../../../model/kinds/migration.ts';
 import { parseDuration } from '../../../../model/schema/quantity.ts';
 import { isLastRound } from '../../../../protocol/migration.ts';
 import { awaitsCutover, bypassesWriteBlock } from '../../core/activity/migration.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
+import { ended, RUNNING, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
+import type { Running } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import { hasPrimaries } from '../../protection/restore/members.ts';
 import { isExpiryConfirmed } from '../../protection/restore/ttlExpiry.ts';
-import { isCancelled, isVerified, jobReport, type RunningCutover, runningCutover } from './job.ts';
+import { isCancelled, isVerified, jobReport, runningCutover } from './job.ts';
 import { interruptionOf } from './problems.ts';
 import { sourceWritesText } from './text.ts';
 import type { MigrationState } from './types.ts';
@@ -18,15 +21,6 @@ import { withMigration } from './update.ts';
 
 /** How long a cutover waits for an agent to confirm that it has given up, or that expiry is on. */
 const CONFIRMATION_LIMIT: Millis = MINUTE;
-
-const RUNNING: Progress = { completed: [], ended: null };
-const ended = (state: 'Succeeded' | 'Failed', message: string): Progress => ({
-  completed: [],
-  ended: { state, message },
-});
-
-/** Neither operation waits for a rollout, because applications may be stopped already. */
-const COMMON = { waitFor: () => null, isRepair: () => true } as const;
 
 function commonRefusal({ state, desired }: PlannerInput): string | null {
   if (state.migration === undefined) return `${desired.name} was not created with spec.migration`;
@@ -64,7 +58,7 @@ function afterCutover(
   return ended('Succeeded', sentences.filter(Boolean).join('; '));
 }
 
-function beforeCutover(input: PlannerInput, operation: RunningCutover): Progress {
+function beforeCutover(input: PlannerInput, operation: Running<'Cutover'>): Progress {
   const { state, now } = input;
   const { timeoutMillis } = operation.work;
   const { failure } = state.migration ?? {};
@@ -90,32 +84,30 @@ function beforeCutover(input: PlannerInput, operation: RunningCutover): Progress
   );
 }
 
-export const CUTOVER: OperationRule = {
-  ...COMMON,
+/** It does not wait for a rollout, because applications may be stopped already. */
+export const CUTOVER: OperationRule<'Cutover', 'Cutover'> = {
+  ...STARTS_AT_ONCE,
   refuse: (input, { spec }) => {
     const { failure } = input.state.migration ?? {};
-    const isForced = spec.type === 'Cutover' && spec.force === true;
     const refusal = commonRefusal(input);
     if (refusal !== null) return refusal;
-    if (failure?.resumable === false && !isForced) return `the migration has failed: ${failure.message}`;
+    if (failure?.resumable === false && !spec.force) return `the migration has failed: ${failure.message}`;
     return isVerified(input) ? null : 'the copy has not been verified yet; wait for the condition CaughtUp';
   },
-  begin: ({ state }, { spec }) => {
-    const { timeout = '', force = false } = spec.type === 'Cutover' ? spec : {};
-    const parsed = parseDuration(timeout);
-    const timeoutMillis = parsed.ok ? parsed.value : DEFAULT_CUTOVER_TIMEOUT;
+  begin: ({ state }, { spec: { timeout, force = false } }) => {
+    const timeoutMillis = valueOr(parseDuration(timeout ?? ''), DEFAULT_CUTOVER_TIMEOUT);
     return {
-      begun: { members: [], work: { kind: 'Cutover', timeoutMillis, force } },
+      work: { kind: 'Cutover', timeoutMillis, force },
       // A forced cutover is another job, which must not end with the failure of the copy.
       state: force ? withMigration(state, { failure: undefined }) : state,
     };
   },
   progress: (input, operation) => {
     const { cutover } = input.state.migration ?? {};
-    return cutover ? afterCutover(input, cutover) : beforeCutover(input, operation as RunningCutover);
+    return cutover ? afterCutover(input, cutover) : beforeCutover(input, operation);
   },
   cancel: (input, operation) => {
-    const isOpening = (operation as RunningCutover).work.force || !awaitsCutover(input.state);
+    const isOpening = operation.work.force || !awaitsCutover(input.state);
     if (isOpening) return 'the database is being opened for writes';
     const report = jobReport(input);
     const mayStillOpen = !report?.closed || (report.cutover?.id === operation.uid && !report.cutover.ended);
@@ -124,10 +116,10 @@ export const CUTOVER: OperationRule = {
 };
 
 export const RESTART_MIGRATION: OperationRule = {
-  ...COMMON,
+  ...STARTS_AT_ONCE,
   refuse: commonRefusal,
   begin: ({ state }, { uid }) => ({
-    begun: { members: [], work: { kind: 'RestartMigration' } },
+    work: { kind: 'RestartMigration' },
     state: withMigration(state, { restart: uid }),
   }),
   progress: () => ended('Succeeded', 'the copied data will be deleted, and the copy starts again'),

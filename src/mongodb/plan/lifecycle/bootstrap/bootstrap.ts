@@ -15,16 +15,14 @@ import {
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
 import {
-  about,
   act,
   backingOff,
-  blocked,
+  blockedAt,
   blockForRetry,
   mergeActions,
   type Planner,
   type PlannerInput,
   recoverData,
-  soon,
   verdict,
   wait,
 } from '../../core/planner.ts';
@@ -49,15 +47,18 @@ function identityBlock(state: State, set: ReplicaSetState, members: readonly Mem
       .map((v) => v.member.name);
     const detail = `${formatList(strays)} ${strays.length === 1 ? 'belongs' : 'belong'} to another replica set called ${set.name}`;
     const remedy = manual('stop that member and move its data directory elsewhere');
-    return about({ members: strays }, blocked('SplitIdentity', detail, remedy));
+    return blockedAt({ members: strays }, 'SplitIdentity', detail, remedy);
   }
   const isEmpty = members.length > 0 && members.every((v) => v.database?.initiated === false);
   // The data of an adoption is also on the external members.
   if (set.stage === 'bootstrap' || !isEmpty || isAdoptionAt(state, 'BackupsOnly', 'Moving')) return null;
   const detail = `${set.name} was already initiated, but every member has an empty data directory`;
-  return about(
+  return blockedAt(
     { replicaSet: set.name, members: members.map((v) => v.member.name) },
-    blocked('ForeignData', detail, manual('restore the volumes'), recoverData()),
+    'ForeignData',
+    detail,
+    manual('restore the volumes'),
+    recoverData(),
   );
 }
 
@@ -92,13 +93,11 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
   const strangers = members.filter((v) => v.database?.usersExist === true).map((v) => v.member.name);
   if (strangers.length > 0) {
     const detail = `${formatList(strangers)} already ${strangers.length === 1 ? 'has' : 'have'} users, but ${set.name} was never initiated`;
-    return about(
+    return blockedAt(
       { members: strangers },
-      blocked(
-        'ForeignData',
-        detail,
-        manual('move the existing data elsewhere; Belay initiates only empty members'),
-      ),
+      'ForeignData',
+      detail,
+      manual('move the existing data elsewhere; Belay initiates only empty members'),
     );
   }
   const held = backingOff(input, 'initiate', set.name);
@@ -123,7 +122,7 @@ function firstUser(input: PlannerInput, set: ReplicaSetState): Decision | null {
   const members = membersIn(input.all, set.name);
   if (initiated(members) !== true) return null;
   const primary = primaryOf(members);
-  if (primary === null) return noPrimary(input, set, members);
+  if (primary === null) return noPrimary(set, members);
   const held = backingOff(input, 'createFirstUser', set.name);
   return (
     held ??
@@ -135,14 +134,10 @@ function firstUser(input: PlannerInput, set: ReplicaSetState): Decision | null {
   );
 }
 
-export function noPrimary(
-  input: PlannerInput,
-  set: ReplicaSetState,
-  members: readonly MemberView[],
-): Decision {
+export function noPrimary(set: ReplicaSetState, members: readonly MemberView[]): Decision {
   const states = members.map((v) => `${v.member.name} ${v.database?.state ?? 'unknown'}`).join(', ');
   const detail = `${set.name} has no primary (${states})`;
-  return { ...wait('WaitingForPrimary', soon(input), detail), replicaSet: set.name };
+  return { ...wait('WaitingForPrimary', detail), replicaSet: set.name };
 }
 
 export function updateReplicaSets({ state, all }: PlannerInput): State {

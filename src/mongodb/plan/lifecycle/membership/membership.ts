@@ -96,7 +96,7 @@ export function managedSet(state: State, views: readonly MemberView[], config: R
 }
 
 function change(input: PlannerInput, state: ReplicaSetState, nextWork: typeof workOn): readonly Decision[] {
-  const members = input.all.filter((v) => v.member.replicaSet === state.name);
+  const members = membersIn(input.all, state.name);
   const config = configOf(members);
   const primary = primaryOf(members);
   if (isConfigStale(state, members)) return [behind(state.name)];

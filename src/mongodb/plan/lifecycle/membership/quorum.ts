@@ -1,7 +1,9 @@
 /** Detects the loss of a majority, and forces a reconfiguration when a user has acknowledged it. */
+
 import { formatDuration, formatList, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
+import { isOnConnectedHost } from '../../core/damage.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import {
   hasEnded,
@@ -13,13 +15,13 @@ import {
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
+import { ended, RUNNING } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { OperationWork } from '../../core/operations/types.ts';
 import {
-  about,
   act,
   backingOff,
-  blocked,
+  blockedAt,
   type Planner,
   type PlannerInput,
   startAgent,
@@ -84,14 +86,12 @@ export function quorumLost(input: PlannerInput, set: string, lost: LostQuorum): 
       const { name, host } = member;
       const isSilent =
         host !== null && lost.silent.includes(name) && !member.lost && !member.resync?.newVolume;
-      return isSilent && !input.observed.hosts.some((h) => h.name === host && h.connected)
-        ? startAgent(input, host, name)
-        : [];
+      return isSilent && !isOnConnectedHost(input.observed, { host }) ? startAgent(input, host, name) : [];
     });
-  return about(
-    { replicaSet: set, members: lost.down },
-    blocked('QuorumLost', detail, first, ...more, { recover: 'replicaSet', name: set }),
-  );
+  return blockedAt({ replicaSet: set, members: lost.down }, 'QuorumLost', detail, first, ...more, {
+    recover: 'replicaSet',
+    name: set,
+  });
 }
 
 function lostText({ down, silent }: LostQuorum): string {
@@ -122,9 +122,9 @@ const isReduced = (config: ReplSetConfig | null, keep: readonly string[]): boole
 /** Runs a forced reconfiguration, only after a user has acknowledged it. */
 export const planForcedReconfig: Planner = (input) => {
   const operation = runningWork(input.state, 'ForceReconfig');
-  if (operation?.work.kind !== 'ForceReconfig') return null;
+  if (operation === undefined) return null;
   const { replicaSet, via, keep } = operation.work;
-  const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
+  const members = membersIn(input.all, replicaSet);
   if (primaryOf(members) !== null) return null;
   const config = members.find((v) => v.member.name === via)?.database?.config ?? null;
   if (config === null) return verdict([wait('AgentNotConnected', `the state of ${via} is unknown`, via)]);
@@ -153,7 +153,7 @@ type Work = Extract<OperationWork, { kind: 'ForceReconfig' }>;
  * that only the others had. It requires the user's acknowledgement and a confirmed loss, and is run by
  * `planForcedReconfig`. Excluded members later rejoin or are replaced.
  */
-export const FORCE_RECONFIG: OperationRule = {
+export const FORCE_RECONFIG: OperationRule<'ForceReconfig', 'ForceReconfig'> = {
   refuse: (input) =>
     lostSet(input) === null
       ? 'no replica set is confirmed to have lost its majority; a reconfiguration cannot be forced while a replica set has a primary, can elect one, or is in an unknown state'
@@ -171,17 +171,14 @@ export const FORCE_RECONFIG: OperationRule = {
       keep,
       sentAt: null,
     };
-    return { begun: { members: up.map((v) => v.member.name), work }, state: input.state };
+    return { members: up.map((v) => v.member.name), work };
   },
   progress: (input, { work, members }) => {
-    if (work.kind !== 'ForceReconfig') return { completed: [], ended: null };
     const config = primaryOf(membersIn(input.all, work.replicaSet))?.database?.config ?? null;
-    if (config === null) return { completed: [], ended: survivorsChanged(input, work) };
+    if (config === null) return survivorsChanged(input, work);
     if (!isReduced(config, work.keep)) {
-      if (work.sentAt !== null && input.now - work.sentAt < REPORT_TIMEOUT)
-        return { completed: [], ended: null };
-      const message = `${work.replicaSet} has a primary again; no reconfiguration was forced`;
-      return { completed: [], ended: { state: 'Failed', message } };
+      if (work.sentAt !== null && input.now - work.sentAt < REPORT_TIMEOUT) return RUNNING;
+      return ended('Failed', `${work.replicaSet} has a primary again; no reconfiguration was forced`);
     }
     const out = leftOut(input.state, work);
     const removed = out.filter((m) => m.stage === 'removing').map((m) => m.name);
@@ -197,7 +194,7 @@ export const FORCE_RECONFIG: OperationRule = {
     ].join('; ');
     return {
       completed: members,
-      ended: { state: 'Succeeded', message },
+      ...ended('Succeeded', message),
       // An excluded member rejoins like a new one, without a vote until it has caught up.
       left: out.reduce(
         (s, m) =>
@@ -219,16 +216,13 @@ const REPORT_TIMEOUT: Millis = MINUTE;
 const JOINED: readonly MemberStage[] = ['syncing', 'active', 'reloading', 'upgrading'];
 
 /** The acknowledgement covered these survivors. Waiting for them would keep any other recovery from starting. */
-function survivorsChanged(input: PlannerInput, { replicaSet, keep, via, sentAt }: Work): Progress['ended'] {
-  if (sentAt !== null && input.now - sentAt < REPORT_TIMEOUT) return null;
+function survivorsChanged(input: PlannerInput, { replicaSet, keep, via, sentAt }: Work): Progress {
+  if (sentAt !== null && input.now - sentAt < REPORT_TIMEOUT) return RUNNING;
   const members = membersIn(input.all, replicaSet);
   const up = lostQuorum(members)?.up.map((v) => memberHost(v.member) ?? '') ?? keep;
   const failed = members.some((v) => v.member.name === via && (hasEnded(v) || v.member.lost));
-  if (!failed && up.length === keep.length && up.every((host) => keep.includes(host))) return null;
-  return {
-    state: 'Failed',
-    message: `the surviving members of ${replicaSet} have changed; check the status again`,
-  };
+  if (!failed && up.length === keep.length && up.every((host) => keep.includes(host))) return RUNNING;
+  return ended('Failed', `the surviving members of ${replicaSet} have changed; check the status again`);
 }
 
 function lostSet(input: PlannerInput): { readonly name: string; readonly lost: LostQuorum } | null {

@@ -1,6 +1,8 @@
 /** State updates for the replacement of a member: creating and abandoning the new one, and retiring the old one. */
+
 import { hasDamagedFiles } from '../../core/damage.ts';
 import { configOf, configRowOf, isOutsideSet, type MemberView, views } from '../../core/interpret.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { forgetMembers, pendingOf, plannedMember, retire, unretire, withMember } from '../../core/state.ts';
 import {
@@ -118,7 +120,7 @@ export function updateReplacements(before: State, observed: Observed): State {
 /** An uncommitted configuration can be lost with its primary. The member is then removed again. */
 function restoreRolledBack(state: State, all: readonly MemberView[]): State {
   const back = (state.retired ?? []).filter((member) => {
-    const rows = configOf(all.filter((v) => v.member.replicaSet === member.replicaSet))?.members ?? [];
+    const rows = configOf(membersIn(all, member.replicaSet))?.members ?? [];
     return rows.some((row) => row.host === memberHost(member));
   });
   return back.reduce((next, { name }) => unretire(next, name), state);

@@ -1,5 +1,5 @@
 import { awaitsArchive } from '../../core/activity/backup.ts';
-import { isOnLostHost } from '../../core/damage.ts';
+import { isOnConnectedHost, isOnLostHost } from '../../core/damage.ts';
 import type { Decision, Reason } from '../../core/decisions.ts';
 import { isHealthy, isOutsideSet } from '../../core/interpret.ts';
 import { hasPendingChange } from '../../core/pendingChange.ts';
@@ -24,7 +24,7 @@ export const planRetirement: Planner = (input) => {
   const leaving = members.filter((m) => m.stage === 'removing');
   // Unreachable hosts are skipped. A replaced member is kept until its successor votes, which proves the removal committed.
   const left = retired
-    .filter((m) => input.observed.hosts.some((h) => h.name === m.host && h.connected))
+    .filter((m) => isOnConnectedHost(input.observed, m))
     .filter((m) => !isBeingReplaced(input.state, m) && !isOnLostHost(input.observed, m))
     .filter((m) => m.serviceId !== null || foreignVolume(input, m) === null);
   // Finish members without a runtime first; others may be waiting for them.

@@ -12,6 +12,7 @@ import {
   isOutsideSet,
   runsAssignedConfig,
 } from '../../core/interpret.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { withMember } from '../../core/state.ts';
 import { isBeingReplaced, isReplacement, isRouter, wantedMember } from '../../core/topology.ts';
@@ -89,7 +90,7 @@ function updateJoining(
 
 /** The member is healthy and runs its assigned binary, config and certificate. */
 function hasRecovered(view: MemberView, all: readonly MemberView[]): boolean {
-  const members = all.filter((v) => v.member.replicaSet === view.member.replicaSet);
+  const members = membersIn(all, view.member.replicaSet);
   const binary =
     view.member.deployedVersion === null || view.database?.binaryVersion === view.member.deployedVersion;
   return (

@@ -94,7 +94,7 @@ function guardReconfig(step: Reconfig, cluster: Cluster): Refusal | null {
 /** The acknowledged operation is running, the majority is still lost, and only lost members are removed. */
 function guardForced(step: Reconfig, cluster: Cluster): Refusal | null {
   const { work, uid } = runningWork(cluster.state, 'ForceReconfig') ?? {};
-  if (uid !== step.forcedBy || work?.kind !== 'ForceReconfig')
+  if (uid !== step.forcedBy || work === undefined)
     return refuse('NotAcknowledged', 'a forced reconfiguration is no longer requested');
   const members = viewsOfSet(cluster, step.replicaSet);
   const lost = lostQuorum(members);

@@ -4,6 +4,7 @@ import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { asPredecessor, withClientsOf } from '../../core/activity/clients.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { nextDirectory } from '../../core/backupDirectory.ts';
+import { isOnConnectedHost } from '../../core/damage.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, primaryOf, views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import {
@@ -46,15 +47,12 @@ export function scaleListedGroup(before: State, group: Group, observed: Observed
 const hasJoined = ({ stage, caughtUpSince }: MemberState): boolean =>
   caughtUpSince !== null || stage === 'active' || stage === 'reloading' || stage === 'upgrading';
 
-const isConnected = ({ hosts }: Observed, { host }: MemberState): boolean =>
-  hosts.some(({ name, connected }) => name === host && connected);
-
 /** The agent has refused to provision the member without its volume, and still does not list it. */
 export const hasLostVolume = (state: State, observed: Observed, member: MemberState): boolean =>
   member.serviceId === null &&
   retryOf(state, 'import', member.name)?.code === 'VolumeNotFound' &&
   pendingOf(state, member.name) === null &&
-  isConnected(observed, member) &&
+  isOnConnectedHost(observed, member) &&
   observed.services?.every(({ id }) => id !== member.volumeId) === true;
 
 export function updatePods({ state, desired, observed, now }: PlannerInput): State {
@@ -90,7 +88,7 @@ function releaseAbsentPods(state: State, desired: Desired, observed: Observed): 
   for (const member of desired.deleting === null ? state.members : everyMember(state)) {
     const { name, stage, serviceId, volumeId } = member;
     const pending = pendingOf(state, name);
-    if (isConnected(observed, { ...member, host: pending?.host ?? member.host })) continue;
+    if (isOnConnectedHost(observed, { ...member, host: pending?.host ?? member.host })) continue;
     const removed =
       desired.deleting !== null || (stage === 'removing' && isOutsideSet({ all, state }, member));
     if (!removed && !desired.kubernetes?.retained) continue;

@@ -6,7 +6,7 @@ import { missingCertificate } from '../../core/certificates/missing.ts';
 import { hasExpired } from '../../core/certificates/need.ts';
 import { startHold } from '../../core/collation.ts';
 import { goalHash } from '../../core/configInputs.ts';
-import { failedOnOldData } from '../../core/damage.ts';
+import { failedOnOldData, isOnConnectedHost } from '../../core/damage.ts';
 import type { Block, BlockReason, Decision, Reason, Step } from '../../core/decisions.ts';
 import { limitRemedies } from '../../core/health/limits.ts';
 import {
@@ -18,12 +18,12 @@ import {
   primaryOf,
 } from '../../core/interpret.ts';
 import { EXIT_PORT, failureOf, readLog } from '../../core/memberFailure.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import { workText } from '../../core/memberWork.ts';
 import {
-  about,
   act,
   backingOff,
-  blocked,
+  blockedAt,
   blockForFailure,
   blockForRetry,
   freeDisk,
@@ -69,7 +69,7 @@ export const planPending: Planner = (input) => {
 /** A retired member on an unreachable host is not waited for. */
 const isLeftBehind = ({ state, observed }: PlannerInput, name: string): boolean => {
   const member = state.retired?.find((m) => m.name === name);
-  return member !== undefined && !observed.hosts.some((h) => h.name === member.host && h.connected);
+  return member !== undefined && !isOnConnectedHost(observed, member);
 };
 
 /** Provisions all planned members in parallel. */
@@ -112,8 +112,7 @@ export function hasPortConflict(
   const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
   // Clients know a router's port once it has served.
   const known = set === undefined ? view.member.stage === 'active' : !isBeforeInitiate(set);
-  if (known || initiated(all.filter((v) => v.member.replicaSet === view.member.replicaSet)) === true)
-    return false;
+  if (known || initiated(membersIn(all, view.member.replicaSet)) === true) return false;
   const process = view.facts?.process;
   const refused = retryOf(state, 'deploy', view.member.name)?.code === 'PortTaken';
   return (
@@ -178,13 +177,11 @@ const redeployHold = (input: PlannerInput, member: MemberState): Decision | null
 export function olderThanData(input: PlannerInput, { name, newestRun }: MemberState): Decision | null {
   const { version } = input.desired;
   if (newestRun === undefined || upgradeStep(newestRun, version) !== 'down') return null;
-  return about(
+  return blockedAt(
     { members: [name], cause: `${version} cannot open data files that ${newestRun} has opened` },
-    blocked(
-      'VersionStep',
-      `${name} cannot run ${version} because its data files have been opened by ${newestRun}`,
-      editSpec(`set spec.version to a ${newestRun} release`, 'spec.version'),
-    ),
+    'VersionStep',
+    `${name} cannot run ${version} because its data files have been opened by ${newestRun}`,
+    editSpec(`set spec.version to a ${newestRun} release`, 'spec.version'),
   );
 }
 
@@ -299,7 +296,7 @@ function starting(
     const where = onHost(input, member);
     const detail = `the state of ${name} is unknown: no agent${where} reports it${absenceNote(input, view)}`;
     const cause = `the agent${where} does not report`;
-    return [block, { ...wait('AgentNotConnected', soon(input), detail, name), cause }];
+    return [block, { ...wait('AgentNotConnected', detail, name), cause }];
   }
   if (expired) return [wait('ProcessStarting', `the certificate of ${name} has expired`, name)];
   if (facts.configError !== null) return [rejected(name, facts.configError)];
@@ -347,14 +344,12 @@ const NOT_RESPONDING = 'is running but not responding';
 const STARTS_WITHIN: Millis = MINUTE;
 
 const rejected = (name: string, error: string): Block =>
-  about(
+  blockedAt(
     { members: [name], cause: `MongoDB rejected the configuration: ${error}` },
-    blocked(
-      'SnapshotRejected',
-      `${name} rejected its configuration: ${error}`,
-      editSpec(
-        'correct the reported option or revert the last change; a failed member is updated first, and the others only after it starts',
-      ),
+    'SnapshotRejected',
+    `${name} rejected its configuration: ${error}`,
+    editSpec(
+      'correct the reported option or revert the last change; a failed member is updated first, and the others only after it starts',
     ),
   );
 
@@ -383,7 +378,7 @@ function failureBlock(input: PlannerInput, view: MemberView, failure: MemberFail
       : help;
   if (!failure.persistent || cause === 'Unresponsive') return null;
   const stopped = (by: BlockReason, ...advice: Block['advice']): Block =>
-    about({ members: [name], cause: message }, blocked(by, `${name} stopped: ${message}`, ...advice));
+    blockedAt({ members: [name], cause: message }, by, `${name} stopped: ${message}`, ...advice);
   const readCrash = (description: string): Remedy => readLog(name, description, failure.crashedAt);
   if (failure.limit !== undefined)
     return stopped(

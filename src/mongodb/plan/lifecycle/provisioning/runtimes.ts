@@ -2,6 +2,7 @@
 
 import type { ServiceFacts } from '../../../../protocol/facts.ts';
 import { cacheGb } from '../../core/configInputs.ts';
+import { isOnConnectedHost } from '../../core/damage.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import {
   act,
@@ -121,7 +122,7 @@ export function clearLostRuntimes({ state, observed }: PlannerInput): State {
   for (const member of state.members) {
     const { name, host, serviceId, route } = member;
     const seen = observed.members.find((m) => m.name === name);
-    const listed = observed.hosts.some((h) => h.name === host && h.connected);
+    const listed = isOnConnectedHost(observed, { host });
     if (serviceId === null || pendingOf(state, name) !== null || seen === undefined || !listed) continue;
     const lost = observed.capabilities.dedicatedRuntimes
       ? (seen.facts === null || !seen.connected) && isRuntimeLost(member, services)

@@ -2,10 +2,9 @@ import { formatBytes } from '../../../../base/units.ts';
 import { editSpec } from '../../../../model/remedies/remedy.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import {
-  about,
   act,
   backingOff,
-  blocked,
+  blockedAt,
   blockForRetry,
   type Planner,
   type PlannerInput,
@@ -86,15 +85,13 @@ function tooSmall(input: PlannerInput, members: readonly MemberState[]): Decisio
     members.length === 1 ? 'the volume' : 'volumes',
     hosts.length === 1 ? 'disk is' : 'disks are',
   ];
-  return about(
+  return blockedAt(
     { members: members.map((m) => m.name) },
-    blocked(
-      'DiskFull',
-      `${volumes} of ${who} cannot be expanded to ${wanted}: the ${disks} only ${hosts.join(', ')}; no volume is expanded until this is fixed`,
-      editSpec(
-        "expand the hosts' disks, or revert spec.storage.size to the current volume size",
-        'spec.storage.size',
-      ),
+    'DiskFull',
+    `${volumes} of ${who} cannot be expanded to ${wanted}: the ${disks} only ${hosts.join(', ')}; no volume is expanded until this is fixed`,
+    editSpec(
+      "expand the hosts' disks, or revert spec.storage.size to the current volume size",
+      'spec.storage.size',
     ),
   );
 }

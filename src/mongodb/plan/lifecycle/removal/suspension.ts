@@ -1,6 +1,7 @@
 import { isEnded } from '../../core/operations/ended.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
-import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
+import { ended, type Progress, RUNNING } from '../../core/operations/rule.ts';
+import type { OperationRequest, Running } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { act, type Planner, verdict } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
@@ -9,22 +10,18 @@ import type { State } from '../../core/types.ts';
  * Suspend and Resume set `spec.suspend` and end when the cluster matches it. A later change of that field takes
  * precedence.
  */
-const rule = (suspend: boolean): OperationRule => ({
-  refuse: () => null,
+const rule = (suspend: boolean): OperationRule<'Suspend' | 'Resume', 'Suspension'> => ({
   waitFor: () => null,
   begin: ({ state, desired }) => ({
-    begun: {
-      members: state.members.map((m) => m.name),
-      work: { kind: 'Suspension', suspend, told: desired.suspend === suspend ? desired.generation : null },
-    },
-    state,
+    members: state.members.map((m) => m.name),
+    work: { kind: 'Suspension', suspend, told: desired.suspend === suspend ? desired.generation : null },
   }),
   progress: (input, operation) => {
     const completed = operation.members.filter((name) => isThere(input.state, suspend, name));
-    return { completed, ended: endOf(input, operation, suspend) };
+    return { completed, ...endOf(input, operation) };
   },
   cancel: ({ state }, { work }) =>
-    work.kind === 'Suspension' && work.told === null
+    work.told === null
       ? state
       : `spec.suspend is already ${suspend}; use ${suspend ? 'belay resume' : 'belay suspend'} to revert it`,
 });
@@ -39,22 +36,17 @@ function isThere(state: State, suspend: boolean, name: string): boolean {
   return suspend ? member.serviceId === null : member.stage === 'active';
 }
 
-function endOf({ state, desired }: PlannerInput, { work }: RunningOperation, suspend: boolean) {
-  if (work.kind !== 'Suspension' || work.told === null) return null;
-  if (desired.suspend !== suspend) {
+function endOf({ state, desired }: PlannerInput, { work }: Running<'Suspension'>): Progress {
+  if (work.told === null) return RUNNING;
+  if (desired.suspend !== work.suspend) {
     // Only a newer generation is a conflict; an older one is a stale read.
-    if (desired.generation <= work.told) return null;
-    return {
-      state: 'Failed' as const,
-      message: `spec.suspend was changed to ${desired.suspend} during the operation`,
-    };
+    if (desired.generation <= work.told) return RUNNING;
+    return ended('Failed', `spec.suspend was changed to ${desired.suspend} during the operation`);
   }
-  if (suspend)
-    return state.suspended
-      ? { state: 'Succeeded' as const, message: 'suspended; data and credentials are kept' }
-      : null;
+  if (work.suspend)
+    return state.suspended ? ended('Succeeded', 'suspended; data and credentials are kept') : RUNNING;
   const resumed = state.phase === 'running' && state.resumingSince === undefined;
-  return resumed ? { state: 'Succeeded' as const, message: 'resumed' } : null;
+  return resumed ? ended('Succeeded', 'resumed') : RUNNING;
 }
 
 /** Sets `spec.suspend` for the running operation. */

@@ -1,8 +1,10 @@
 import { compareSeries } from '../../../../model/index.ts';
 import type { RouterFacts } from '../../../../protocol/facts.ts';
+import { isOnConnectedHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { guardRouter } from '../../core/guard.ts';
 import { configRowOf, type MemberView, primaryOf } from '../../core/interpret.ts';
+import { membersIn } from '../../core/memberIndex.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict, wait } from '../../core/planner.ts';
 import { type Model, updateDatabases } from '../../core/prediction/model.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
@@ -41,7 +43,7 @@ export const planShards: Planner = (input) => {
 };
 
 function register(input: PlannerInput, set: ReplicaSetState, router: MemberView): Decision {
-  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+  const members = membersIn(input.all, set.name);
   if (primaryOf(members) === null || !members.some((v) => v.member.stage === 'active'))
     return wait('WaitingForPrimary', `${set.name} will be added as a shard when it has a primary`);
   const behind = behindCluster(input, set.name, members);
@@ -81,7 +83,7 @@ function behindCluster(input: PlannerInput, set: string, members: readonly Membe
       m.replicaSet === set &&
       m.serviceId !== null &&
       isOld(m.deployedVersion ?? '') &&
-      observed.hosts.some((h) => h.name === m.host && h.connected),
+      isOnConnectedHost(observed, m),
   );
   return left === undefined ? null : `its former member ${left.name} is removed`;
 }

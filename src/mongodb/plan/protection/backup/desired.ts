@@ -1,3 +1,4 @@
+import { valueOr } from '../../../../base/result.ts';
 import { hash } from '../../../../base/rng.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { BackupPolicy, MongoDBSpec } from '../../../../model/index.ts';
@@ -20,10 +21,8 @@ export const keepsBackups = (
 /** The snapshots of a recovery window, if no schedule takes any. No user's schedule can have this name. */
 export const DAILY_SCHEDULE = '@daily';
 
-export function millisOf(text: string | undefined, otherwise: Millis = 0): Millis {
-  const duration = parseDuration(text ?? '');
-  return duration.ok ? duration.value : otherwise;
-}
+export const millisOf = (text: string | undefined, otherwise: Millis = 0): Millis =>
+  valueOr(parseDuration(text ?? ''), otherwise);
 
 /** The name spreads the databases over the first six hours of the day. */
 function withDailySnapshot(

@@ -1,5 +1,6 @@
 /** Decides the next action of a restore drill. Its status is its only persisted state. */
 
+import { valueOr } from '../../../../base/result.ts';
 import {
   type Bytes,
   formatBytes,
@@ -246,10 +247,7 @@ function scratchSpec(
 }
 
 function largestShardStorage(spec: ShardedClusterSpec): ShardedClusterSpec['shard']['storage'] {
-  const bytes = (size = spec.shard.storage.size ?? spec.storage.size): number => {
-    const parsed = parseBytes(size);
-    return parsed.ok ? parsed.value : 0;
-  };
+  const bytes = (size = spec.shard.storage.size ?? spec.storage.size): number => valueOr(parseBytes(size), 0);
   return (spec.shardOverrides ?? []).reduce(
     (largest, { storage }) => (bytes(storage.size) > bytes(largest.size) ? storage : largest),
     spec.shard.storage,

@@ -138,6 +138,6 @@ test('a user can accept the data, except while PBM loads it', () => {
   f.report(EMPTY, { jobs: [load('running')] });
   expect(ACCEPT_INTERRUPTED.waitFor?.(f.scene(), request)).toContain('still restoring');
   f.report(EMPTY);
-  f.state = ACCEPT_INTERRUPTED.begin(f.scene(), request).state;
+  f.state = ACCEPT_INTERRUPTED.begin(f.scene(), request).state ?? expect.unreachable();
   expect(f.scene().state.restore?.hold).toBeUndefined();
 });

@@ -223,12 +223,11 @@ export function resolveInterrupted(input: PlannerInput): State {
 
 /** AcceptDataLoss, while the outcome of a restore is unknown. */
 export const ACCEPT_INTERRUPTED: OperationRule = {
-  refuse: () => null,
   waitFor: (input) => (lastLoad(input)?.state === 'running' ? 'a job is still restoring the data' : null),
   begin: ({ state }) => {
     const { interrupted } = state.restore ?? {};
     return {
-      begun: { members: [], work: { kind: 'AcceptDataLoss' } },
+      work: { kind: 'AcceptDataLoss' },
       state: withRestore(state, { interrupted: interrupted && { ...interrupted, accepted: true } }),
     };
   },

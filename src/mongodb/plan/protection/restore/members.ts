@@ -9,6 +9,7 @@ import {
 } from '../../../../protocol/databaseSettings.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
+import { isOnConnectedHost } from '../../core/damage.ts';
 import { type MemberView, primaryReportOf, runsAssignedConfig } from '../../core/interpret.ts';
 import { workOf, workText } from '../../core/memberWork.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -29,8 +30,7 @@ export const hasPrimaries = (input: PlannerInput): boolean =>
 export const isUnreachable = ({ observed }: PlannerInput, { member, observed: seen }: MemberView): boolean =>
   member.serviceId !== null
     ? seen?.connected !== true
-    : member.host !== null &&
-      !observed.hosts.some(({ name, connected }) => name === member.host && connected);
+    : member.host !== null && !isOnConnectedHost(observed, member);
 
 /** The members are stopped on request, or are starting again. A restore begins only after that. */
 export const awaitsResume = ({ state, desired }: PlannerInput): boolean =>

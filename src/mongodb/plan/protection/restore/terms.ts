@@ -95,7 +95,7 @@ const abandonSearch = ({ state, now }: PlannerInput): State =>
 function followForcedReconfig(input: PlannerInput): State {
   const { state } = input;
   const { uid, work } = runningWork(state, 'ForceReconfig') ?? {};
-  if (uid === undefined || work?.kind !== 'ForceReconfig' || state.clients?.forcedBy === uid) return state;
+  if (uid === undefined || work === undefined || state.clients?.forcedBy === uid) return state;
   const terms = viewsOfSet(input, work.replicaSet).flatMap(({ database }) => database?.term ?? []);
   if (work.sentAt === null || terms.length === 0) return state;
   return withRaise(

@@ -5,6 +5,7 @@ import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts'
 import { expiryGoal } from '../../core/activity/restore.ts';
 import { type MemberView, stateOf } from '../../core/interpret.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import { ended, RUNNING } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
@@ -94,14 +95,9 @@ export const RESUME_EXPIRY: OperationRule = {
     return state.restore?.expiry?.paused ? null : `expiry is not paused on ${desired.name}`;
   },
   waitFor: () => null,
-  begin: ({ state, now }) => ({
-    begun: { members: [], work: { kind: 'ResumeExpiry' } },
-    state: withExpiry(state, false, now),
-  }),
+  begin: ({ state, now }) => ({ work: { kind: 'ResumeExpiry' }, state: withExpiry(state, false, now) }),
   progress: (input) => {
-    if (input.state.restore?.expiry?.paused)
-      return { completed: [], ended: { state: 'Cancelled', message: 'a restore has paused expiry again' } };
-    const pending = !isExpiryConfirmed(input);
-    return { completed: [], ended: pending ? null : { state: 'Succeeded', message: 'expiry is resumed' } };
+    if (input.state.restore?.expiry?.paused) return ended('Cancelled', 'a restore has paused expiry again');
+    return isExpiryConfirmed(input) ? ended('Succeeded', 'expiry is resumed') : RUNNING;
   },
 };

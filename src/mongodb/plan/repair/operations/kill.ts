@@ -1,5 +1,6 @@
 import { findView } from '../../core/cluster.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import { ended, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
 import type { OperationRequest } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { frozenProcess } from '../damage.ts';
@@ -21,27 +22,20 @@ export function frozenTargets(
 }
 
 /** A Restart of frozen members. They serve no one, so they are killed together and outside the rollout. */
-export const KILL: OperationRule = {
-  refuse: () => null,
-  waitFor: () => null,
-  isRepair: () => true,
+export const KILL: OperationRule<'Restart', 'Kill'> = {
+  ...STARTS_AT_ONCE,
   begin: (input, request) => {
     const pids = frozenTargets(input, request) ?? {};
-    return { begun: { members: Object.keys(pids), work: { kind: 'Kill', pids } }, state: input.state };
+    return { members: Object.keys(pids), work: { kind: 'Kill', pids } };
   },
   progress: (input, { members, work }) => {
     const completed = members.filter((name) => {
       const view = findView(input, name);
       if (view === undefined || view.database !== null) return true;
       const reported = view.facts?.process;
-      return (
-        reported !== undefined &&
-        work.kind === 'Kill' &&
-        !('pid' in reported && reported.pid === work.pids[name])
-      );
+      return reported !== undefined && !('pid' in reported && reported.pid === work.pids[name]);
     });
     const message = `no longer frozen: ${members.join(', ')}`;
-    return { completed, ended: completed.length === members.length ? { state: 'Succeeded', message } : null };
+    return { completed, ...(completed.length === members.length && ended('Succeeded', message)) };
   },
-  cancel: ({ state }) => state,
 };

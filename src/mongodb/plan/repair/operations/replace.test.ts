@@ -443,7 +443,7 @@ test('A13.7 a move does not follow a running replacement that is in an avoided d
   const request = move('orders-1', { avoidDomains: ['rack=r1'] });
   const [{ state, now }, seen] = [set, set.reading()];
   const input = { state, now, desired: set.desired, observed: seen, all: views(state, seen) };
-  expect(MOVE.refuse(input, request)).toBe(
+  expect(MOVE.refuse?.(input, request)).toBe(
     'orders-3 is already replacing orders-1 on host db4; move orders-3 when that has finished',
   );
 });

@@ -4,7 +4,7 @@ import { isBackupsOnly, isTakingOver } from '../../core/activity/adoption.ts';
 import { syncPercent } from '../../core/activity/seeding.ts';
 import { findView } from '../../core/cluster.ts';
 import { goalHash } from '../../core/configInputs.ts';
-import { isDamaged, isOnLostHost } from '../../core/damage.ts';
+import { isDamaged, isOnConnectedHost, isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { isAllowedTarget } from '../../core/failureDomains.ts';
 import {
@@ -18,8 +18,9 @@ import {
 import { MAX_VOTERS } from '../../core/limits.ts';
 import { busyText } from '../../core/operations/busy.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
+import { ended } from '../../core/operations/rule.ts';
 import { runningOperations } from '../../core/operations/running.ts';
-import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
+import type { Requested, Running, RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { blockText } from '../../core/remedyScope.ts';
 import { memberOf, pendingOf, retryOf, withMember } from '../../core/state.ts';
@@ -48,20 +49,14 @@ type Intent = Constraints & { readonly member: string };
  * An old router is removed as soon as the new one serves. The operation ends when the old member is cleaned up, or
  * reports why cleanup has to wait.
  */
-export function replacing(
-  intentOf: (input: PlannerInput, request: OperationRequest) => Intent | null,
-): OperationRule {
+export function replacing<Type extends 'Replace' | 'Move'>(
+  intentOf: (input: PlannerInput, request: Requested<Type>) => Intent,
+): OperationRule<Type, 'Replace'> {
   return {
-    refuse: (input, request) => {
-      const intent = intentOf(input, request);
-      return intent === null ? 'is not a valid request' : refusal(input, intent);
-    },
-    waitFor: (input, request) => {
-      const intent = intentOf(input, request);
-      return intent === null ? null : obstacle(input, intent);
-    },
+    refuse: (input, request) => refusal(input, intentOf(input, request)),
+    waitFor: (input, request) => obstacle(input, intentOf(input, request)),
     isRepair: (input, request) => {
-      const name = intentOf(input, request)?.member ?? '';
+      const name = intentOf(input, request).member;
       const view = findView(input, name);
       const repeated = runningOperations(input.state).some(
         ({ work, members }) => work.kind === 'Replace' && members.includes(name),
@@ -70,16 +65,14 @@ export function replacing(
     },
     begin: (input, request) => {
       const { state } = input;
-      const intent = intentOf(input, request) as Intent;
+      const intent = intentOf(input, request);
       const old = memberOf(state, intent.member) as MemberState;
       // The operation follows a replacement that Belay has started by itself.
       const started = startedFor(state, old);
       const substitute = started ?? substituteFor(input, old, intent);
       return {
-        begun: {
-          members: [substitute.replacement?.of ?? ''],
-          work: { kind: 'Replace', substitute: substitute.name },
-        },
+        members: [substitute.replacement?.of ?? ''],
+        work: { kind: 'Replace', substitute: substitute.name },
         state:
           started === undefined
             ? withSubstitute(state, old, substitute)
@@ -105,9 +98,10 @@ const withConstraints = (
     : input.state;
 
 /** Replace: the platform chooses the host, preferring one without a member of this replica set. */
-export const REPLACE: OperationRule = replacing((_, { spec }) =>
-  spec.type === 'Replace' ? { member: spec.member, ...ANY_HOST } : null,
-);
+export const REPLACE: OperationRule = replacing<'Replace'>((_, { spec }) => ({
+  member: spec.member,
+  ...ANY_HOST,
+}));
 
 // ── preconditions ──────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -132,7 +126,7 @@ function refusal(input: PlannerInput, intent: Intent): string | null {
   if (started !== undefined && intent.because === 'Moving' && target && !isAllowedTarget(intent, target))
     return `${started.name} is already replacing ${member.name} on host ${target.name}; move ${started.name} when that has finished`;
   const substitute = substituteFor(input, member, intent);
-  const config = configOf(membersOf(input, member));
+  const config = configOf(setMembers(input, member));
   const row = config?.members.find((r) => r.host === memberHost(member));
   const voters = config?.members.filter((r) => r.votes === 1).length ?? 0;
   if (config && row && voters >= MAX_VOTERS && isOnlyElectable(config, row))
@@ -156,7 +150,7 @@ export function removalObstacle(input: PlannerInput, member: MemberState): strin
   if (set?.stage !== 'ready' || isTakingOver(input.state)) return `${set?.name} is not initialized yet`;
   const busy = otherChange(input, member);
   if (busy !== null || isRouter(member)) return busy ?? rejected(input, member);
-  const members = membersOf(input, member);
+  const members = setMembers(input, member);
   const config = configOf(members);
   if (config === null) return `${set.name} has no primary`;
   if (isBackupsOnly(input.state)) return rejected(input, member);
@@ -191,9 +185,6 @@ function rejected(input: PlannerInput, member: MemberState): string | null {
     : `${bad.member.name} rejected its configuration, which the replacement would also use; correct the spec first`;
 }
 
-const membersOf = (input: PlannerInput, member: MemberState): readonly MemberView[] =>
-  input.all.filter((v) => v.member.replicaSet === member.replicaSet);
-
 /** A sole voter is exempt, because it stays until its replacement votes. */
 function majorityWithout(
   members: readonly MemberView[],
@@ -224,29 +215,25 @@ function placement(
 /** Progress milestones in percent. Initial sync takes most of the time. */
 const [PLACED, STARTED, SYNCED, FREE, TAKEN] = [5, 10, 80, 90, 95] as const;
 
-function progress(input: PlannerInput, operation: RunningOperation): Progress {
+function progress(input: PlannerInput, operation: Running<'Replace'>): Progress {
   const { state } = input;
   const old = operation.members[0] ?? '';
   const substitute = substituteOf(state, operation);
   if (substitute === null || substitute.stage === 'removing' || isBeingReplaced(state, substitute))
-    return {
-      completed: [],
-      ended: { state: 'Failed', message: `the replacement for ${old} no longer exists` },
-    };
+    return ended('Failed', `the replacement for ${old} no longer exists`);
   const { name, host } = substitute;
   if (substitute.replacement === undefined) {
     const left = cleanupStatus(input, old);
-    if (left === 'goes') return { completed: [], ended: null, current: old, percent: TAKEN };
+    if (left === 'goes') return { current: old, percent: TAKEN };
     return finish(input, operation, substitute, `${name} on host ${host} replaced ${old}${left}`);
   }
   const never = placementFailure(input, substitute);
   if (never !== null)
     return {
-      completed: [],
-      ended: { state: 'Failed', message: `${name} cannot be scheduled: ${never}; ${old} is unchanged` },
+      ...ended('Failed', `${name} cannot be scheduled: ${never}; ${old} is unchanged`),
       left: abandonReplacement(state, substitute),
     };
-  return { completed: [], ended: null, current: name, percent: percentOf(input, substitute, old) };
+  return { current: name, percent: percentOf(input, substitute, old) };
 }
 
 /** Succeeds once the routers have restarted, or says which have not and why. */
@@ -258,16 +245,16 @@ function finish(
 ): Progress {
   const routers = routersToRestart(input, substitute);
   const [current] = routers;
-  if (current === undefined) return { completed: members, ended: { state: 'Succeeded', message } };
+  if (current === undefined) return { completed: members, ...ended('Succeeded', message) };
   const wanted = input.observed.requests.some((r) => r.uid === uid && !r.cancelRequested);
   const why = wanted ? restartObstacle(input) : 'the wait was cancelled';
-  if (why === null) return { completed: [], ended: null, current, percent: TAKEN };
+  if (why === null) return { current, percent: TAKEN };
   const note = `${routers.join(', ')} must still restart: ${why}`;
-  return { completed: members, ended: { state: 'Succeeded', message: `${message}; ${note}` } };
+  return { completed: members, ...ended('Succeeded', `${message}; ${note}`) };
 }
 
-const substituteOf = (state: State, { work }: RunningOperation): MemberState | null =>
-  work.kind === 'Replace' ? (state.members.find((m) => m.name === work.substitute) ?? null) : null;
+const substituteOf = (state: State, { work }: Running<'Replace'>): MemberState | null =>
+  state.members.find((m) => m.name === work.substitute) ?? null;
 
 /**
  * `goes` while cleanup is in progress; otherwise a suffix for the final message. The operation does not wait for an
@@ -277,8 +264,7 @@ function cleanupStatus({ state, observed, desired }: PlannerInput, old: string):
   const left = state.retired?.find((m) => m.name === old);
   if (left === undefined || isOnLostHost(observed, left)) return '';
   if (desired.suspend) return `; cleanup on host ${left.host} finishes when the cluster is resumed`;
-  if (!observed.hosts.some((h) => h.name === left.host && h.connected))
-    return `; cleanup on host ${left.host} finishes when it reconnects`;
+  if (!isOnConnectedHost(observed, left)) return `; cleanup on host ${left.host} finishes when it reconnects`;
   const strange = left.serviceId === null ? foreignVolume({ state, observed }, left) : null;
   if (strange !== null) return `; ${strange}`;
   const refused = retryOf(state, 'deleteRuntime', old) ?? retryOf(state, 'deleteVolume', old);
@@ -320,7 +306,7 @@ function placementFailure(input: PlannerInput, substitute: MemberState): string 
   return nowhere?.kind === 'blocked' ? blockText(input, nowhere) : null;
 }
 
-function cancel(input: PlannerInput, operation: RunningOperation): State | string {
+function cancel(input: PlannerInput, operation: Running<'Replace'>): State | string {
   const { state } = input;
   const old = operation.members[0] ?? '';
   const substitute = substituteOf(state, operation);
@@ -332,7 +318,7 @@ function cancel(input: PlannerInput, operation: RunningOperation): State | strin
   if (!state.members.some((m) => m.name === old))
     return `${old} is already removed from the replica set, so the operation continues until ${substitute.name} replaces it`;
   if (isRouter(substitute)) return abandonReplacement(state, substitute);
-  const members = membersOf(input, substitute);
+  const members = setMembers(input, substitute);
   const config = configOf(members);
   if (config === null) return `${substitute.replicaSet} has no primary, so its membership is unknown`;
   const row = config.members.find((r) => r.host === memberHost(substitute));

@@ -11,58 +11,51 @@ import { findView } from '../../core/cluster.ts';
 import { isDamaged, lacksVolume } from '../../core/damage.ts';
 import { configRowOf, isHealthy } from '../../core/interpret.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
-import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
+import { ended } from '../../core/operations/rule.ts';
+import type { RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { withMember } from '../../core/state.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
 import { withDamage } from '../damage.ts';
 import { mayResetData } from '../resync.ts';
-import { RESYNC, rebuildRefusal } from './resync.ts';
+import { rebuildObstacle, rebuildRefusal } from './resync.ts';
 
-const nameOf = ({ spec }: OperationRequest): string => (spec.type === 'Replace' ? spec.member : '');
-
-export const REPLACE_VOLUME: OperationRule = {
-  refuse: (input, request) => {
-    const name = nameOf(request);
+export const REPLACE_VOLUME: OperationRule<'Replace', 'ReplaceVolume'> = {
+  refuse: (input, { spec: { member: name } }) => {
     const view = findView(input, name);
     if (view === undefined) return `member ${name} does not exist`;
     if (isRouter(view.member)) return `${name} is a router and has no data; delete its pod instead`;
     if (view.member.volumeId === null) return `${name} has no data yet; delete its pod and claim instead`;
     return rebuildRefusal(input, view);
   },
-  waitFor: (input, request) => RESYNC.waitFor?.(input, request) ?? null,
+  waitFor: (input, { spec }) => rebuildObstacle(input, spec.member),
   // It takes over from a resync, which cannot finish if the pod never returns.
   isRepair: (input, request) => {
-    const view = findView(input, nameOf(request));
+    const view = findView(input, request.spec.member);
     return view !== undefined && view.member.resync?.newVolume !== true && isDamaged(input, view);
   },
   begin: ({ state }, request) => {
-    const member = state.members.find(({ name }) => name === nameOf(request)) as MemberState;
+    const member = state.members.find(({ name }) => name === request.spec.member) as MemberState;
     const resync = { id: request.uid, phase: 'leaving', discardData: true, newVolume: true } as const;
     return {
-      begun: {
-        members: [member.name],
-        work: { kind: 'ReplaceVolume', hostname: member.process?.hostname ?? '' },
-      },
+      members: [member.name],
+      work: { kind: 'ReplaceVolume', hostname: member.process?.hostname ?? '' },
       state: withDamage(state, member, 'resync', resync),
     };
   },
-  progress: (input, { uid, work, members }) => {
+  progress: (input, { uid, work: { hostname }, members }) => {
     const [name = ''] = members;
-    const cancelled = (message: string) =>
-      ({ completed: [], ended: { state: 'Cancelled', message } }) as const;
-    const hostname = work.kind === 'ReplaceVolume' ? work.hostname : '';
     const processes = input.desired.kubernetes?.groups.flatMap((group) => group.processes) ?? [];
     if (!processes.some((process) => process.hostname === hostname))
-      return cancelled(`${name} is no longer part of the spec`);
+      return ended('Cancelled', `${name} is no longer part of the spec`);
     const view = input.all.findLast(({ member }) => member.process?.hostname === hostname);
     const resync = view?.member.resync;
     if (resync !== undefined && resync.id !== uid)
-      return cancelled(`another repair of ${name} has taken over`);
+      return ended('Cancelled', `another repair of ${name} has taken over`);
     if (resync === undefined && view?.member.stage === 'active' && isHealthy(view, input.all))
-      return { completed: members, ended: { state: 'Succeeded', message: `${name} has a new volume` } };
-    return { completed: [], ended: null, current: name, percent: syncPercent(view) };
+      return { completed: members, ...ended('Succeeded', `${name} has a new volume`) };
+    return { current: name, percent: syncPercent(view) };
   },
   cancel: (input, { uid }) => {
     const view = input.all.find(({ member }) => member.resync?.id === uid);

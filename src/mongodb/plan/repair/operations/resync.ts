@@ -15,40 +15,32 @@ import {
   quorumOf,
 } from '../../core/interpret.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
-import type { OperationRequest } from '../../core/operations/types.ts';
+import { ended } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import { withDamage } from '../damage.ts';
 import { removalObstacle } from './replace.ts';
 
-const nameOf = ({ spec }: OperationRequest): string => ('member' in spec ? spec.member : '');
-const discardsData = ({ spec }: OperationRequest): boolean =>
-  spec.type === 'Resync' && spec.discardData === true;
-
 /** Resync: the membership and repair planners act on `MemberState.resync`. */
-export const RESYNC: OperationRule = {
-  refuse: (input, request) => {
-    const view = findView(input, nameOf(request));
-    if (view === undefined) return `member ${nameOf(request)} does not exist`;
+export const RESYNC: OperationRule<'Resync'> = {
+  refuse: (input, { spec }) => {
+    const view = findView(input, spec.member);
+    if (view === undefined) return `member ${spec.member} does not exist`;
     if (!isRouter(view.member) && lacks(view.facts, 'dataDirectories'))
       return upgradeAdvice(view.member.host, 'dataDirectories');
-    return rebuildRefusal(input, view) ?? (discardsData(request) ? null : lackOfSpace(input, view));
+    return rebuildRefusal(input, view) ?? (spec.discardData ? null : lackOfSpace(input, view));
   },
-  waitFor: (input, request) => {
-    const view = findView(input, nameOf(request));
-    if (view === undefined) return null;
-    // A takeover removes the member when that is safe.
-    return isTakingOver(input.state) && isDamaged(input, view) ? null : removalObstacle(input, view.member);
-  },
-  isRepair: (input, request) => {
-    const view = findView(input, nameOf(request));
+  waitFor: (input, { spec }) => rebuildObstacle(input, spec.member),
+  isRepair: (input, { spec }) => {
+    const view = findView(input, spec.member);
     return view !== undefined && view.member.resync?.phase !== 'leaving' && isDamaged(input, view);
   },
-  begin: (input, request) => {
-    const { member } = findView(input, nameOf(request)) as MemberView;
-    const resync = { id: request.uid, phase: 'leaving', discardData: discardsData(request) } as const;
+  begin: (input, { uid, spec }) => {
+    const { member } = findView(input, spec.member) as MemberView;
+    const resync = { id: uid, phase: 'leaving', discardData: spec.discardData === true } as const;
     return {
-      begun: { members: [member.name], work: { kind: 'Resync' } },
+      members: [member.name],
+      work: { kind: 'Resync' },
       state: withDamage(input.state, member, 'resync', resync),
     };
   },
@@ -57,13 +49,9 @@ export const RESYNC: OperationRule = {
     const view = findView(input, name);
     const resync = view?.member.resync;
     if (view === undefined || isLeaving(input, view) || (resync !== undefined && resync.id !== uid))
-      return {
-        completed: [],
-        ended: { state: 'Cancelled', message: `another repair of ${name} has taken over` },
-      };
-    if (resync === undefined)
-      return { completed: members, ended: { state: 'Succeeded', message: `${name} was resynced` } };
-    return { completed: [], ended: null, current: name, percent: syncPercent(view) };
+      return ended('Cancelled', `another repair of ${name} has taken over`);
+    if (resync === undefined) return { completed: members, ...ended('Succeeded', `${name} was resynced`) };
+    return { current: name, percent: syncPercent(view) };
   },
   cancel: (input, { members: [name = ''] }) => {
     const view = findView(input, name);
@@ -73,6 +61,14 @@ export const RESYNC: OperationRule = {
       : `${name} may have left the replica set, so the resync must finish`;
   },
 };
+
+/** Why the member's data cannot be copied from its peers yet. */
+export function rebuildObstacle(input: PlannerInput, member: string): string | null {
+  const view = findView(input, member);
+  if (view === undefined) return null;
+  // A takeover removes the member when that is safe.
+  return isTakingOver(input.state) && isDamaged(input, view) ? null : removalObstacle(input, view.member);
+}
 
 const isLeaving = ({ state }: PlannerInput, { member }: MemberView): boolean =>
   member.stage === 'removing' || member.lost === true || isBeingReplaced(state, member);

@@ -4,6 +4,7 @@ import { formatMoment, type Millis } from '../../../../../base/units.ts';
 import { manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
 import { runningBackup } from '../../../core/activity/backup.ts';
 import type { OperationRule } from '../../../core/operations/rule.ts';
+import { ended } from '../../../core/operations/rule.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
@@ -116,12 +117,8 @@ export const ACCEPT_DATA_LOSS: OperationRule = {
       : `no earlier data of ${input.desired.name} is missing`,
   waitFor: ({ state }) => backupState(state).job && `${runningBackup(state) ?? 'a backup task'} is running`,
   begin: ({ state, now }) => ({
-    begun: { members: [], work: { kind: 'AcceptDataLoss' } },
+    work: { kind: 'AcceptDataLoss' },
     state: withNewHistory(state, 'continued', now),
   }),
-  progress: () => ({
-    completed: [],
-    ended: { state: 'Succeeded', message: 'the database continues with its current data' },
-  }),
-  cancel: ({ state }) => state,
+  progress: () => ended('Succeeded', 'the database continues with its current data'),
 };
