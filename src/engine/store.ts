@@ -40,13 +40,8 @@ export interface ObjectKey<Kind extends string = string> {
   readonly namespace: string;
   readonly name: string;
 }
-export interface NewObject<Kind extends string = string> {
-  readonly kind: Kind;
-  readonly namespace: string;
-  readonly name: string;
-  readonly labels?: Readonly<Record<string, string>>;
-  readonly annotations?: Readonly<Record<string, string>>;
-  readonly finalizers?: readonly string[];
+type WritableMetadata = Partial<Pick<ObjectMetadata, 'labels' | 'annotations' | 'finalizers'>>;
+export interface NewObject<Kind extends string = string> extends ObjectKey<Kind>, WritableMetadata {
   readonly spec: unknown;
   readonly status?: unknown;
   /** The earliest creation time, which applies if the clock is behind it. */
@@ -55,11 +50,8 @@ export interface NewObject<Kind extends string = string> {
   readonly original?: Pick<ObjectMetadata, 'uid' | 'generation' | 'creationTimestamp'>;
 }
 /** Omitted fields are unchanged. */
-export interface ObjectChange {
+export interface ObjectChange extends WritableMetadata {
   readonly spec?: unknown;
-  readonly labels?: Readonly<Record<string, string>>;
-  readonly annotations?: Readonly<Record<string, string>>;
-  readonly finalizers?: readonly string[];
   /** Irreversible. An object without finalizers is removed immediately. */
   readonly delete?: true;
 }

@@ -75,7 +75,7 @@ const LIMITATIONS = {
 export type Feature = keyof typeof LIMITATIONS;
 export const FEATURES: readonly Feature[] = fieldNames(LIMITATIONS);
 
-type Report = HostFacts | MemberFacts | null | undefined;
+type Report = Pick<HostFacts | MemberFacts, 'features'> | null | undefined;
 
 /** Whether the agent that sent a report has the feature. Without a report it is unknown, and the result is false. */
 export const supports = (report: Report, feature: Feature): boolean =>

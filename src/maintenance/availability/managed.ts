@@ -1,5 +1,6 @@
 /** Converts the spec and status of a managed database to a part of the fleet. */
 
+import { definedFields } from '../../base/records.ts';
 import type { MemberStatus, MongoDBSpec, MongoDBStatus } from '../../model/index.ts';
 import type { MemberTraits, SetMember } from '../../mongodb/plan/core/availability/check.ts';
 import { replicaSetKey } from '../../mongodb/plan/spec/nameClash.ts';
@@ -81,10 +82,7 @@ function nodeOf(
     startedAt: startedAt === undefined ? null : Date.parse(startedAt),
     disks: [],
     cluster,
-    ...(version === undefined ? {} : { version }),
-    ...(state === undefined ? {} : { role: state }),
-    ...(message === undefined ? {} : { note: message }),
-    ...(port === undefined ? {} : { port }),
+    ...definedFields({ version, role: state, note: message, port }),
   };
 }
 

@@ -1,4 +1,5 @@
 /** Converts a Topology and its health reports to a part of the fleet. */
+import { definedFields } from '../../base/records.ts';
 import { formatMoment, type Millis } from '../../base/units.ts';
 import { parseDuration, type Topology } from '../../model/index.ts';
 import { nodeKeyOf } from './documents.ts';
@@ -132,9 +133,7 @@ export function topologyFleet(name: string, spec: Spec, status: Status | null, n
         ...(d.path === undefined ? {} : { path: d.path }),
         ok: isHealthy(disks.get(`${node.id}/${d.id}`), d.state, 'Normal', ages),
       })),
-      ...(node.tenant === undefined ? {} : { tenant: node.tenant }),
-      ...(node.port === undefined ? {} : { port: node.port }),
-      ...(version === undefined ? {} : { version }),
+      ...definedFields({ tenant: node.tenant, port: node.port, version }),
     };
   });
   const groups = spec.storageGroups.map(

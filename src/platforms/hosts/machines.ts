@@ -1,5 +1,6 @@
 /** Combines Host objects, agent reports and service lists. */
 
+import { definedFields } from '../../base/records.ts';
 import type { Millis } from '../../base/units.ts';
 import type { Agents, HostReport } from '../../channel/agents.ts';
 import { isDedicatedHost, sharedHosts } from '../../channel/dedicatedHosts.ts';
@@ -82,8 +83,7 @@ function reported(
     ...(routeProblem && { routeProblem }),
     memberCount: runtimes.length,
     portsTaken: [...inUse, ...(placing?.reservedPorts(name) ?? [])],
-    ...(facts.installable === undefined ? {} : { installable: facts.installable }),
-    ...(facts.publicAddresses === undefined ? {} : { publicAddresses: facts.publicAddresses }),
+    ...definedFields({ installable: facts.installable, publicAddresses: facts.publicAddresses }),
     ...(totalBytes > 0 ? { disk: { totalBytes, freeBytes } } : {}),
     ...(maintenance === null ? {} : { maintenance }),
   };

@@ -1,6 +1,7 @@
 /** Serializes objects in Kubernetes form, omitting nulls. */
 
 import type { ApiList, ApiObject } from '../../api/objects.ts';
+import { definedFields } from '../../base/records.ts';
 import type { Millis } from '../../base/units.ts';
 import type { HostReport } from '../../channel/agents.ts';
 import type { StoredEvent, StoredObject } from '../../engine/store.ts';
@@ -99,8 +100,7 @@ export function presentHost(
       diskFreeBytes: facts.diskFreeBytes,
       ...(facts.fingerprint === null ? {} : { fingerprint: facts.fingerprint }),
       executables: facts.executables,
-      ...(facts.warnings === undefined ? {} : { findings: facts.warnings }),
-      ...(facts.installable === undefined ? {} : { installable: facts.installable }),
+      ...definedFields({ findings: facts.warnings, installable: facts.installable }),
       ...known,
     },
   };

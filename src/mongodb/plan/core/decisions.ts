@@ -24,7 +24,7 @@ import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore
 import type { RepairStep } from '../repair/types.ts';
 import type { SeedingStep } from '../seeding/types.ts';
 import type { Predecessor } from './clientState.ts';
-import type { AssignedConfig } from './types.ts';
+import type { AssignedConfig } from './inputs/state.ts';
 
 /** One small effect, idempotent or deduplicated by its id. `via` names the member that receives the command. */
 export type Step =

@@ -122,8 +122,6 @@ export const unchanged = <T>(value: T): T => value;
 export const clusterTarget = (): string => 'cluster';
 export const memberTarget = (step: { readonly member: string }): string => step.member;
 export const replicaSetTarget = (step: { readonly replicaSet: string }): string => step.replicaSet;
-export const alwaysAllowed = (): null => null;
-export const notDisruptive = (): readonly Disruption[] => [];
 export const strongLock = (member: string, why: string): Disruption => ({ member, why, mode: 'strong' });
 export const NO_IMPACT = { impact: 'nothing goes down', effect: 'None' } as const;
 export const ELECTION = { impact: 'writes pause for an election', effect: 'Election' } as const;
@@ -134,25 +132,20 @@ export const noImpact = (): Description => NO_IMPACT;
 /** For a step without impact whose detail is not the planner's. */
 export const harmless = (detail: string): Description => ({ ...NO_IMPACT, detail });
 
-/** Spread into a definition, which then overrides the state updates it needs. */
-export const NO_STATE_UPDATES = {
+/** The defaults of a step that takes no member down. */
+export const ONLINE_STEP = {
   onIntent: unchanged<State>,
   onCancel: unchanged<State>,
   onFailure: unchanged<State>,
   onSuccess: unchanged<State>,
   predictResult: (): StepResult => ({}),
-};
-
-/** The defaults of a step that takes no member down. */
-export const ONLINE_STEP = {
-  ...NO_STATE_UPDATES,
   conflicts: NO_CONFLICTS,
-  disruptions: notDisruptive,
+  disruptions: (): readonly Disruption[] => [],
   describe: noImpact,
 };
 
 /** The defaults of such a step that also has no precondition, and changes nothing that a preview models. */
-export const BACKGROUND_STEP = { ...ONLINE_STEP, guard: alwaysAllowed, predict: unchanged<Model> };
+export const BACKGROUND_STEP = { ...ONLINE_STEP, guard: (): null => null, predict: unchanged<Model> };
 
 /** A step that starts or removes a job of a member's agent. The agent's report decides whether it is sent again. */
 export const MEMBER_JOB = {

@@ -7,6 +7,7 @@ import type { Desired, DesiredWindow, State, WindowOverride } from './types.ts';
 export type WindowState =
   | { readonly kind: 'open'; readonly until: Millis }
   | { readonly kind: 'closed'; readonly opensAt: Millis; readonly text: string };
+type ClosedWindow = Extract<WindowState, { readonly kind: 'closed' }>;
 
 /** Always open without windows. A cron expression with no next run keeps it closed for a year at a time. */
 export function windowAt(windows: readonly DesiredWindow[], now: Millis): WindowState {
@@ -52,11 +53,17 @@ export function closedWindow(
   desired: Pick<Desired, 'windows'>,
   state: Pick<State, 'windowOverride'>,
   now: Millis,
-): Extract<WindowState, { readonly kind: 'closed' }> | null {
+): ClosedWindow | null {
   if (activeOverride(desired, state, now) !== null) return null;
   const at = windowAt(desired.windows, now);
   return at.kind === 'closed' ? at : null;
 }
+
+export const formatMinute = (at: Millis): string =>
+  `${new Date(at).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+
+export const closedWindowText = ({ text, opensAt }: ClosedWindow): string =>
+  `the maintenance window (${text}), which opens at ${formatMinute(opensAt)}`;
 
 /** The first run of a cron line in UTC after a time. */
 export const nextCronRun = (cron: string, after: Millis): Millis =>

@@ -1,5 +1,6 @@
 /** The status, problems and events of automatic patches. */
-import { formatList, type Millis } from '../../../base/units.ts';
+
+import { formatList } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { PatchStatus } from '../../../model/kinds/patches.ts';
 import { editSpec } from '../../../model/remedies/remedy.ts';
@@ -9,19 +10,16 @@ import { readLog } from '../core/memberFailure.ts';
 import { patchOffers, sourceOf } from '../core/patchOffers.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem } from '../core/problems.ts';
-import { closedWindow } from '../core/windows.ts';
+import { closedWindow, closedWindowText, formatMinute } from '../core/windows.ts';
 import { membersOn } from './memberHealth.ts';
 import { installFailure, type Obstacle, patchObstacle } from './preparation.ts';
 import { nextRelease, type Release } from './release.ts';
 import type { PatchAttempt } from './types.ts';
 
-const timeText = (time: Millis): string =>
-  `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-
 /** Null while disruptions are allowed. */
 function windowText({ desired, state, now }: PlannerInput): string | null {
   const closed = closedWindow(desired, state, now);
-  return closed && `the maintenance window (${closed.text}), which opens at ${timeText(closed.opensAt)}`;
+  return closed && closedWindowText(closed);
 }
 
 /** An attempt that restarts members. */
@@ -35,7 +33,7 @@ function waitingText(input: PlannerInput, release: Release): string {
   const { version, dueAt } = release;
   if (dueAt === null)
     return `${version} is a new release, and its delay starts when the control plane's clock is correct`;
-  if (dueAt !== undefined) return `${version} is a new release, and waits until ${timeText(dueAt)}`;
+  if (dueAt !== undefined) return `${version} is a new release, and waits until ${formatMinute(dueAt)}`;
   const obstacle = obstacleOf(input, release);
   if (obstacle !== null) return `${version} waits, because ${obstacle.message}`;
   const window = windowText(input);

@@ -1,6 +1,7 @@
 /** The input of the health assessment for a managed database: which members serve, and which faults are planned. */
 
 import { splitHostPort } from '../../../base/address.ts';
+import { definedFields } from '../../../base/records.ts';
 import type { Millis } from '../../../base/units.ts';
 import { type HealthProblem, isWritable, type MemberCause } from '../../../model/kinds/health.ts';
 import { isAdoptionAt } from '../core/activity/adoption.ts';
@@ -61,8 +62,7 @@ export function clusterHealth(input: Input): Assessment {
   const assessment = assessHealth({
     sets: servingSets(state).map((set) => servingSet(input, all, set)),
     ...(desired.sharded !== null && { routers: routersOf(input, all) }),
-    ...(restoring !== undefined && { restoring }),
-    ...(restoreFailure !== undefined && { restoreFailure }),
+    ...definedFields({ restoring, restoreFailure }),
   });
   const resuming =
     state.resumingSince !== undefined &&

@@ -1,3 +1,4 @@
+import { definedFields } from '../../../base/records.ts';
 import type { Operation } from '../../../model/index.ts';
 import type { Decision, Plan } from '../core/decisions.ts';
 import { runningOperations } from '../core/operations/running.ts';
@@ -80,8 +81,7 @@ function running(
     state: 'Running',
     ...(message === undefined ? {} : { message }),
     completedMembers: [...completed],
-    ...(current === undefined ? {} : { currentMember: current }),
-    ...(released === undefined ? {} : { releasedPod: released }),
+    ...definedFields({ currentMember: current, releasedPod: released }),
     progressPercent: told.percent ?? share,
     ...nextTry(state, held),
     cancellable: told.keeps === null,

@@ -5,6 +5,7 @@
 
 import { createHmac } from 'node:crypto';
 import { pointOf } from '../../../../base/oplogPosition.ts';
+import { definedFields } from '../../../../base/records.ts';
 import { type Secret, secret } from '../../../../base/secret.ts';
 import { DAY, type Millis } from '../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
@@ -77,10 +78,8 @@ function optionsOf({
   mechanisms,
   customData,
 }: UserSpec): Pick<DesiredUser, 'options'> {
-  const set = Object.entries({ authenticationRestrictions, mechanisms, customData }).filter(
-    ([, value]) => value !== undefined,
-  );
-  return set.length === 0 ? {} : { options: Object.fromEntries(set) };
+  const options = definedFields({ authenticationRestrictions, mechanisms, customData });
+  return Object.keys(options).length === 0 ? {} : { options };
 }
 
 /** The planner drops a database user that it is not given. A clash of secret names must not cause that. */

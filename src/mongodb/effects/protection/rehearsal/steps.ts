@@ -1,6 +1,7 @@
 /** Effects that start and remove the agent's job for a rehearsal. */
 
 import { check } from '../../../../base/error.ts';
+import { definedFields } from '../../../../base/records.ts';
 import { SECOND } from '../../../../base/units.ts';
 import type { RecoveryJob } from '../../../../protocol/recovery.ts';
 import { isBackupsOnly } from '../../../plan/core/activity/adoption.ts';
@@ -35,8 +36,7 @@ async function jobOf(work: Work, { uid, source }: StepOf<'startRehearsal'>): Pro
     members: [...managed, ...owners],
     ...(isBackupsOnly(state) && { withoutProfiler: true }),
     sampling: { durationMillis: millisOf(duration), perSecond, maxSamples: limit, primaryOnly: !secondaries },
-    ...(setup.toVersion !== undefined && { version: setup.toVersion }),
-    ...(setup.toFCV !== undefined && { fcv: setup.toFCV }),
+    ...definedFields({ version: setup.toVersion, fcv: setup.toFCV }),
     ...(spec.indexes && { indexes: spec.indexes }),
   };
 }

@@ -1,6 +1,7 @@
 /** Translates Restore and Backup objects for the planner, and the planner's state into the status of Restores. */
 
 import { pointOf } from '../../../../base/oplogPosition.ts';
+import { definedFields } from '../../../../base/records.ts';
 import { SECOND } from '../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import type { Report } from '../../../../engine/provider.ts';
@@ -40,8 +41,7 @@ export const cloneSpec = (
   mongodbResourceRef: { name },
   backup,
   namespaces: [],
-  ...(namespace === undefined ? {} : { backupNamespace: namespace }),
-  ...(pointInTime === undefined ? {} : { pointInTime }),
+  ...definedFields({ backupNamespace: namespace, pointInTime }),
   ...(oplogPosition && { oplogPosition }),
   ...(pauseExpiry && { pauseExpiry }),
 });

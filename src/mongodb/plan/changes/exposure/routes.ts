@@ -20,6 +20,7 @@ import {
 } from '../../core/planner.ts';
 import { everyMember, pendingOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
+import { closedWindowText } from '../../core/windows.ts';
 import { isExposed } from '../../lifecycle/membership/horizons.ts';
 import { deferringWindow, holdsOffer, isPublic, sameList } from './policy.ts';
 import type { ExposureStep } from './types.ts';
@@ -161,8 +162,7 @@ export function deferral(input: Omit<PlannerInput, 'all'>): Wait | null {
   const { state, desired, now } = input;
   const closed = desired.suspend || desired.deleting !== null ? null : deferringWindow(state, desired, now);
   if (closed === null) return null;
-  const at = new Date(closed.opensAt).toISOString().slice(0, 16).replace('T', ' ');
-  const detail = `the change to spec.exposure is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC`;
+  const detail = `the change to spec.exposure is waiting for ${closedWindowText(closed)}`;
   return { kind: 'wait', on: 'MaintenanceWindow', until: closed.opensAt, detail };
 }
 

@@ -49,7 +49,7 @@ import { pendingOf, retryOf } from '../../core/state.ts';
 import { type Group, groupsOf, isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { nextWave, together } from '../../core/waves.ts';
-import { closedWindow } from '../../core/windows.ts';
+import { closedWindow, closedWindowText } from '../../core/windows.ts';
 import { stepDownAction } from '../../lifecycle/membership/membership.ts';
 import {
   availabilityObstacle,
@@ -378,8 +378,7 @@ function longWorkHold(input: PlannerInput, view: MemberView): Decision | null {
 function outsideWindow(input: PlannerInput, { member }: MemberView): Decision | null {
   const closed = closedWindow(input.desired, input.state, input.now);
   if (closed === null) return null;
-  const at = new Date(closed.opensAt).toISOString().slice(0, 16).replace('T', ' ');
-  const detail = `${member.name} is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC`;
+  const detail = `${member.name} is waiting for ${closedWindowText(closed)}`;
   return waitUntil('MaintenanceWindow', closed.opensAt, detail, member.name);
 }
 

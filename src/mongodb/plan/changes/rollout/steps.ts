@@ -10,6 +10,7 @@ import {
   withoutConfigSent,
 } from '../../core/configDelivery.ts';
 import type { Step, StepOf } from '../../core/decisions.ts';
+import type { GuardInput } from '../../core/guard.ts';
 import {
   guardMemberIdle,
   guardNoDowngrade,
@@ -155,7 +156,7 @@ function restartingMembers(state: State): readonly string[] {
   return state.members.filter((member) => isRestarting(state, member)).map(({ name }) => name);
 }
 
-function guardRestart(step: Restart, cluster: Cluster): Refusal | null {
+function guardRestart(step: Restart, cluster: GuardInput): Refusal | null {
   const { desired, state } = cluster;
   const { member } = step;
   const view = findView(cluster, member);

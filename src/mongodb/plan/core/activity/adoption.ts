@@ -2,6 +2,7 @@
 
 import { belay } from '../../../../base/commandLine.ts';
 import { remedyCommand } from '../../../../model/remedies/remedy.ts';
+import type { Configured } from '../cluster.ts';
 import { scopeOf } from '../remedyScope.ts';
 import type { Desired, State } from '../types.ts';
 
@@ -31,13 +32,7 @@ export const isTakingOver = (state: Pick<State, 'adoption'>): boolean =>
 export const isBackupsOnly = (state: Pick<State, 'adoption'>): boolean => isAdoptionAt(state, 'BackupsOnly');
 
 /** The same from the first check to the end of an abort. */
-export const staysWithOwner = ({
-  state,
-  desired,
-}: {
-  readonly state: State;
-  readonly desired: Desired;
-}): boolean =>
+export const staysWithOwner = ({ state, desired }: Configured): boolean =>
   state.adoption?.backupsOnly !== undefined ||
   (isAdoptionAt(state, 'Checking') && desired.adoption?.backupsOnly === true);
 

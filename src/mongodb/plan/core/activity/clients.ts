@@ -3,6 +3,7 @@
  * has seen, until it is restarted. So a database that continues at the same addresses must exceed all of its earlier terms.
  */
 
+import { definedFields } from '../../../../base/records.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { EPOCH_STEP } from '../../../../protocol/dataDirectory.ts';
 import type { ClientState, Predecessor } from '../clientState.ts';
@@ -19,9 +20,7 @@ export const epochAt = (now: Millis): number => Math.floor((now - EPOCH_ORIGIN) 
 
 export const withClients = (state: State, change: ClientState): State => ({
   ...state,
-  clients: Object.fromEntries(
-    Object.entries({ ...state.clients, ...change }).filter(([, value]) => value !== undefined),
-  ),
+  clients: definedFields({ ...state.clients, ...change }),
 });
 
 /** The highest term that Belay has given the database. Elections have added little to it. */

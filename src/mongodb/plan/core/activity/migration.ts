@@ -2,6 +2,7 @@
 
 import { valueAt } from '../../../../model/schema/paths.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
+import type { Configured } from '../cluster.ts';
 import type { Desired, State } from '../types.ts';
 
 /** Earlier than any other decision, so that a restored state cannot pause the expiry of a database that serves. */
@@ -34,6 +35,6 @@ export function bypassesWriteBlock(held: readonly RoleRef[], declared: Desired['
 
 /** No user exists before the write block is in place, and none that could bypass it before the cutover. */
 export const migrationWithholds = (
-  { state, desired }: { readonly state: State; readonly desired: Desired },
+  { state, desired }: Configured,
   { roles }: { readonly roles: readonly RoleRef[] },
 ): boolean => awaitsCutover(state) && (!state.migration?.blocked || bypassesWriteBlock(roles, desired.roles));

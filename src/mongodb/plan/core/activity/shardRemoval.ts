@@ -1,4 +1,5 @@
 /** What the other features know about the removal of shards. */
+import type { Configured } from '../cluster.ts';
 import type { ReplicaSetState } from '../replicaSetState.ts';
 import { isBeforeInitiate } from '../topology.ts';
 import type { Desired, State } from '../types.ts';
@@ -26,13 +27,7 @@ export const isSurplus = ({ sharded }: Desired, { shardIndex }: ReplicaSetState)
   (shardIndex ?? 0) >= (sharded?.keptShards ?? Number.POSITIVE_INFINITY);
 
 /** The shards that have left the spec or were told to drain, the last first. */
-export const leavingShards = ({
-  desired,
-  state,
-}: {
-  readonly desired: Desired;
-  readonly state: State;
-}): readonly ReplicaSetState[] =>
+export const leavingShards = ({ desired, state }: Configured): readonly ReplicaSetState[] =>
   state.replicaSets
     .filter((set) => set.registered && (isSurplus(desired, set) || state.drainingShards?.includes(set.name)))
     .sort((a, b) => (b.shardIndex ?? 0) - (a.shardIndex ?? 0));

@@ -1,4 +1,5 @@
 /** The limits that members are near or have reached, and their remedies. */
+import { definedFields } from '../../../../base/records.ts';
 import { formatList } from '../../../../base/units.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import {
@@ -89,8 +90,7 @@ export function limitWarnings({
           members: [view.member.name],
           limit: {
             name,
-            ...(used !== undefined && { used }),
-            ...(max !== undefined && { max }),
+            ...definedFields({ used, max }),
             ...(clients && { clients }),
           },
         },

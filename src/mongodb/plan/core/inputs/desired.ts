@@ -7,6 +7,7 @@ import type { KubernetesSpec } from '../../../../model/kinds/kubernetes.ts';
 import type { MigrationSpec } from '../../../../model/kinds/migration.ts';
 import type { DataAccess } from '../../../../model/kinds/mongodbParts.ts';
 import type { Timing } from '../../../../model/kinds/timing.ts';
+import type { ManagedRole } from '../../../../protocol/goalConfig.ts';
 import type { DesiredExposure } from '../../changes/exposure/types.ts';
 import type { DesiredBackup } from '../../protection/backup/types.ts';
 import type { CertificateSource } from '../certificates/types.ts';
@@ -125,10 +126,4 @@ export interface DesiredWindow {
   readonly text: string;
 }
 
-export interface DesiredRole {
-  readonly role: string;
-  readonly db: string;
-  readonly privileges: readonly unknown[];
-  readonly roles: readonly { readonly role: string; readonly db: string }[];
-  readonly authenticationRestrictions: readonly unknown[];
-}
+export type DesiredRole = Required<ManagedRole>;

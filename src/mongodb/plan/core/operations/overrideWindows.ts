@@ -1,6 +1,7 @@
 /** The OverrideWindows operation. */
 
 import { belay } from '../../../../base/commandLine.ts';
+import { definedFields } from '../../../../base/records.ts';
 import { valueOr } from '../../../../base/result.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { OperationSpec } from '../../../../model/index.ts';
@@ -45,12 +46,7 @@ function overrideOf(
   now: Millis,
 ): WindowOverride {
   const until = now + valueOr(parseDuration(duration), 0);
-  return {
-    until,
-    operation: name,
-    ...(reason === undefined ? {} : { reason }),
-    ...(requestedBy === undefined ? {} : { requestedBy }),
-  };
+  return { until, operation: name, ...definedFields({ reason, requestedBy }) };
 }
 
 /** An override never shortens an earlier one, which may be another user's. */

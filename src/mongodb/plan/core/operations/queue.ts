@@ -1,5 +1,6 @@
 /** Starts, tracks and finishes operations. Each cluster runs one at a time, in creation order; repairs start at once. */
 
+import { definedFields } from '../../../../base/records.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { OperationType } from '../../../../model/index.ts';
 import { adoptionObstacle, staysWithOwner } from '../activity/adoption.ts';
@@ -184,11 +185,7 @@ export function progressOf(
   if (rule === undefined) return { keeps: null };
   const { current, percent } = rule.progress(input, operation);
   const left = rule.cancel?.(input, operation);
-  return {
-    ...(current === undefined ? {} : { current }),
-    ...(percent === undefined ? {} : { percent }),
-    keeps: typeof left === 'string' ? left : null,
-  };
+  return { ...definedFields({ current, percent }), keeps: typeof left === 'string' ? left : null };
 }
 
 const isSuspension = ({ spec }: OperationRequest): boolean =>

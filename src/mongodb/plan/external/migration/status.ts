@@ -1,5 +1,6 @@
 /** `status.migration`, the condition CaughtUp, and the wait that keeps the database from being Ready. */
 
+import { definedFields } from '../../../../base/records.ts';
 import { formatBytes, formatList, formatMoment } from '../../../../base/units.ts';
 import type { MigrationStage, MigrationStatus } from '../../../../model/kinds/migration.ts';
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
@@ -108,8 +109,7 @@ function progressStatus(progress: MigrationProgress | undefined): Partial<Migrat
     ...(writers && {
       writers: writers.map(({ address, application, user }) => ({
         address,
-        ...(application !== undefined && { application }),
-        ...(user !== undefined && { user }),
+        ...definedFields({ application, user }),
       })),
     }),
   };

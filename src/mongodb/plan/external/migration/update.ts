@@ -1,6 +1,7 @@
 /** Updates `state.migration` from the agents' reports, and assigns the job to a member. */
 
 import { equalValues } from '../../../../base/equal.ts';
+import { definedFields } from '../../../../base/records.ts';
 import { type Bytes, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { MigrationReport } from '../../../../protocol/migration.ts';
 import { MIGRATION_EXPIRY } from '../../core/activity/migration.ts';
@@ -17,8 +18,7 @@ const RECOVERED_AFTER: Millis = 5 * MINUTE;
 
 /** Returns the same state if nothing changes. Fields set to undefined are removed. */
 export function withMigration(state: State, change: MigrationState): State {
-  const fields = Object.entries({ ...state.migration, ...change }).filter(([, value]) => value !== undefined);
-  const migration = Object.fromEntries(fields);
+  const migration = definedFields({ ...state.migration, ...change });
   return equalValues(migration, state.migration) ? state : { ...state, migration };
 }
 

@@ -20,7 +20,7 @@ import { awaitsClone } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { type Group, groupsOf, memberHost, wantedMember } from '../../core/topology.ts';
+import { DEFAULT_SETTINGS, type Group, groupsOf, memberHost, wantedMember } from '../../core/topology.ts';
 import type { DesiredMember } from '../../core/types.ts';
 import { replicaSetMapping } from './source.ts';
 import type { ActiveRestore, BalancerSetting, RestoreSource } from './types.ts';
@@ -156,7 +156,7 @@ const listed = (values: Settings): string =>
 const differing = (recorded: Settings, actual: (name: string) => unknown): Settings =>
   Object.fromEntries(Object.entries(recorded).filter(([name, value]) => !equalValues(value, actual(name))));
 
-const DEFAULT_MEMBER: Settings = { votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} };
+const DEFAULT_MEMBER: Settings = { ...DEFAULT_SETTINGS };
 
 const describeMember = (member: Settings): string =>
   listed(

@@ -1,13 +1,14 @@
 /** Queries and updates of `state.restore`. */
+import { definedFields } from '../../../../base/records.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { State } from '../../core/types.ts';
 import type { AcceptedRestore, ActiveRestore, KeptData, RestoreState } from './types.ts';
 
-/** Fields set to undefined are removed, so that the state equals its stored JSON. */
-export function withRestore(state: State, change: RestoreState): State {
-  const fields = Object.entries({ ...state.restore, ...change }).filter(([, value]) => value !== undefined);
-  return { ...state, restore: Object.fromEntries(fields) };
-}
+/** Fields set to undefined are removed. */
+export const withRestore = (state: State, change: RestoreState): State => ({
+  ...state,
+  restore: definedFields({ ...state.restore, ...change }),
+});
 
 export const newRestore = (request: AcceptedRestore, now: Millis): ActiveRestore => ({
   ...request,

@@ -4,7 +4,7 @@ import { isBackupsOnly, isTakingOver } from '../../core/activity/adoption.ts';
 import { syncPercent } from '../../core/activity/seeding.ts';
 import { findView } from '../../core/cluster.ts';
 import { goalHash } from '../../core/configInputs.ts';
-import { isDamaged, isOnConnectedHost, isOnLostHost } from '../../core/damage.ts';
+import { isDamaged, isOnConnectedHost, isOnLostHost, setMembers } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { isAllowedTarget } from '../../core/failureDomains.ts';
 import {
