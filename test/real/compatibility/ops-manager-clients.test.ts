@@ -4,7 +4,7 @@ import path from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
-import { MONGODB_DIR } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_DIR } from '../../support/mongodb.ts';
 import { type Document, OpsManagerClient, replicaSetConfig } from '../../support/opsManager.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { commandOf, freePorts, kill, Stack } from '../../support/stack.ts';
@@ -39,6 +39,7 @@ beforeAll(async () => {
   const config = replicaSetConfig(
     'myReplica_Set',
     ports.map((port) => ({ hostname: 'localhost', port })),
+    MONGODB,
   );
   config.auth.usersWanted.push(user('app'));
   await om.call('PUT', `/groups/${id}/automationConfig`, config);

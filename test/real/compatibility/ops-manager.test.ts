@@ -8,7 +8,7 @@ import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { makeCertificate } from '../../support/certificates.ts';
-import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../../support/mongodb.ts';
+import { MONGODB, MONGODB_7, MONGODB_8, MONGODB_DIR } from '../../support/mongodb.ts';
 import {
   type Document,
   type Endpoint,
@@ -161,7 +161,7 @@ describe.skipIf(missing)('replica set', () => {
   let id: string;
   let at: Endpoint[];
   const sized = (members: number): Document => {
-    const { processes, replicaSets } = replicaSetConfig('orders', at.slice(0, members));
+    const { processes, replicaSets } = replicaSetConfig('orders', at.slice(0, members), MONGODB);
     for (const process of processes) process.args2_6.operationProfiling = { slowOpThresholdMs: 321 };
     return { processes, replicaSets };
   };
@@ -253,7 +253,7 @@ describe.skipIf(missing)('replica set', () => {
 describe.skipIf(missing)('other deployments', () => {
   test('B4.3 a sharded cluster has the shard names of the config, and its users log in at the router', async () => {
     const at = await endpoints(3);
-    const id = await deploy('events', withUser(shardedConfig('myEvents', at)));
+    const id = await deploy('events', withUser(shardedConfig('myEvents', at, MONGODB)));
     expect((await (await connect(at)).db('admin').command({ listShards: 1 }))['shards']).toMatchObject([
       { _id: 'myEvents-0' },
     ]);
