@@ -23,7 +23,7 @@ export function checkGoalConfig(
   }
   if (leaving) throw new BelayError('ServiceNotFound', `service ${serviceId} is being removed`);
   if ((config.data?.epoch ?? 0) < (current?.data?.epoch ?? 0))
-    throw new BelayError('StaleSnapshot', `${config.member} has switched to a newer data directory`, {});
+    throw new BelayError('StaleSnapshot', `${config.member} has switched to a newer data directory`);
   if (current && config.configVersion < current.configVersion) {
     throw permanent(
       'StaleSnapshot',

@@ -2,8 +2,7 @@
 
 import { X509Certificate } from 'node:crypto';
 import { dirname } from 'node:path';
-import type { Clock } from '../../../base/clock.ts';
-import { pause } from '../../../base/clock.ts';
+import { type Clock, pause } from '../../../base/clock.ts';
 import { asBelayError, permanent } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Secret } from '../../../base/secret.ts';

@@ -3,8 +3,7 @@
  * fleet takes longer to accept, so the period extends while they keep arriving.
  */
 
-import type { Clock } from '../../../base/clock.ts';
-import { monotonicNow } from '../../../base/clock.ts';
+import { type Clock, monotonicNow } from '../../../base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 
 /** Every reachable agent retries within this time. */

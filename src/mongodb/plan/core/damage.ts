@@ -1,7 +1,6 @@
 /** Whether a member is damaged or lost. `repair/` records the evidence and acts on it. */
 
-import type { MemberView } from './interpret.ts';
-import { isHealthy } from './interpret.ts';
+import { isHealthy, type MemberView } from './interpret.ts';
 import type { PlannerInput } from './planner.ts';
 import { retryOf } from './state.ts';
 import { memberHost } from './topology.ts';

@@ -2,8 +2,7 @@
 
 import { compareSeries, seriesOf, upgradeStep } from '../../../model/index.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
-import type { MemberView } from './interpret.ts';
-import { primaryOf } from './interpret.ts';
+import { type MemberView, primaryOf } from './interpret.ts';
 import { membersIn } from './memberIndex.ts';
 import type { Desired, MemberState, State } from './types.ts';
 

@@ -1,7 +1,6 @@
 /** The operations RetryPatch and SkipPatch. Both only change the state, so they end at once. */
 
-import type { OperationRule } from '../core/operations/rule.ts';
-import { ended, STARTS_AT_ONCE } from '../core/operations/rule.ts';
+import { ended, type OperationRule, STARTS_AT_ONCE } from '../core/operations/rule.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { nextRelease } from './release.ts';
 import type { PatchState } from './types.ts';

@@ -1,8 +1,7 @@
 /** The state updates of repairs. */
 
 import { exclusiveRestore } from '../core/activity/restore.ts';
-import type { PlannerInput } from '../core/planner.ts';
-import { applyUpdates, type StateUpdate } from '../core/planner.ts';
+import { applyUpdates, type PlannerInput, type StateUpdate } from '../core/planner.ts';
 import type { State } from '../core/types.ts';
 import { replaceAbsentMember } from './autoReplace.ts';
 import { forgetRenewalFailures } from './certificates.ts';

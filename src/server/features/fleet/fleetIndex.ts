@@ -1,7 +1,6 @@
 /** Answers fleet queries from the informer's cache. An event updates one entry, and a query reads no stored object. */
 import type { z } from 'zod';
-import type { FLEET_FILTER } from '../../../api/fleet.ts';
-import { type FleetPage, type FleetRow, RELATED_KINDS } from '../../../api/fleet.ts';
+import { type FLEET_FILTER, type FleetPage, type FleetRow, RELATED_KINDS } from '../../../api/fleet.ts';
 import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { HEALTH_LEVELS, levelOf } from '../../../model/display/fleet.ts';

@@ -27,7 +27,7 @@ export const ROLLOUT_EFFECTS: EffectTable<RolloutStep> = {
     const change = { kind: 'applySettings', configVersion, userConfig, hash } as const;
     // No other system user may both set parameters and configure profiling.
     const reply = isRouter(member(work, name))
-      ? await runAs(work, name, 'backup', { ...change })
+      ? await runAs(work, name, 'backup', change)
       : await run(work, name, change);
     return { outcome: outcomeOf(reply, settingsResult(work.state, step)) };
   },

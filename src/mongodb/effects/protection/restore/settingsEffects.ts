@@ -33,7 +33,7 @@ const runOn = (
   via: string,
   what: Extract<MemberCommand, { kind: 'restoreClusterSettings' | 'checkRestore' }>,
 ): Promise<CommandOutcome> =>
-  member(work, via).role === 'router' ? runAs(work, via, 'backup', { ...what }) : run(work, via, what);
+  member(work, via).role === 'router' ? runAs(work, via, 'backup', what) : run(work, via, what);
 
 /**
  * The settings that a restore keeps come from the primaries' reports, which can be ten seconds old. An agent sends a new report

@@ -4,8 +4,7 @@ import type { Decision, Step, StepOf } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import { unsettled } from '../../core/operations/busy.ts';
-import type { OperationRule } from '../../core/operations/rule.ts';
-import { ended, RUNNING } from '../../core/operations/rule.ts';
+import { ended, type OperationRule, RUNNING } from '../../core/operations/rule.ts';
 import { isRestarting } from '../../core/pendingChange.ts';
 import {
   act,

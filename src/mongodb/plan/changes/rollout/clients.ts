@@ -2,8 +2,7 @@ import { formatDuration } from '../../../../base/units.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import { DRIVER_HEARTBEAT } from '../../core/limits.ts';
-import type { PlannerInput } from '../../core/planner.ts';
-import { waitUntil } from '../../core/planner.ts';
+import { type PlannerInput, waitUntil } from '../../core/planner.ts';
 
 /**
  * Drivers rediscover a restarted member only every `heartbeatFrequencyMS`; stepping down sooner pauses writes half a

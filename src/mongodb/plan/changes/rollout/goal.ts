@@ -2,8 +2,7 @@
 
 import { equalValues } from '../../../../base/equal.ts';
 import { goalOf } from '../../core/configInputs.ts';
-import type { MemberView } from '../../core/interpret.ts';
-import { configRowOf, runsAssignedConfig } from '../../core/interpret.ts';
+import { configRowOf, type MemberView, runsAssignedConfig } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { Goal, State } from '../../core/types.ts';
 

@@ -1,6 +1,5 @@
 import { restartToken } from '../../core/configInputs.ts';
-import type { OperationRule } from '../../core/operations/rule.ts';
-import { ended } from '../../core/operations/rule.ts';
+import { ended, type OperationRule } from '../../core/operations/rule.ts';
 import type { RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { blockText } from '../../core/remedyScope.ts';

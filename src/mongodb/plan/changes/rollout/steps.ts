@@ -10,8 +10,8 @@ import {
   withoutConfigSent,
 } from '../../core/configDelivery.ts';
 import type { Step, StepOf } from '../../core/decisions.ts';
-import type { GuardInput } from '../../core/guard.ts';
 import {
+  type GuardInput,
   guardMemberIdle,
   guardNoDowngrade,
   guardNoOtherDisruption,

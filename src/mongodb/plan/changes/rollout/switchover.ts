@@ -18,8 +18,7 @@ import {
   stateOf,
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
-import type { OperationRule, Progress } from '../../core/operations/rule.ts';
-import { ended, RUNNING } from '../../core/operations/rule.ts';
+import { ended, type OperationRule, type Progress, RUNNING } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { Running } from '../../core/operations/types.ts';
 import { isUnderWay } from '../../core/pendingChange.ts';

@@ -11,8 +11,7 @@ import type { Decision, Step } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';
 import { unsettled } from '../../core/operations/busy.ts';
-import type { OperationRule } from '../../core/operations/rule.ts';
-import { ended, RUNNING } from '../../core/operations/rule.ts';
+import { ended, type OperationRule, RUNNING } from '../../core/operations/rule.ts';
 import type { RunningOperation } from '../../core/operations/types.ts';
 import { isStale } from '../../core/pendingChange.ts';
 import {

@@ -3,8 +3,7 @@
 import { hasKeys, usesImportedKey } from '../../changes/keyfile/keyfile.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { keysOf } from '../../core/keyIds.ts';
-import type { OperationRule } from '../../core/operations/rule.ts';
-import { ended, RUNNING, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
+import { ended, type OperationRule, RUNNING, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';

@@ -6,8 +6,13 @@ import { DEFAULT_CUTOVER_TIMEOUT } from '../../../../model/kinds/migration.ts';
 import { parseDuration } from '../../../../model/schema/quantity.ts';
 import { isLastRound } from '../../../../protocol/migration.ts';
 import { awaitsCutover, bypassesWriteBlock } from '../../core/activity/migration.ts';
-import type { OperationRule, Progress } from '../../core/operations/rule.ts';
-import { ended, RUNNING, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
+import {
+  ended,
+  type OperationRule,
+  type Progress,
+  RUNNING,
+  STARTS_AT_ONCE,
+} from '../../core/operations/rule.ts';
 import type { Running } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';

@@ -4,12 +4,12 @@ import type { Millis } from '../../../../base/units.ts';
 import { isBackupsOnly } from '../../core/activity/adoption.ts';
 import { isSeeding } from '../../core/activity/filling.ts';
 import { presentsItsCertificate } from '../../core/certificates/need.ts';
-import type { MemberView } from '../../core/interpret.ts';
 import {
   configRowOf,
   hasUnacknowledgedConfig,
   isHealthy,
   isOutsideSet,
+  type MemberView,
   runsAssignedConfig,
 } from '../../core/interpret.ts';
 import { membersIn } from '../../core/memberIndex.ts';

@@ -1,9 +1,7 @@
 import { isEnded } from '../../core/operations/ended.ts';
-import type { OperationRule } from '../../core/operations/rule.ts';
-import { ended, type Progress, RUNNING } from '../../core/operations/rule.ts';
+import { ended, type OperationRule, type Progress, RUNNING } from '../../core/operations/rule.ts';
 import type { OperationRequest, Running } from '../../core/operations/types.ts';
-import type { PlannerInput } from '../../core/planner.ts';
-import { act, type Planner, verdict } from '../../core/planner.ts';
+import { act, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 
 /**

@@ -7,8 +7,7 @@ import { onlySnapshotsText } from '../../../../model/kinds/backupsOnly.ts';
 import { staysWithOwner } from '../../core/activity/adoption.ts';
 import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
 import { inPhysicalRestore, restoreStopsBackups } from '../../core/activity/restore.ts';
-import type { PlannerInput } from '../../core/planner.ts';
-import { applyUpdates, type StateUpdate } from '../../core/planner.ts';
+import { applyUpdates, type PlannerInput, type StateUpdate } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 import {
   isSnapshot,

@@ -4,8 +4,7 @@ import { lacks, missingFeature, supports } from '../../../../protocol/features.t
 import { awaitsCutover, BEFORE_CUTOVER } from '../../core/activity/migration.ts';
 import { expiryGoal } from '../../core/activity/restore.ts';
 import { type MemberView, stateOf } from '../../core/interpret.ts';
-import type { OperationRule } from '../../core/operations/rule.ts';
-import { ended, RUNNING } from '../../core/operations/rule.ts';
+import { ended, type OperationRule, RUNNING } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';

@@ -1,6 +1,5 @@
 import { findView } from '../../core/cluster.ts';
-import type { OperationRule } from '../../core/operations/rule.ts';
-import { ended, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
+import { ended, type OperationRule, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
 import type { OperationRequest } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { frozenProcess } from '../damage.ts';

@@ -17,8 +17,7 @@ import {
 } from '../../core/interpret.ts';
 import { MAX_VOTERS } from '../../core/limits.ts';
 import { busyText } from '../../core/operations/busy.ts';
-import type { OperationRule, Progress } from '../../core/operations/rule.ts';
-import { ended } from '../../core/operations/rule.ts';
+import { ended, type OperationRule, type Progress } from '../../core/operations/rule.ts';
 import { runningOperations } from '../../core/operations/running.ts';
 import type { Requested, Running, RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';

@@ -14,8 +14,7 @@ import {
   primaryOf,
   quorumOf,
 } from '../../core/interpret.ts';
-import type { OperationRule } from '../../core/operations/rule.ts';
-import { ended } from '../../core/operations/rule.ts';
+import { ended, type OperationRule } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import { withDamage } from '../damage.ts';

@@ -3,8 +3,7 @@
 import { formatMoment, type Millis } from '../../../../../base/units.ts';
 import { manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
 import { runningBackup } from '../../../core/activity/backup.ts';
-import type { OperationRule } from '../../../core/operations/rule.ts';
-import { ended } from '../../../core/operations/rule.ts';
+import { ended, type OperationRule } from '../../../core/operations/rule.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';

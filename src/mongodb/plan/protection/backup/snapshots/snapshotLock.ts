@@ -1,7 +1,6 @@
 /** Decides whether a member may be locked for a snapshot, and whether that may stall writes. */
 
-import type { Millis } from '../../../../../base/units.ts';
-import { MINUTE } from '../../../../../base/units.ts';
+import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import { writeStallLimit } from '../../../../../model/kinds/snapshotRules.ts';
 import { cloneObstacle, SNAPSHOT_LOCK_LIMIT } from '../../../../../protocol/snapshot.ts';
 import { isBackupsOnly } from '../../../core/activity/adoption.ts';
@@ -9,12 +8,10 @@ import { sentJobs } from '../../../core/activity/backup.ts';
 import { checkAvailability, commitsWrites, fullyHealthy } from '../../../core/availability/check.ts';
 import { viewsOfSet } from '../../../core/cluster.ts';
 import type { StepOf } from '../../../core/decisions.ts';
-import type { GuardInput, Refusal } from '../../../core/guard.ts';
-import { refuse } from '../../../core/guard.ts';
+import { type GuardInput, type Refusal, refuse } from '../../../core/guard.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf, replicaSetOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import type { StepTable } from '../../../core/stepDefinition.ts';
-import { BACKGROUND_STEP, memberTarget, NO_CONFLICTS } from '../../../core/stepDefinition.ts';
+import { BACKGROUND_STEP, memberTarget, NO_CONFLICTS, type StepTable } from '../../../core/stepDefinition.ts';
 import type { Desired, State } from '../../../core/types.ts';
 import { withSentJob } from '../state.ts';
 import type { RunningJob } from '../types.ts';
