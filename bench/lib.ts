@@ -221,3 +221,10 @@ export async function metricsOf(server: {
 /** The store writes besides the renewals of leases and metric history. An idle control plane has none. */
 export const otherWrites = ({ storeWrites, renewals, historyWrites }: ControlPlaneMetrics): number =>
   storeWrites - renewals - historyWrites;
+
+/** Those with which `bin/belay` starts an agent. */
+export const AGENT_FLAGS = [
+  ...['--max-semi-space-size=4', '--no-allocation-site-pretenuring', '--disable-warning=ExperimentalWarning'],
+  ...['--no-concurrent-sparkplug', '--no-concurrent-recompilation', '--expose-gc'],
+];
+export const AGENT_ENVIRONMENT = { MALLOC_MMAP_THRESHOLD_: String(1024 * 1024) };

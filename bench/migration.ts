@@ -10,7 +10,16 @@ import { MIB, type Millis, SECOND } from '../src/base/units.ts';
 import { installMongoTools } from '../test/support/migration/install.ts';
 import { READER, ROOT, Source } from '../test/support/migration/source.ts';
 import { VERSION } from './build.part.ts';
-import { type BenchResult, compared, cpuMillis, load, round, say } from './lib.ts';
+import {
+  AGENT_ENVIRONMENT,
+  AGENT_FLAGS,
+  type BenchResult,
+  compared,
+  cpuMillis,
+  load,
+  round,
+  say,
+} from './lib.ts';
 import type { EngineTask, EngineUsage } from './migrationEngine.part.ts';
 
 export const name = 'migration';
@@ -21,12 +30,6 @@ const DOCUMENT_BYTES = 1024;
 const BATCH = 1_000;
 const WRITERS = 4;
 const LAST_UPDATES = 500;
-/** Those with which `bin/belay` starts an agent. */
-const AGENT_FLAGS = [
-  ...['--max-semi-space-size=4', '--no-allocation-site-pretenuring', '--disable-warning=ExperimentalWarning'],
-  ...['--no-concurrent-sparkplug', '--no-concurrent-recompilation'],
-];
-const AGENT_ENVIRONMENT = { MALLOC_MMAP_THRESHOLD_: String(MIB) };
 
 interface Server {
   readonly deployment: Source;

@@ -41,6 +41,11 @@ export const MODULES: readonly Module[] = [
     pure: true,
   },
   { name: 'net', purpose: 'HTTP requests, direct or through a proxy', imports: [] },
+  {
+    name: 'internals',
+    purpose: 'every use of a private interface of V8, zlib or the driver',
+    imports: ['base'],
+  },
   { name: 'engine', purpose: 'generic reconciler: queue, leases, journal, executor', imports: ['base'] },
   { name: 'store', purpose: 'SQLite and PostgreSQL stores', imports: WITHOUT_PLANNERS },
   {
@@ -67,12 +72,12 @@ export const MODULES: readonly Module[] = [
   {
     name: 'collections',
     purpose: 'raw documents, oplog entries and definitions; reading, copying and comparing collections',
-    imports: ['base', 'system', 'driver'],
+    imports: ['base', 'internals', 'system', 'driver'],
   },
   {
     name: 'backup',
     purpose: 'backup storages, and the files that each backup method keeps on them',
-    imports: ['base', 'model', 'protocol', 'net', 'system', 'install', 'driver', 'collections'],
+    imports: ['base', 'model', 'protocol', 'net', 'internals', 'system', 'install', 'driver', 'collections'],
   },
   {
     name: 'migration',
@@ -133,6 +138,7 @@ export const MODULES: readonly Module[] = [
       ...WITHOUT_PLANNERS,
       'channel',
       'net',
+      'internals',
       'system',
       'install',
       'driver',
@@ -159,6 +165,7 @@ export const MODULES: readonly Module[] = [
       'store',
       'security',
       'channel',
+      'internals',
       'system',
       'install',
       'server',

@@ -1,15 +1,12 @@
 /** Finds the documents of a sharded collection's chunks on a shard, without a router. */
 
-import { type Document, MaxKey, MinKey, type MongoClient } from 'mongodb';
-import { RAW_BATCHES } from '../driver/command.ts';
+import { type Db, type Document, MaxKey, MinKey, type MongoClient } from 'mongodb';
+import { LOCAL } from '../driver/command.ts';
 import type { Stored } from './collectionKind.ts';
-import { withoutSimpleCollation } from './indexes.ts';
-import { rawBatch } from './liveCatalog.ts';
-import { splitNamespace } from './namespace.ts';
-import { type Fields, RawDocument } from './rawDocument.ts';
-
-/** Shard key values keep their types and the order of their fields. */
-export const fieldsOf = (raw: unknown): Fields => new RawDocument(Buffer.from(raw as Uint8Array)).fields();
+import { eachDocument } from './cursor.ts';
+import { supportsShardKey } from './indexes.ts';
+import { listIndexes } from './liveCatalog.ts';
+import type { Fields } from './rawDocument.ts';
 
 export interface ChunkRange {
   readonly min: Fields;
@@ -24,12 +21,9 @@ export async function chunkRanges(
 ): Promise<readonly ChunkRange[]> {
   const ranges: ChunkRange[] = [];
   let adjacent = false;
-  const chunks = config.db('config').collection('chunks');
-  for await (const raw of chunks.find(
-    { uuid },
-    { ...RAW_BATCHES, readConcern: { level: 'local' }, sort: { min: 1 } },
-  )) {
-    const chunk = fieldsOf(raw);
+  const find = { find: 'chunks', filter: { uuid }, sort: { min: 1 }, ...LOCAL };
+  for await (const document of eachDocument(config.db('config'), find)) {
+    const chunk = document.fields();
     const selected = isSelected(chunk.get('shard'));
     const min = (adjacent && selected ? ranges.pop()?.min : chunk.get('min')) as Fields;
     if (selected) ranges.push({ min, max: chunk.get('max') as Fields });
@@ -38,29 +32,9 @@ export async function chunkRanges(
   return ranges;
 }
 
-/** An index that begins with the shard key, and has every document in the order of the chunks. */
-export async function shardKeyIndex(
-  shard: MongoClient,
-  namespace: string,
-  key: Fields,
-  access: Stored['access'] = {},
-): Promise<Fields | undefined> {
-  const [db, name] = splitNamespace(namespace);
-  if (!(await shard.db(db).listCollections({ name }, { nameOnly: true }).hasNext())) return undefined;
-  const specs = await rawBatch(shard.db(db), { listIndexes: name, ...access });
-  const indexes = specs.map((spec) => withoutSimpleCollation(spec).fields());
-  return indexes.find((index) => {
-    const fields = [...(index.get('key') as Fields)];
-    const restricted = ['partialFilterExpression', 'sparse', 'collation', 'hidden'].some((option) =>
-      index.get(option),
-    );
-    return (
-      !restricted &&
-      [...key].every(
-        ([field, kind], i) => fields[i]?.[0] === field && String(fields[i]?.[1]) === String(kind),
-      )
-    );
-  });
+export async function shardKeyIndex(db: Db, collection: Stored, key: Fields): Promise<Fields | undefined> {
+  const indexes = (await listIndexes(db, collection)).map((spec) => spec.fields());
+  return indexes.find((index) => supportsShardKey(index, key));
 }
 
 /** The options of a `find` that returns the range's documents. */

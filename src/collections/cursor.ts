@@ -1,6 +1,7 @@
 /** Runs a command that returns a cursor, and yields its documents without decoding or copying them. */
-import type { Db, Document, RunCommandCursor } from 'mongodb';
-import type { Bytes } from '../base/units.ts';
+import type { Db, Document } from 'mongodb';
+import type { Bytes, Millis } from '../base/units.ts';
+import { takeBatch } from '../internals/driver.ts';
 import { bounded, systemClock } from '../system/clock.ts';
 import { BATCH_BYTES, BATCH_DOCUMENTS, COMMAND_TIMEOUT } from './limits.ts';
 import { RawDocument } from './rawDocument.ts';
@@ -23,37 +24,31 @@ function documentsIn(array: Buffer): Buffer[] {
   return documents;
 }
 
-/** The driver's own record of a cursor's last reply. */
-interface Reply {
-  toBytes?(): Buffer;
-  clear?(): void;
+function batchIn(reply: Buffer): Buffer[] {
+  const batches = new RawDocument(reply).document('cursor');
+  const array = batches.rawField('firstBatch') ?? batches.rawField('nextBatch');
+  return array === undefined ? [] : documentsIn(array.value);
 }
 
-/** The driver's public method parses the fields of each document, which doubles the CPU time of a verification. */
-function takeBatch(cursor: RunCommandCursor): Buffer[] {
-  const reply = Reflect.get(cursor, 'documents') as Reply | undefined;
-  if (reply?.toBytes && reply.clear) {
-    const batches = new RawDocument(reply.toBytes()).document('cursor');
-    const array = batches.rawField('firstBatch') ?? batches.rawField('nextBatch');
-    const documents = array === undefined ? [] : documentsIn(array.value);
-    if (documents.length === cursor.bufferedCount()) {
-      reply.clear();
-      return documents;
-    }
-  }
-  return cursor.readBufferedDocuments() as Buffer[];
+interface CursorOptions {
+  readonly batchBytes?: Bytes;
+  /** For each batch. */
+  readonly timeout?: Millis | undefined;
 }
 
-/** Requests the next batch while the caller handles the current one. Leaving the loop closes the cursor. */
+/**
+ * Requests the next batch while the caller handles the current one. Leaving the loop closes the cursor. The driver keeps an index
+ * of every document in a batch, which for the server's default of 16 MiB takes up to 1 GiB. So both size and number are limited.
+ */
 export async function* rawBatches(
   db: Db,
   command: Document,
-  batchBytes: Bytes = BATCH_BYTES,
+  { batchBytes = BATCH_BYTES, timeout = COMMAND_TIMEOUT }: CursorOptions = {},
 ): AsyncGenerator<Buffer[]> {
   // Unlike `find`, this sends the read concern as it is.
   const cursor = db.runCursorCommand(command, { raw: true });
   const nextBatch = async (): Promise<Buffer[]> =>
-    (await inTime(cursor.hasNext())) ? takeBatch(cursor) : [];
+    (await bounded(systemClock, cursor.hasNext(), timeout)) ? takeBatch(cursor, batchIn) : [];
   let pending = nextBatch();
   try {
     for (let batch = await pending; batch.length > 0; batch = await pending) {
@@ -69,10 +64,16 @@ export async function* rawBatches(
   }
 }
 
-/** All documents of a cursor whose size is known to be small. */
-export async function rawDocuments(db: Db, command: Document): Promise<RawDocument[]> {
-  const all: RawDocument[] = [];
-  for await (const batch of rawBatches(db, command))
-    for (const bytes of batch) all.push(new RawDocument(bytes));
-  return all;
+/** Each document has its own bytes, so keeping one does not keep its batch. */
+export async function* eachDocument(
+  db: Db,
+  command: Document,
+  options?: CursorOptions,
+): AsyncGenerator<RawDocument> {
+  for await (const batch of rawBatches(db, command, options))
+    for (const bytes of batch) yield new RawDocument(Buffer.from(bytes));
 }
+
+/** All documents of a cursor whose size is known to be small. */
+export const rawDocuments = (db: Db, command: Document): Promise<RawDocument[]> =>
+  Array.fromAsync(eachDocument(db, command));

@@ -1,6 +1,7 @@
 /** The options and indexes of a collection or view, in a form that is equal on every release of MongoDB. */
 import { createHash } from 'node:crypto';
-import { BSON } from 'mongodb';
+import { differingIndexes } from './indexes.ts';
+import { differingFields, nestedFields, textOf, without, withPortableCollation } from './options.ts';
 import { canonical, type Fields } from './rawDocument.ts';
 
 export interface Definition {
@@ -17,8 +18,6 @@ export interface Definition {
   readonly partialIndexes?: readonly string[];
 }
 
-export const TTL = 'expireAfterSeconds';
-
 /** These have no effect, or the server sets them itself. */
 const IGNORED_OPTIONS = [
   'autoIndexId',
@@ -26,47 +25,13 @@ const IGNORED_OPTIONS = [
   'recordIdsReplicated',
   'timeseriesBucketsMayHaveMixedSchemaData',
 ];
-/** Old servers stored any other field that a driver sent, such as `safe` or `w`, and later ones refuse it. */
-const INDEX_OPTIONS: ReadonlySet<string> = new Set([
-  ...['v', 'key', 'name', 'unique', 'prepareUnique', 'sparse', 'hidden', 'background', TTL],
-  ...['partialFilterExpression', 'collation', 'storageEngine', 'wildcardProjection'],
-  ...['weights', 'default_language', 'language_override', 'textIndexVersion'],
-  ...[
-    '2dsphereIndexVersion',
-    'coarsestIndexedLevel',
-    'finestIndexedLevel',
-    'bits',
-    'min',
-    'max',
-    'bucketSize',
-  ],
-]);
 const DEFAULT_OPTIONS: Readonly<Record<string, unknown>> = {
   validationLevel: 'strict',
   validationAction: 'error',
   capped: false,
 };
-/** Old drivers sent these as numbers. */
-const INDEX_FLAGS = ['unique', 'hidden', 'prepareUnique'];
-/** These hold queries, in which the types of numbers matter. */
-const QUERIES = ['validator', 'pipeline', 'partialFilterExpression'];
 /** The server records its flags for buckets among the storage options. */
 const BUCKET_FLAGS = /,?app_metadata=\(timeseries[^)]*\)/g;
-
-export const without = (fields: Fields, ...names: readonly string[]): Fields =>
-  new Map([...fields].filter(([name]) => !names.includes(name)));
-
-export const nestedFields = (fields: Fields, name: string): Fields => {
-  const value = fields.get(name);
-  return value instanceof Map ? value : new Map();
-};
-
-/** Builds differ in a collation's version, and refuse to create one with another. */
-function withPortableCollation(fields: Fields): Fields {
-  const collation = nestedFields(fields, 'collation');
-  if (collation.size === 0 || collation.get('locale') === 'simple') return without(fields, 'collation');
-  return new Map(fields).set('collation', without(collation, 'version'));
-}
 
 function isEmptyOption(name: string, value: unknown): boolean {
   if (name === 'validator') return value instanceof Map && value.size === 0;
@@ -87,35 +52,6 @@ export function portableOptions(listed: Fields): Fields {
     options.set('timeseries', without(nestedFields(options, 'timeseries'), 'fixedBucketing'));
   return options;
 }
-
-export function portableIndex(listed: Fields): Fields {
-  const index = withPortableCollation(new Map([...listed].filter(([name]) => INDEX_OPTIONS.has(name))));
-  for (const flag of INDEX_FLAGS) {
-    if (Number(index.get(flag) ?? 0) === 0) index.delete(flag);
-    else index.set(flag, true);
-  }
-  return index;
-}
-
-function comparable(name: string, value: unknown): string {
-  if (value === undefined || name === 'background') return '';
-  if (name === 'sparse') return Number(value) === 0 ? '' : 'true';
-  return QUERIES.includes(name) ? Buffer.from(BSON.serialize({ value })).toString('hex') : canonical(value);
-}
-
-/** The names of the fields that differ. Their order does not count. */
-export const differingFields = (a: Fields, b: Fields): string[] =>
-  [...new Set([...a.keys(), ...b.keys()])].filter(
-    (name) => comparable(name, a.get(name)) !== comparable(name, b.get(name)),
-  );
-
-const textOf = (fields: Fields): string =>
-  JSON.stringify(
-    [...fields]
-      .map(([name, value]) => [name, comparable(name, value)])
-      .filter(([, text]) => text !== '')
-      .sort(),
-  );
 
 /** Equal for definitions without differences. */
 export function digestOf({ kind, options, indexes, shardKey }: Definition): string {
@@ -141,10 +77,7 @@ export function definitionDifferences(
   if (wanted.kind === 'view' || found.kind === 'view')
     return options.length > 0 ? [{ namespace, kind: 'view' }] : [];
   if (canonical(wanted.shardKey) !== canonical(found.shardKey)) options.push('shardKey');
-  const indexes = [...new Set([...wanted.indexes.keys(), ...found.indexes.keys()])].filter(
-    (name) =>
-      differingFields(wanted.indexes.get(name) ?? new Map(), found.indexes.get(name) ?? new Map()).length > 0,
-  );
+  const indexes = differingIndexes(wanted.indexes, found.indexes);
   return [
     ...options.map((subject) => ({ namespace, kind: 'options' as const, subject })),
     ...indexes.map((subject) => ({ namespace, kind: 'index' as const, subject })),

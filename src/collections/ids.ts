@@ -52,8 +52,10 @@ export const isMaxKey = (id: Id): boolean => id[TYPE_AT] === MAX_KEY;
 export const isRangeBound = (id: Id): boolean => !isMaxKey(id) && isQueryable(id);
 
 /** As Extended JSON. */
-export const formatId = (id: Id): string =>
-  attempt(() => BSON.EJSON.stringify(idValue(id)), id.toString('hex')).slice(0, LONGEST_SHOWN);
+export function formatId(id: Id): string {
+  const text = attempt(() => BSON.EJSON.stringify(idValue(id)), id.toString('hex'));
+  return text.length > LONGEST_SHOWN ? `${text.slice(0, LONGEST_SHOWN).toWellFormed()}…` : text;
+}
 
 /** From `from` up to, and without, `until`. An absent bound is open. */
 export interface IdRange {

@@ -1,19 +1,23 @@
-/** The application collections and indexes that a member has now. */
-
-import type { Db, Document, MongoClient } from 'mongodb';
-import { MINUTE } from '../base/units.ts';
-import { codeOf, NAMESPACE_NOT_FOUND } from '../driver/command.ts';
+/** The collections and indexes that a server has now. */
+import type { CollectionInfo, Db, MongoClient } from 'mongodb';
+import { NAMESPACE_NOT_FOUND, unless } from '../driver/command.ts';
 import type { Stored } from './collectionKind.ts';
+import { rawDocuments } from './cursor.ts';
 import { indexesByName, withoutSimpleCollation } from './indexes.ts';
+import { CATALOG_TIMEOUT } from './limits.ts';
 import { isApplicationDatabase, isDumped } from './namespace.ts';
-import { type Fields, RawDocument } from './rawDocument.ts';
+import type { Fields, RawDocument } from './rawDocument.ts';
 
-const BOUNDED = { timeoutMS: MINUTE };
+type Located = Pick<Stored, 'name'> & Partial<Stored>;
 
-/** The documents of a command's first batch, undecoded. */
-export async function rawBatch(db: Db, command: Document, options = {}): Promise<readonly RawDocument[]> {
-  const { cursor } = await db.command(command, { fieldsAsRaw: { firstBatch: true }, ...options });
-  return (cursor.firstBatch as Uint8Array[]).map((bytes) => new RawDocument(Buffer.from(bytes)));
+const BOUNDED = { timeoutMS: CATALOG_TIMEOUT };
+
+export async function applicationDatabases(client: MongoClient): Promise<string[]> {
+  const { databases } = await client
+    .db()
+    .admin()
+    .listDatabases({ nameOnly: true, ...BOUNDED });
+  return databases.map(({ name }) => name).filter(isApplicationDatabase);
 }
 
 export async function namesIn(db: Db): Promise<readonly string[]> {
@@ -21,38 +25,31 @@ export async function namesIn(db: Db): Promise<readonly string[]> {
   return entries.map(({ name }) => name);
 }
 
+/** The entries of `listCollections` in all databases of applications. */
+export async function* applicationCatalog(
+  client: MongoClient,
+): AsyncGenerator<CollectionInfo & { readonly db: string }> {
+  for (const db of await applicationDatabases(client)) {
+    const listing = client.db(db).listCollections({}, { nameOnly: false, ...BOUNDED });
+    for (const listed of await listing.toArray()) yield { ...listed, db };
+  }
+}
+
+/** The collections whose documents a logical backup copies. */
 export async function* liveCollections(
   client: MongoClient,
 ): AsyncGenerator<{ readonly db: string; readonly name: string; readonly uuid: string }> {
-  const { databases } = await client
-    .db('admin')
-    .admin()
-    .listDatabases({ nameOnly: true, ...BOUNDED });
-  for (const db of databases.map(({ name }) => name).filter(isApplicationDatabase))
-    for (const { name, info } of await client
-      .db(db)
-      .listCollections({}, { nameOnly: false, ...BOUNDED })
-      .toArray())
-      if (info?.uuid && isDumped(name))
-        yield { db, name, uuid: info.uuid.toString('hex').replaceAll('-', '') };
+  for await (const { db, name, info } of applicationCatalog(client))
+    if (info?.uuid && isDumped(name)) yield { db, name, uuid: info.uuid.toString('hex').replaceAll('-', '') };
 }
 
-/** Omits unfinished builds. A collection's indexes fit in one batch. */
-export async function liveIndexes(
-  client: MongoClient,
-  db: string,
-  name: string,
-  access: Stored['access'] = {},
-): Promise<Map<string, Fields>> {
-  try {
-    const specs = await rawBatch(
-      client.db(db),
-      { listIndexes: name, includeBuildUUIDs: true, ...access },
-      BOUNDED,
-    );
-    return indexesByName(specs.filter((spec) => !spec.has('buildUUID')).map(withoutSimpleCollation));
-  } catch (error) {
-    if (codeOf(error) === NAMESPACE_NOT_FOUND) return new Map();
-    throw error;
-  }
+/** Includes the index on `_id`, and omits unfinished builds. Empty if the collection does not exist. */
+export async function listIndexes(db: Db, { name, access }: Located): Promise<readonly RawDocument[]> {
+  const listing = rawDocuments(db, { listIndexes: name, includeBuildUUIDs: true, ...access });
+  const specs = (await unless([NAMESPACE_NOT_FOUND], listing)) ?? [];
+  return specs.filter((spec) => !spec.has('buildUUID')).map(withoutSimpleCollation);
 }
+
+/** By name, without the index on `_id`. */
+export const liveIndexes = (db: Db, collection: Located): Promise<Map<string, Fields>> =>
+  listIndexes(db, collection).then(indexesByName);

@@ -1,13 +1,13 @@
-import { type Document, MongoServerError } from 'mongodb';
+import { type Document, MongoError, MongoServerError } from 'mongodb';
+import { NoResponse } from '../system/clock.ts';
+import { isTemporaryCode } from './errorCodes.ts';
 
 /** Runs one command in a database, with a time limit. */
 export type Ask = (database: string, command: Document) => Promise<Document>;
 
-/**
- * The options of a cursor over many small documents, which it does not decode. The driver keeps an index of every document
- * in a batch. For the default batch of 16 MiB, that takes 150 MiB with short oplog entries and 1 GiB with tiny documents.
- */
-export const RAW_BATCHES = { raw: true, batchSize: 2_000 } as const;
+export const LOCAL = { readConcern: { level: 'local' } } as const;
+/** Without a time limit of its own. */
+export const MAJORITY = { writeConcern: { w: 'majority' } } as const;
 
 export const USER_NOT_FOUND = 11;
 export const NAMESPACE_NOT_FOUND = 26;
@@ -19,3 +19,20 @@ export const isRouterReply = (hello: Document): boolean => hello['msg'] === 'isd
 /** The server's error code; null if no server answered. */
 export const codeOf = (failure: unknown): number | null =>
   failure instanceof MongoServerError && typeof failure.code === 'number' ? failure.code : null;
+
+/** Whether the server or the connection has failed for a reason that passes by itself. */
+export const isTemporary = (failure: unknown): boolean =>
+  failure instanceof MongoServerError
+    ? isTemporaryCode(failure.code)
+    : failure instanceof MongoError || failure instanceof NoResponse;
+
+/** The answer, or null if the server refuses with one of these codes. */
+export const unless = <T>(codes: readonly number[], answer: Promise<T>): Promise<T | null> =>
+  answer.catch((failure: unknown) =>
+    codes.includes(codeOf(failure) ?? -1) ? null : Promise.reject(failure),
+  );
+
+/** A rejection handler that ignores the server's refusal, but not a lost connection. */
+export function ignoreRefusal(failure: unknown): undefined {
+  if (codeOf(failure) === null) throw failure;
+}

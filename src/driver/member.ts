@@ -2,7 +2,7 @@
 import type { Document } from 'mongodb';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { DatabaseFacts, ReplicationFacts, ReplSetConfig } from '../protocol/facts.ts';
-import { type Ask, codeOf } from './command.ts';
+import { type Ask, unless } from './command.ts';
 import type { ReplicationMonitor } from './replication.ts';
 import {
   type HelloReading,
@@ -81,19 +81,14 @@ export async function readExternalMember(
   const hello = readHello(helloReply);
   // The driver does not authenticate to an arbiter.
   if (hello.state === 'ARBITER') return { database: memberFacts(firstReading('', hello)), startedAt: null };
-  const ifConfigured = (command: Document): Promise<Document | null> =>
-    ask('admin', command).catch((failure: unknown) => {
-      if (NO_CONFIGURATION.includes(codeOf(failure) ?? 0)) return null;
-      throw failure;
-    });
   const seen = {
     ...firstReading(versionOf(await ask('admin', { buildInfo: 1 })), hello),
     authenticated: true,
   };
-  const reply = await ifConfigured({ replSetGetStatus: 1 });
+  const reply = await unless(NO_CONFIGURATION, ask('admin', { replSetGetStatus: 1 }));
   if (reply === null) return { database: memberFacts(seen), startedAt: null };
   const status = readStatus(reply);
-  const configReply = await ifConfigured({ replSetGetConfig: 1 });
+  const configReply = await unless(NO_CONFIGURATION, ask('admin', { replSetGetConfig: 1 }));
   const config = configReply && plainConfig(configReply);
   const now = helloReply['localTime'].getTime();
   const database = memberFacts({

@@ -3,7 +3,7 @@ import type { Document } from 'mongodb';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { ReplicationFacts, ReplSetConfig } from '../protocol/facts.ts';
 import type { Ask } from './command.ts';
-import { codeOf } from './command.ts';
+import { ignoreRefusal } from './command.ts';
 
 /** Half the interval between observations of an idle replica set, so that each of them polls. */
 const POLL_INTERVAL: Millis = 5 * SECOND;
@@ -125,9 +125,4 @@ async function readNewlyAdded(
   const reply = await ask('local', { find: 'system.replset', limit: 1 });
   const members: readonly Document[] = reply['cursor']?.firstBatch?.[0]?.members ?? [];
   return members.filter((member) => member['newlyAdded'] === true).map((member) => String(member['host']));
-}
-
-/** A lost connection is rethrown. */
-function ignoreRefusal(failure: unknown): undefined {
-  if (codeOf(failure) === null) throw failure;
 }

@@ -6,10 +6,10 @@ import { execFile } from 'node:child_process';
 import { accessSync, constants, existsSync } from 'node:fs';
 import { chmod, mkdir, mkdtemp, readdir, readlink, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { asBelayError } from '../base/error.ts';
+import { hasCode } from '../base/error.ts';
 import { HOUR, MINUTE } from '../base/units.ts';
 import { takeLock } from '../system/lock.ts';
+import { retry } from '../system/retry.ts';
 import type { InstallJob } from './source.ts';
 
 const BUILDS = '.builds';
@@ -29,15 +29,14 @@ export function isWritable(directory: string): boolean {
 /** Waits for other processes that install this version, so that it is downloaded once. Returns the release function. */
 export async function lockVersion(directory: string, job: Omit<InstallJob, 'target'>): Promise<() => void> {
   await mkdir(join(directory, BUILDS), { recursive: true });
-  for (;;) {
-    try {
-      return takeLock(join(directory, `.${job.version}.lock`));
-    } catch (error) {
-      if (asBelayError(error).code !== 'AlreadyRunning') throw error;
-    }
-    job.progress('waiting for another process that is installing it');
-    await sleep(250, undefined, { signal: job.signal });
-  }
+  const policy = {
+    limit: ABANDONED_AFTER,
+    pause: 250,
+    isTemporary: (error: unknown) => hasCode(error, 'AlreadyRunning'),
+    onRetry: () => job.progress('waiting for another process that is installing it'),
+    signal: job.signal,
+  };
+  return retry(policy, async () => takeLock(join(directory, `.${job.version}.lock`)));
 }
 
 /** Publishes the build that `create` writes. A failure leaves nothing behind. */

@@ -1,10 +1,11 @@
 /** Keeps the list of collections in step with the source's catalog, and compares the target's catalog with it. */
 
+import { inLanes } from '../base/lanes.ts';
 import { formatList } from '../base/units.ts';
 import { BUCKETS } from '../collections/collectionKind.ts';
 import { type Difference, definitionDifferences } from '../collections/definition.ts';
 import { splitNamespace } from '../collections/namespace.ts';
-import { codeOf } from '../driver/command.ts';
+import { ignoreRefusal } from '../driver/command.ts';
 import { beforeCutover, isCapped } from './catalog/changes.ts';
 import { selectedDatabases } from './catalog/databases.ts';
 import { type Catalog, type CatalogPart, dataSizeOf, partsOf, readCatalogParts } from './catalog/read.ts';
@@ -12,7 +13,6 @@ import { Collection, type Described, describe } from './collection.ts';
 import type { Context, Side } from './context.ts';
 import type { Definer } from './definer.ts';
 import { differenceFailure, MigrationFailure } from './failure.ts';
-import { inLanes } from './lanes.ts';
 import { CATALOG_LANES } from './limits.ts';
 import type { CollectionState } from './target/checkpoint.ts';
 
@@ -89,9 +89,7 @@ export class Catalogs {
   async #begin(described: Described, isRecopy: boolean): Promise<void> {
     const { namespace } = described.source;
     // The size only serves the display of progress.
-    const size = await dataSizeOf(this.#context.source.client, described.source).catch((error: unknown) =>
-      codeOf(error) === null ? Promise.reject(error) : 0,
-    );
+    const size = (await dataSizeOf(this.#context.source.client, described.source).catch(ignoreRefusal)) ?? 0;
     const state = {
       namespace,
       identity: described.identity,

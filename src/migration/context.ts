@@ -64,7 +64,7 @@ export async function* find(
   yield* rawBatches(
     client.db(splitNamespace(definition.namespace)[0]),
     { find: name, ...access, ...query, readConcern },
-    context.throttle.batchBytes,
+    { batchBytes: context.throttle.batchBytes },
   );
 }
 

@@ -1,11 +1,11 @@
 /** Waits for a quiet source, and makes the target equal to it. */
 import { hasCode } from '../base/error.ts';
+import { inLanes } from '../base/lanes.ts';
 import type { Millis } from '../base/units.ts';
 import type { Context } from './context.ts';
 import { activitySince, markWrites } from './feed/activity.ts';
 import type { WriteMark } from './feed/types.ts';
 import type { Follower } from './follower.ts';
-import { inLanes } from './lanes.ts';
 import { COLLECTION_LANES, QUIET_PERIOD } from './limits.ts';
 import type { MigrationResult } from './types.ts';
 

@@ -1,13 +1,13 @@
 /** Gives the target the TTLs and caps that it lacks until the cutover. The checkpoint has them, so no source is needed. */
 import { randomUUID } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
+import { inLanes } from '../base/lanes.ts';
 import { digestOf } from '../collections/definition.ts';
 import { RawDocument } from '../collections/rawDocument.ts';
 import { isRouter } from './commands.ts';
 import type { Deployment } from './context.ts';
 import { readEntry } from './definer.ts';
 import { MigrationFailure } from './failure.ts';
-import { inLanes } from './lanes.ts';
 import { COLLECTION_LANES } from './limits.ts';
 import { Checkpoint, type CollectionState } from './target/checkpoint.ts';
 import { TargetRefusal } from './target/command.ts';

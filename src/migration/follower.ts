@@ -3,6 +3,7 @@
  * an older version of a document cannot overwrite a newer one, and the position keeps up during a long copy.
  */
 import { pause } from '../base/clock.ts';
+import { inLanes } from '../base/lanes.ts';
 import type { Millis } from '../base/units.ts';
 import { systemClock } from '../system/clock.ts';
 import { isCapped } from './catalog/changes.ts';
@@ -13,7 +14,6 @@ import { Definer } from './definer.ts';
 import { copySlice } from './documents/copy.ts';
 import { type VerifiedSlice, verifySlice } from './documents/verify.ts';
 import { isCursorLost } from './errors.ts';
-import { inLanes } from './lanes.ts';
 import { CATALOG_INTERVAL, CATALOG_TIME_SHARE, COLLECTION_LANES, ROUND_INTERVAL, SLICE } from './limits.ts';
 import { Rounds } from './rounds.ts';
 import { judge } from './verdict.ts';

@@ -1,5 +1,6 @@
 /** A round applies the changes that the feed reports after the saved position, and then saves the new position. */
 
+import { inLanes } from '../base/lanes.ts';
 import type { Millis } from '../base/units.ts';
 import { publicNamespace } from '../collections/collectionKind.ts';
 import { idFrom, keyOf } from '../collections/ids.ts';
@@ -9,7 +10,6 @@ import type { Collection } from './collection.ts';
 import { type Context, saveState } from './context.ts';
 import { applyChanges, type Change } from './documents/refetch.ts';
 import type { ChangeBatch, FeedPosition } from './feed/types.ts';
-import { inLanes } from './lanes.ts';
 import { COLLECTION_LANES, IDLE_INTERVAL, ROUND_IDS } from './limits.ts';
 
 /** Called with the documents that a round has read back, or has deferred. */

@@ -6,6 +6,7 @@ import { pause, repeat } from '../base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../base/units.ts';
 import { abortable, systemClock } from '../system/clock.ts';
 import { NoProgress, type Progress, whileProgressing } from '../system/progress.ts';
+import { retry } from '../system/retry.ts';
 import { isSelected } from './catalog/databases.ts';
 import { isRouter } from './commands.ts';
 import type { Context } from './context.ts';
@@ -119,45 +120,48 @@ async function attempt(
   return result;
 }
 
-/** The failure that the error would be if it lasts; null if it is transient. */
-function failureOf(error: unknown): MigrationFailure | null {
-  if (error instanceof MigrationFailure) return error;
-  return isAccessDenied(error)
-    ? new MigrationFailure('SourceRefused', `the source refuses a read: ${messageOf(error)}`)
-    : null;
+/** Rejects with the first error of the attempt or of its background work, and ends that work. */
+async function attemptOnce(run: Run, outer: AbortSignal): Promise<MigrationResult> {
+  const ended = new AbortController();
+  const signal = AbortSignal.any([outer, ended.signal]);
+  setMaxListeners(0, signal);
+  try {
+    return await abortable(
+      attempt(run, signal, (error) => ended.abort(error)),
+      signal,
+    );
+  } catch (thrown) {
+    const error: unknown = ended.signal.aborted ? ended.signal.reason : thrown;
+    throw isAccessDenied(error)
+      ? new MigrationFailure('SourceRefused', `the source refuses a read: ${messageOf(error)}`)
+      : error;
+  } finally {
+    ended.abort(new Error('the attempt has ended'));
+  }
 }
 
-async function attemptUntilDone(run: Run, { signal }: Progress): Promise<MigrationResult> {
-  let [failures, repeats, lastCode] = [0, 0, ''];
-  for (;;) {
-    const ended = new AbortController();
-    const attemptSignal = AbortSignal.any([signal, ended.signal]);
-    setMaxListeners(0, attemptSignal);
-    const startedAt = performance.now();
-    try {
-      return await abortable(
-        attempt(run, attemptSignal, (error) => ended.abort(error)),
-        attemptSignal,
-      );
-    } catch (thrown) {
-      signal.throwIfAborted();
-      const error: unknown = ended.signal.aborted ? ended.signal.reason : thrown;
-      const failure = failureOf(error);
-      if (performance.now() - startedAt > MINUTE) failures = 0;
-      failures++;
-      const isRepeated = failure?.code === lastCode && run.tracker.settledAt < startedAt;
-      repeats = isRepeated ? repeats + 1 : 1;
-      lastCode = failure?.code ?? '';
-      if (failure && (!NEED_CONFIRMATION.includes(failure.code) || repeats >= CONFIRMATIONS)) throw failure;
-      run.tracker.retrying = failure?.message ?? messageOf(error);
-      // The next attempt must find the source quiet again, and the cutover may time out meanwhile.
-      if (run.tracker.stage === 'cuttingOver') run.tracker.enter('waitingForQuiet');
-      run.tracker.report();
-    } finally {
-      ended.abort(new Error('the attempt has ended'));
-    }
-    await pause(systemClock, backoff(failures, FIRST_RETRY, LONGEST_RETRY), signal);
-  }
+/** Only the limit on the time without progress ends the retries of a temporary error. */
+function attemptUntilDone(run: Run, { signal }: Progress): Promise<MigrationResult> {
+  const { tracker } = run;
+  let [startedAt, quickFailures, repeats, lastCode] = [0, 0, 0, ''];
+  const isTemporary = (error: unknown): boolean => {
+    const code = error instanceof MigrationFailure ? error.code : '';
+    repeats = code === lastCode && tracker.settledAt < startedAt ? repeats + 1 : 1;
+    lastCode = code;
+    return code === '' || (NEED_CONFIRMATION.includes(code) && repeats < CONFIRMATIONS);
+  };
+  const onRetry = (error: unknown): void => {
+    quickFailures = performance.now() - startedAt > MINUTE ? 1 : quickFailures + 1;
+    tracker.retrying = error instanceof MigrationFailure ? error.message : messageOf(error);
+    // The next attempt must find the source quiet again, and the cutover may time out meanwhile.
+    if (tracker.stage === 'cuttingOver') tracker.enter('waitingForQuiet');
+    tracker.report();
+  };
+  const delay = (): Millis => backoff(quickFailures, FIRST_RETRY, LONGEST_RETRY);
+  return retry({ limit: Number.POSITIVE_INFINITY, pause: delay, isTemporary, onRetry, signal }, () => {
+    startedAt = performance.now();
+    return attemptOnce(run, signal);
+  });
 }
 
 /** Rejects with a `MigrationFailure`, or with the reason of the signal. */

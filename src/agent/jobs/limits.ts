@@ -18,9 +18,6 @@ export const WATCH_INTERVAL: Millis = SECOND;
 export const SPACE_RESERVE: Bytes = 128 * MIB;
 /** A temporary mongod needs this much for its journal files. */
 export const WORKING_SPACE: Bytes = 200 * MIB;
-export const BATCH_BYTES: Bytes = 4 * MIB;
-export const BATCH_DOCUMENTS = 10_000;
-export const WRITE_TIMEOUT: Millis = 5 * MINUTE;
 export const CLEANUP_TIMEOUT: Millis = 10 * SECOND;
 /** A copy starts again after an election, without restoring the snapshot again. */
 export const COPY_ATTEMPTS = 10;

@@ -8,7 +8,7 @@ import { Outline } from '../../collections/oplog/outline.ts';
 import { trackPrepared } from '../../collections/oplog/prepared.ts';
 import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { RawDocument } from '../../collections/rawDocument.ts';
-import { discardedBuffers } from '../../system/garbage.ts';
+import { discardedBuffers } from '../../internals/v8.ts';
 import {
   BREAK_HINTS,
   clusterChangeOf,

@@ -5,7 +5,7 @@
 
 import { crc32 } from 'node:zlib';
 import { type Bytes, DAY, MIB, MINUTE, type Millis } from '../../base/units.ts';
-import { discardedBuffers } from '../../system/garbage.ts';
+import { discardedBuffers } from '../../internals/v8.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import { inBatches, listFiles, type StorageFiles, type StoredFile } from '../storage/files.ts';
 import type { Data } from './age.ts';

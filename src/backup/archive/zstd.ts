@@ -1,7 +1,6 @@
-/** Compresses a batch of oplog entries into one Zstandard frame, and back. The work runs beside the main thread. */
-import { promisify } from 'node:util';
-import { constants, createZstdCompress, type ZstdCompress, zstdDecompress } from 'node:zlib';
+import { constants, createZstdCompress, type ZstdCompress } from 'node:zlib';
 import { type Bytes, KIB, MIB } from '../../base/units.ts';
+import { zstdDecompressAndRelease } from '../../internals/zlib.ts';
 
 /** Below the size from which glibc maps fresh pages for each allocation. */
 const OUTPUT_CHUNK: Bytes = 960 * KIB;
@@ -38,18 +37,8 @@ export async function compress(entries: Buffer): Promise<Buffer> {
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
 }
 
-/** The result of a zlib function with the option `info`. */
-interface WithEngine {
-  readonly buffer: Buffer;
-  readonly engine: object;
-}
-
-export async function decompress(frame: Buffer): Promise<Buffer> {
+export function decompress(frame: Buffer): Promise<Buffer> {
   // A frame that fits one chunk is decompressed in place, without a copy.
   const chunkSize = Math.min(MAX_DECOMPRESSED_CHUNK, KIB + USUAL_RATIO * frame.length);
-  const result: unknown = await promisify(zstdDecompress)(frame, { chunkSize, info: true });
-  const { buffer, engine } = result as WithEngine;
-  // Only a collection of the whole heap frees the closed engine. It must not keep its output alive until then.
-  Object.assign(engine, { _outBuffer: null, buffers: null, cb: () => {} });
-  return buffer;
+  return zstdDecompressAndRelease(frame, chunkSize);
 }

@@ -5,6 +5,7 @@
 import { BSONType } from 'mongodb';
 import { type Bytes, MIB } from '../../base/units.ts';
 import { isApplicationDatabase, isDumped } from '../../collections/namespace.ts';
+import { idOf } from '../../collections/oplog/documentId.ts';
 import {
   CONVERT_TIME_SERIES,
   INDEX_COMMANDS,
@@ -193,7 +194,7 @@ export class OplogSample {
       this.#forget(uuid);
     } else if (isApplicationDatabase(db) && isDumped(collection) && this.#isSelected(db, collection)) {
       if (entry.has('fromMigrate')) this.migrated.add(uuid);
-      const id = (op === 'u' ? entry.document('o2') : body).rawField('_id');
+      const id = idOf(entry);
       if (uuid === '' || id === undefined) this.#forget(uuid);
       else if (id.value.length <= MAX_ID)
         this.#addWrite({ uuid, key: keyOf(id), id, body: op === 'd' ? null : body, ts, transaction });

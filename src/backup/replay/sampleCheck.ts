@@ -1,10 +1,11 @@
 /** Compares a sample of the replayed oplog with the restored data of one replica set. */
-import { BSON, type Document, type MongoClient } from 'mongodb';
+import type { MongoClient } from 'mongodb';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import { publicName, type Stored, storedAs } from '../../collections/collectionKind.ts';
-import { rawBatch } from '../../collections/liveCatalog.ts';
+import { rawDocuments } from '../../collections/cursor.ts';
+import { idFrom, isQueryable } from '../../collections/ids.ts';
 import { timeOf } from '../../collections/oplog/timestamp.ts';
-import { RawDocument, type RawField } from '../../collections/rawDocument.ts';
+import { RawDocument } from '../../collections/rawDocument.ts';
 import { inBatches } from '../storage/files.ts';
 import { type OplogSample, type SampledDocument, sameValue } from './sample.ts';
 
@@ -13,17 +14,6 @@ const BOUNDED = { timeoutMS: MINUTE };
 export interface CollectionName {
   readonly db: string;
   readonly name: string;
-}
-
-/** The filter for a document. Null if the driver cannot send the value unchanged, such as a date in the far future. */
-function filterOf(id: RawField): Document | null {
-  try {
-    const $eq = RawDocument.decode(id);
-    return sameValue(RawDocument.from({ $eq }).rawField('$eq')!, id) ? { _id: { $eq } } : null;
-  } catch (error) {
-    if (BSON.BSONError.isBSONError(error)) return null;
-    throw error;
-  }
 }
 
 const DIFFERENCES = {
@@ -42,13 +32,9 @@ async function differenceOf(
   { db, name, access, deletesItself }: Checked,
   { id, fields }: SampledDocument,
 ): Promise<keyof typeof DIFFERENCES | null> {
-  const filter = filterOf(id);
-  if (filter === null) return null;
-  const [found] = await rawBatch(
-    client.db(db),
-    { find: name, ...access, filter, limit: 1, singleBatch: true },
-    BOUNDED,
-  );
+  if (!isQueryable(idFrom(id))) return null;
+  const filter = { _id: { $eq: RawDocument.decode(id) } };
+  const [found] = await rawDocuments(client.db(db), { find: name, ...access, filter, limit: 1 });
   if (found === undefined) return fields === null || deletesItself ? null : 'missing';
   // A collation or another numeric type made the filter match a successor of the document.
   if (!sameValue(found.rawField('_id')!, id)) return null;

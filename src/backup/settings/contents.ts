@@ -5,13 +5,13 @@
 
 import { createHash } from 'node:crypto';
 import { BSON, type Document, type MongoClient, type Timestamp } from 'mongodb';
+import { HOUR } from '../../base/units.ts';
 import { publicName } from '../../collections/collectionKind.ts';
-import { indexDefinition } from '../../collections/indexes.ts';
-import { liveIndexes } from '../../collections/liveCatalog.ts';
-import { isApplicationDatabase, isDumped, splitNamespace } from '../../collections/namespace.ts';
+import { applicationCatalog, liveIndexes } from '../../collections/liveCatalog.ts';
+import { isDumped, splitNamespace } from '../../collections/namespace.ts';
 import { readEntries } from '../../collections/oplog/live.ts';
 import { operationOf } from '../../collections/oplog/operation.ts';
-import type { RawDocument } from '../../collections/rawDocument.ts';
+import { canonical, type Fields, type RawDocument } from '../../collections/rawDocument.ts';
 import { oplogEdge } from '../../driver/oplog.ts';
 import { BACKUP_ROLE } from '../../model/kinds/roleRules.ts';
 import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
@@ -42,6 +42,17 @@ const DEFAULT_OPTIONS: Document = { validationLevel: 'strict', validationAction:
 /** Options of older servers that have no effect, and that a logical restore omits. */
 const OBSOLETE_OPTIONS = ['autoIndexId', 'flags'];
 
+/** These do not affect what an index contains or enforces. */
+const UNRECORDED_INDEX_OPTIONS = ['v', 'ns', 'background', 'originalSpec'];
+
+/** Backups store digests of this text, so it must never change. */
+const indexText = (index: Fields): string =>
+  [...index]
+    .filter(([field, value]) => value !== false && !UNRECORDED_INDEX_OPTIONS.includes(field))
+    .map(canonical)
+    .sort()
+    .join();
+
 const digest = (text: string): string => createHash('sha256').update(text).digest('base64url').slice(0, 12);
 const documentKey = (namespace: string, id: unknown): string =>
   `${namespace}\t${typeof id === 'string' ? id : normalised(id)}`;
@@ -65,29 +76,20 @@ export async function readContents(client: MongoClient): Promise<Contents> {
   const digests: Record<string, string> = {};
   const users: string[] = [];
   const ttlCollections: string[] = [];
-  const { databases } = await client.db('admin').command({ listDatabases: 1, nameOnly: true }, READ);
-  for (const db of (databases as readonly Document[]).map(({ name }) => name).filter(isApplicationDatabase))
-    for (const { name, type, options = {} } of await client
-      .db(db)
-      .listCollections({}, { nameOnly: false, timeoutMS: READ.timeoutMS })
-      .toArray()) {
-      if (!isDumped(name) || name !== publicName(name) || options['temp']) continue;
-      const indexes = type === 'view' ? [] : [...(await liveIndexes(client, db, name)).values()];
-      const set = Object.entries(options).filter(
-        ([option, value]) => DEFAULT_OPTIONS[option] !== value && !OBSOLETE_OPTIONS.includes(option),
-      );
-      const definition = [
-        type,
-        Object.fromEntries(set),
-        indexes.map((index) => indexDefinition(index)).sort(),
-      ];
-      digests[`${db}\t${name}`] = digest(normalised(definition));
-      if (
-        typeof options['expireAfterSeconds'] === 'number' ||
-        indexes.some((index) => index.has('expireAfterSeconds'))
-      )
-        ttlCollections.push(`${db}.${name}`);
-    }
+  for await (const { db, name, type, options = {} } of applicationCatalog(client)) {
+    if (!isDumped(name) || name !== publicName(name) || options['temp']) continue;
+    const indexes = type === 'view' ? [] : [...(await liveIndexes(client.db(db), { name })).values()];
+    const set = Object.entries(options).filter(
+      ([option, value]) => DEFAULT_OPTIONS[option] !== value && !OBSOLETE_OPTIONS.includes(option),
+    );
+    const definition = [type, Object.fromEntries(set), indexes.map(indexText).sort()];
+    digests[`${db}\t${name}`] = digest(normalised(definition));
+    if (
+      typeof options['expireAfterSeconds'] === 'number' ||
+      indexes.some((index) => index.has('expireAfterSeconds'))
+    )
+      ttlCollections.push(`${db}.${name}`);
+  }
   for (const [namespace, ignored] of Object.entries(DOCUMENTS)) {
     const [db, collection] = splitNamespace(namespace);
     for await (const document of client.db(db).collection(collection).find({}, READ)) {
@@ -139,7 +141,8 @@ export async function changedSince(
     ],
   };
   const changed = new Set<string>();
-  for await (const entry of readEntries(client, filter, { ...READ, timeoutMS: 0 }))
+  // Few entries match, so one batch can scan the whole oplog.
+  for await (const entry of readEntries(client, filter, { timeout: HOUR }))
     for (const key of changedBy(entry)) changed.add(key);
   return (await oplogEdge(client, 'oldest', READ))?.ts.lessThanOrEqual(since) ? changed : null;
 }

@@ -11,7 +11,7 @@ import {
   stat,
   statfs,
 } from 'node:fs/promises';
-import { discardedBuffers } from '../../system/garbage.ts';
+import { discardedBuffers } from '../../internals/v8.ts';
 
 export interface FileInfo {
   readonly size: number;

@@ -8,7 +8,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Redactor } from '../../base/redact.ts';
 import { type Bytes, MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { rcloneExecutable } from '../../install/rclone.ts';
@@ -16,6 +15,7 @@ import type { RcloneStorage } from '../../protocol/storage.ts';
 import { abortable } from '../../system/clock.ts';
 import { endingWithParent, processEnvironment } from '../../system/environment.ts';
 import { goLimits } from '../../system/memoryBudget.ts';
+import { retry } from '../../system/retry.ts';
 import { FOLDER, rcloneEnvironment } from './rcloneConfig.ts';
 
 const START_LIMIT: Millis = MINUTE;
@@ -165,14 +165,9 @@ export class RcloneServer {
     );
   }
 
-  async #untilListening(): Promise<void> {
-    for (const deadline = performance.now() + START_LIMIT; ; await sleep(START_POLL)) {
-      try {
-        return await this.call('rc/noop', {});
-      } catch (error) {
-        if (this.#signal.aborted || performance.now() > deadline) throw error;
-      }
-    }
+  #untilListening(): Promise<void> {
+    const policy = { limit: START_LIMIT, pause: START_POLL, isTemporary: () => true, signal: this.#signal };
+    return retry(policy, () => this.call('rc/noop', {}));
   }
 
   /** A request needs no signal, because it ends with the process. */

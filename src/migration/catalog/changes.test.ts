@@ -4,9 +4,9 @@ import {
   type Definition,
   definitionDifferences,
   digestOf,
-  portableIndex,
   portableOptions,
 } from '../../collections/definition.ts';
+import { portableIndex } from '../../collections/indexes.ts';
 import { type Fields, RawDocument } from '../../collections/rawDocument.ts';
 import { beforeCutover, changeCommands, creationCommands, cutoverCommands, layoutOf } from './changes.ts';
 

@@ -2,18 +2,18 @@
 
 import type { Document } from 'mongodb';
 import { hasConstraint } from '../../collections/collectionKind.ts';
+import { type Definition, digestOf } from '../../collections/definition.ts';
 import {
-  type Definition,
-  differingFields,
-  digestOf,
-  nestedFields,
-  TTL,
-  without,
-} from '../../collections/definition.ts';
+  createIndexes,
+  indexCommands,
+  MODIFIABLE_FLAGS,
+  SIMPLE_COLLATION,
+} from '../../collections/indexBuild.ts';
+import { type Indexes, isSameIndex, supportsShardKey } from '../../collections/indexes.ts';
 import { splitNamespace } from '../../collections/namespace.ts';
+import { differingFields, hasFlag, TTL, without } from '../../collections/options.ts';
 import type { Fields } from '../../collections/rawDocument.ts';
 
-const SIMPLE = { locale: 'simple' };
 /** No collection reaches this size. */
 const UNLIMITED_CAP = 2 ** 49;
 /** The options that `collMod` changes, with the values that remove them. */
@@ -79,27 +79,6 @@ export function layoutOf(definition: Definition): string {
   return digestOf({ ...definition, options, indexes: new Map() });
 }
 
-function createIndexes(definition: Definition, indexes: readonly Fields[]): Document {
-  // An index without a collation would inherit the collection's.
-  const explicit = (index: Fields): Fields =>
-    definition.options.has('collation') && !index.has('collation')
-      ? new Map(index).set('collation', SIMPLE)
-      : index;
-  // By default the build waits for every voting member, also for one that is down.
-  return { createIndexes: nameOf(definition), indexes: indexes.map(explicit), commitQuorum: 'majority' };
-}
-
-function supportsShardKey(index: Fields, shardKey: Fields): boolean {
-  const key = [...nestedFields(index, 'key')];
-  const isRestricted =
-    Number(index.get('sparse') ?? 0) !== 0 ||
-    ['partialFilterExpression', 'collation', 'hidden'].some((name) => index.has(name));
-  const hasPrefix = [...shardKey].every(
-    ([field, order], at) => key[at]?.[0] === field && String(key[at]?.[1]) === String(order),
-  );
-  return hasPrefix && !isRestricted;
-}
-
 /** The commands that create an empty collection, or a view. `shardCollection` runs in `admin`. */
 export function creationCommands(wanted: Definition): readonly Document[] {
   const { namespace, shardKey, options, indexes } = wanted;
@@ -108,24 +87,18 @@ export function creationCommands(wanted: Definition): readonly Document[] {
   const keyIndex = [...indexes.values()].find((index) => supportsShardKey(index, shardKey));
   return [
     create,
-    ...(keyIndex === undefined ? [] : [createIndexes(wanted, [without(keyIndex, 'unique')])]),
-    { shardCollection: namespace, key: shardKey, collation: SIMPLE },
+    ...(keyIndex === undefined
+      ? []
+      : [createIndexes({ name: nameOf(wanted), options }, [without(keyIndex, 'unique')])]),
+    { shardCollection: namespace, key: shardKey, collation: SIMPLE_COLLATION },
   ];
-}
-
-/** Whether `collMod` can turn one index into the other. */
-function isConvertible(found: Fields, wanted: Fields): boolean {
-  const convertible = wanted.has('unique') ? ['hidden', 'unique', 'prepareUnique'] : ['hidden'];
-  return differingFields(found, wanted).every((name) => convertible.includes(name));
 }
 
 /** A unique index cannot be built as a non-unique one if the collection has that one too. */
 const hasNonUniqueTwin = (index: Fields, { indexes }: Definition): boolean =>
   index.has('unique') &&
   [...indexes.values()].some(
-    (other) =>
-      !other.has('unique') &&
-      differingFields(index, other).every((name) => ['name', 'unique', 'hidden', 'v'].includes(name)),
+    (other) => !other.has('unique') && isSameIndex(index, other, ['name', 'unique', 'hidden', 'v']),
   );
 
 /**
@@ -139,37 +112,32 @@ export function changeCommands(found: Definition, wanted: Definition): readonly 
       ? { [name]: wanted.options.get(name) ?? MODIFIABLE[name] }
       : (UNDO_CUTOVER.get(name) ?? []),
   );
-  const kept = new Map(
-    [...found.indexes].filter(
-      ([name, index]) =>
-        isConvertible(index, wanted.indexes.get(name) ?? new Map()) && !found.partialIndexes?.includes(name),
-    ),
-  );
-  const dropped = [...found.indexes.keys()].filter((name) => !kept.has(name));
-
-  const builds: Fields[] = [];
-  const visibility: Document[] = [];
+  const collection = { name: nameOf(wanted), options: wanted.options };
+  // An index that only some shards have equals no other, so it is built again.
+  const existing: Indexes = new Map([
+    ...found.indexes,
+    ...(found.partialIndexes ?? []).map((name) => [name, new Map()] as const),
+  ]);
+  const first = new Map(wanted.indexes);
   const uniqueness: Document[] = [];
   for (const [name, index] of wanted.indexes) {
-    const existing = kept.get(name);
-    if (existing === undefined && hasNonUniqueTwin(index, wanted)) {
-      uniqueness.push(createIndexes(wanted, [index]));
+    const current = existing.get(name);
+    if (!index.has('unique') || isSameIndex(current, index, MODIFIABLE_FLAGS)) continue;
+    if (hasNonUniqueTwin(index, wanted)) {
+      first.delete(name);
+      uniqueness.push(createIndexes(collection, [index]));
       continue;
     }
-    if (existing === undefined) builds.push(without(index, 'unique'));
-    else if (existing.has('hidden') !== index.has('hidden'))
-      visibility.push(collMod({ index: { name, hidden: index.has('hidden') } }));
-    if (index.has('unique') && !existing?.has('unique'))
-      uniqueness.push(
-        collMod({ index: { name, prepareUnique: true } }),
-        collMod({ index: { name, unique: true } }),
-      );
+    // An interrupted conversion keeps its `prepareUnique`.
+    first.set(name, without(index, 'unique').set('prepareUnique', hasFlag(current, 'prepareUnique')));
+    uniqueness.push(
+      collMod({ index: { name, prepareUnique: true } }),
+      collMod({ index: { name, unique: true } }),
+    );
   }
   return [
     ...(options.length > 0 ? [collMod(Object.assign({}, ...options))] : []),
-    ...dropped.map((index) => ({ dropIndexes: nameOf(wanted), index })),
-    ...(builds.length > 0 ? [createIndexes(wanted, builds)] : []),
-    ...visibility,
+    ...indexCommands(collection, existing, first),
     ...uniqueness,
   ];
 }

@@ -1,6 +1,7 @@
 /** Reads the collections and views of a source or a target, with the privileges of `readAnyDatabase` and `clusterMonitor`. */
 
 import type { Db, Document, MongoClient } from 'mongodb';
+import { inLanes } from '../../base/lanes.ts';
 import type { Bytes } from '../../base/units.ts';
 import {
   BUCKETS,
@@ -12,20 +13,14 @@ import {
   publicNamespace,
 } from '../../collections/collectionKind.ts';
 import { rawDocuments } from '../../collections/cursor.ts';
-import {
-  type Definition,
-  nestedFields,
-  portableIndex,
-  portableOptions,
-  TTL,
-} from '../../collections/definition.ts';
-import { measurementKey } from '../../collections/indexes.ts';
+import { type Definition, portableOptions } from '../../collections/definition.ts';
+import { measurementKey, portableIndex } from '../../collections/indexes.ts';
 import { splitNamespace } from '../../collections/namespace.ts';
+import { nestedFields, TTL } from '../../collections/options.ts';
 import type { Fields, RawDocument } from '../../collections/rawDocument.ts';
 import { codeOf, NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
 import { STORAGE_STATS } from '../../driver/oplog.ts';
 import { storedIn } from '../buckets.ts';
-import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES } from '../limits.ts';
 
 /** A collection that was replaced by a view since it was listed. */

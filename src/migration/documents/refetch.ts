@@ -1,5 +1,6 @@
 /** Brings changed documents up to date: fetches them from the source, writes them to the target, and reads them back. */
 import type { Document } from 'mongodb';
+import { inLanes } from '../../base/lanes.ts';
 import { Comparison, type Mismatch } from '../../collections/compare.ts';
 import { sizeOf } from '../../collections/cursor.ts';
 import { beforeId, formatId, type Id, idOf, idValue, isQueryable, keyOf } from '../../collections/ids.ts';
@@ -8,7 +9,6 @@ import { isCapped, isClustered } from '../catalog/changes.ts';
 import type { Collection } from '../collection.ts';
 import { type Context, find, type Side } from '../context.ts';
 import { messageOf } from '../errors.ts';
-import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES, DEFERRED_BYTES, FETCH_BYTES, FETCH_IDS } from '../limits.ts';
 import { duplicateId } from './copy.ts';
 

@@ -1,14 +1,12 @@
-/** Observes whether clients write to a source: before the cutover to find it quiet, and afterwards to report late writes. */
-import { BSON } from 'mongodb';
+import { inLanes } from '../../base/lanes.ts';
 import { publicNamespace } from '../../collections/collectionKind.ts';
 import { inTime, rawDocuments } from '../../collections/cursor.ts';
+import { formatId, idFrom } from '../../collections/ids.ts';
 import { isDumped, splitNamespace } from '../../collections/namespace.ts';
-import { RawDocument, type RawField } from '../../collections/rawDocument.ts';
-import { codeOf, NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
+import { NAMESPACE_NOT_FOUND, unless } from '../../driver/command.ts';
 import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
 import { expires } from '../catalog/changes.ts';
 import { readCatalogParts } from '../catalog/read.ts';
-import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES } from '../limits.ts';
 import { sourceClients, writesInProgress } from './clients.ts';
 import { migratedDatabases } from './commands.ts';
@@ -16,7 +14,6 @@ import { timestampOf } from './position.ts';
 import type { Feed, FeedPosition, NamespaceWrites, SourceActivity, WriteMark } from './types.ts';
 
 const LISTED_IDS = 5;
-const LONGEST_ID = 200;
 
 type Counters = Readonly<Record<string, string>>;
 
@@ -27,13 +24,8 @@ async function writeCounter({ client }: Feed, namespace: string): Promise<string
     { $collStats: { latencyStats: {} } },
     { $project: { shard: 1, ops: '$latencyStats.writes.ops' } },
   ];
-  const shards = await inTime(client.db(database).collection(name).aggregate(pipeline).toArray()).catch(
-    (error) => {
-      if (codeOf(error) === NAMESPACE_NOT_FOUND) return [];
-      throw error;
-    },
-  );
-  return shards
+  const stats = inTime(client.db(database).collection(name).aggregate(pipeline).toArray());
+  return ((await unless([NAMESPACE_NOT_FOUND], stats)) ?? [])
     .filter(({ ops }) => ops > 0)
     .map(({ shard = '', ops }) => `${shard} ${ops}`)
     .sort()
@@ -74,11 +66,6 @@ async function uncoveredCounters(feed: Feed): Promise<Counters> {
 export async function markWrites(feed: Feed): Promise<WriteMark> {
   const expiring = await expiryCounters(feed, await migratedDatabases(feed));
   return { expiring, uncovered: await uncoveredCounters(feed), position: await feed.latestPosition() };
-}
-
-function idText(id: RawField): string {
-  const text = BSON.EJSON.stringify(RawDocument.decode(id));
-  return text.length > LONGEST_ID ? `${text.slice(0, LONGEST_ID).toWellFormed()}…` : text;
 }
 
 function sumByNamespace(writes: readonly NamespaceWrites[]): NamespaceWrites[] {
@@ -124,7 +111,7 @@ async function changedSince(feed: Feed, position: FeedPosition): Promise<Changed
       const namespace = publicNamespace(stored);
       if (total > plainDeletes) changed.written.add(namespace);
       const documents = batch.documents.get(stored)?.slice(0, LISTED_IDS) ?? [];
-      return { namespace, count: total, ids: documents.map(({ id }) => idText(id)) };
+      return { namespace, count: total, ids: documents.map(({ id }) => formatId(idFrom(id))) };
     });
     for (const namespace of [...batch.replaced, ...batch.altered])
       changed.redefined.add(splitNamespace(namespace)[0]);

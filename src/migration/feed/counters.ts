@@ -3,13 +3,13 @@
  * has each collection's UUID and the number of write locks that clients took on it.
  */
 import type { Document, MongoClient } from 'mongodb';
+import { inLanes } from '../../base/lanes.ts';
 import { publicNamespace } from '../../collections/collectionKind.ts';
 import { rawDocuments } from '../../collections/cursor.ts';
 import { isDumped } from '../../collections/namespace.ts';
 import { codeOf } from '../../driver/command.ts';
 import { hello, run } from '../commands.ts';
 import { MigrationFailure } from '../failure.ts';
-import { inLanes } from '../lanes.ts';
 import { CATALOG_LANES } from '../limits.ts';
 import { Changes } from './changes.ts';
 import { migratedDatabases } from './commands.ts';

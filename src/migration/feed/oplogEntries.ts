@@ -1,4 +1,6 @@
 /** Finds the documents and collections that an oplog entry changes. Updates are not interpreted, because the documents are fetched again. */
+
+import { idOf } from '../../collections/oplog/documentId.ts';
 import {
   CONVERT_TIME_SERIES,
   INDEX_COMMANDS,
@@ -43,9 +45,7 @@ export function addEntry(changes: Changes, entry: RawDocument): void {
     const op = operation.text('op');
     const kind = WRITES[op];
     if (op === 'c') addCommand(changes, operation);
-    else if (kind !== undefined) {
-      const id = operation.document(op === 'u' ? 'o2' : 'o').rawField('_id');
-      changes.write(operation.text('ns'), kind, id, session);
-    } else if (op !== 'n') changes.replace(operation.text('ns'));
+    else if (kind !== undefined) changes.write(operation.text('ns'), kind, idOf(operation), session);
+    else if (op !== 'n') changes.replace(operation.text('ns'));
   }
 }

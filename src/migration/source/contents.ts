@@ -1,5 +1,6 @@
 /** Measures the databases of a source, and notes the collections that need the user's attention. */
 import { type Document, type MongoClient, MongoServerError } from 'mongodb';
+import { inLanes } from '../../base/lanes.ts';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 import { splitNamespace } from '../../collections/namespace.ts';
 import { abortable } from '../../system/clock.ts';
@@ -9,7 +10,6 @@ import {
   readCatalogParts,
   type UnsupportedCollection,
 } from '../catalog/read.ts';
-import { inLanes } from '../lanes.ts';
 
 /** The number of requests of one kind that run at once. */
 const LANES = 4;

@@ -2,8 +2,10 @@
 import { type Db, type Document, MongoServerError } from 'mongodb';
 import { inTime } from '../../collections/cursor.ts';
 import { COMMAND_TIMEOUT } from '../../collections/limits.ts';
+import { majorityWithin } from '../../collections/write.ts';
 import { codeOf } from '../../driver/command.ts';
-import { isTransientCode, messageOf } from '../errors.ts';
+import { conditionOf } from '../../driver/errorCodes.ts';
+import { messageOf } from '../errors.ts';
 import { MigrationFailure } from '../failure.ts';
 
 /** The target has refused a write for a reason that waiting does not remove. */
@@ -27,18 +29,20 @@ export interface WriteOptions {
   readonly isLong?: boolean;
 }
 
+/** A migration also waits for disk space, because it continues from its checkpoint. */
+const mayPass = (code: unknown): boolean => conditionOf(code) !== undefined;
+
 /** Returns the reply, whose `writeErrors` are all permanent. */
 export async function majorityWrite(db: Db, command: Document, options: WriteOptions): Promise<Document> {
   const { subject, signal, isLong } = options;
   signal?.throwIfAborted();
-  const writeConcern = { w: 'majority', wtimeout: COMMAND_TIMEOUT / 2 };
-  const sent = db.command({ ...command, writeConcern }, signal && { signal });
+  const sent = db.command({ ...command, ...majorityWithin(COMMAND_TIMEOUT) }, signal && { signal });
   const reply = await (isLong ? sent : inTime(sent)).catch((error: unknown) => {
     const code = codeOf(error);
-    throw code === null || isTransientCode(code) ? error : new TargetRefusal(subject, error);
+    throw code === null || mayPass(code) ? error : new TargetRefusal(subject, error);
   });
   const writeErrors: readonly Document[] = reply['writeErrors'] ?? [];
-  const transient = reply['writeConcernError'] ?? writeErrors.find(({ code }) => isTransientCode(code));
+  const transient = writeErrors.find(({ code }) => mayPass(code));
   if (transient) throw new MongoServerError(transient);
   return reply;
 }

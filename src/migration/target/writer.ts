@@ -4,21 +4,20 @@ import { type Document, type MongoClient, MongoServerError } from 'mongodb';
 import { hasConstraint } from '../../collections/collectionKind.ts';
 import { inTime } from '../../collections/cursor.ts';
 import type { Definition } from '../../collections/definition.ts';
-import { documentSequence, keepEmptyTimestamps } from '../../collections/documentSequence.ts';
 import { type Id, idOf } from '../../collections/ids.ts';
 import { BATCH_DOCUMENTS } from '../../collections/limits.ts';
 import { splitNamespace } from '../../collections/namespace.ts';
+import {
+  insertOf,
+  keepEmptyTimestamps,
+  rawArray,
+  storeDocuments,
+  type WriteError,
+} from '../../collections/write.ts';
 import { NAMESPACE_NOT_FOUND } from '../../driver/command.ts';
 import { storedIn } from '../buckets.ts';
 import type { Checkpoint } from './checkpoint.ts';
 import { majorityWrite, refusalCodeOf, TargetRefusal } from './command.ts';
-
-const MIXED_SCHEMA_BUCKET = 408;
-
-export interface WriteError {
-  readonly document: Buffer;
-  readonly error: MongoServerError;
-}
 
 /** The type and name of a BSON element, and for some its value. */
 const [QUERY, REPLACEMENT] = [Buffer.from('\x03q\0'), Buffer.from('\x03u\0')];
@@ -87,39 +86,26 @@ export class TargetWriter {
   }
 
   /** Returns the documents that were refused. */
-  async #store(
+  #store(
     definition: Definition,
     documents: readonly Buffer[],
     commandFor: (collection: string, documents: readonly Buffer[]) => Document,
   ): Promise<readonly WriteError[]> {
     const { namespace } = definition;
-    const send = async (batch: readonly Buffer[]): Promise<WriteError[]> => {
-      if (batch.length === 0) return [];
+    const write = async (batch: readonly Buffer[]): Promise<Document> => {
       const { name, access } = await storedIn(this.#client, definition);
-      const reply = await this.#send(namespace, {
-        ...commandFor(name, batch),
-        ...access,
-        ...(await this.#unchangedOptions(definition)),
-      });
-      const errors: readonly Document[] = reply['writeErrors'] ?? [];
-      return errors.map((error) => ({
-        document: batch[error['index']]!,
-        error: new MongoServerError(error),
-      }));
+      const unchanged = await this.#unchangedOptions(definition);
+      return this.#send(namespace, { ...commandFor(name, batch), ...access, ...unchanged });
     };
-    const refused = await send(documents);
-    if (!refused.some(({ error }) => error.code === MIXED_SCHEMA_BUCKET)) return refused;
-    // MongoDB 5.0 put values of different types into one bucket. Later releases must be told so.
-    const collMod = splitNamespace(namespace)[1];
-    await this.#send(namespace, { collMod, timeseriesBucketsMayHaveMixedSchemaData: true });
-    return send(refused.map(({ document }) => document));
+    const modify = (collMod: Document): Promise<unknown> => this.#send(namespace, collMod);
+    return storeDocuments({ collection: splitNamespace(namespace)[1], write, modify }, documents);
   }
 
   /** In a capped collection, the documents keep their order. */
   insert(definition: Definition, documents: readonly Buffer[]): Promise<readonly WriteError[]> {
     return this.#store(definition, documents, (insert, batch) => ({
       insert,
-      documents: documentSequence('documents', Buffer.concat(batch)),
+      ...insertOf(batch),
       ordered: definition.options.has('capped'),
     }));
   }
@@ -134,7 +120,7 @@ export class TargetWriter {
     ];
     return this.#store(definition, documents, (update, batch) => ({
       update,
-      updates: documentSequence('updates', statements(batch.map(statementOf))),
+      ...rawArray('updates', statements(batch.map(statementOf))),
       ordered: false,
     }));
   }
@@ -147,7 +133,7 @@ export class TargetWriter {
       const { writeErrors } = await this.#send(namespace, {
         delete: name,
         ...access,
-        deletes: documentSequence('deletes', deletes),
+        ...rawArray('deletes', deletes),
         ordered: false,
       });
       if (writeErrors)

@@ -14,7 +14,7 @@ import {
   Timestamp,
 } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { documentSequence } from '../../../src/collections/documentSequence.ts';
+import { documentSequence } from '../../../src/internals/driver.ts';
 import { finishWithoutSource } from '../../../src/migration/finish.ts';
 import { removeCheckpoint } from '../../../src/migration/target/checkpoint.ts';
 import { largest } from '../../support/comparison/busy.ts';

@@ -2,12 +2,12 @@
 import { cpSync, rmSync } from 'node:fs';
 import { BSON, Code, type Document, Double, Long, type MongoClient, ObjectId } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { inLanes } from '../../../src/base/lanes.ts';
 import { RawDocument } from '../../../src/collections/rawDocument.ts';
 import { activitySince, addWrites, markWrites } from '../../../src/migration/feed/activity.ts';
 import { chooseFeed, openFeed } from '../../../src/migration/feed/feed.ts';
 import { readConcernAt } from '../../../src/migration/feed/position.ts';
 import type { ChangeBatch, Feed, FeedPosition } from '../../../src/migration/feed/types.ts';
-import { inLanes } from '../../../src/migration/lanes.ts';
 import { SOURCE_APP_NAME } from '../../../src/migration/source/connect.ts';
 import { surveySource } from '../../../src/migration/source/survey.ts';
 import {

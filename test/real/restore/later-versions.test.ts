@@ -5,8 +5,8 @@ import { type Collection, type Document, Long, type MongoClient } from 'mongodb'
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Catalog } from '../../../src/backup/pbm/replay/catalog.ts';
 import { Corrections } from '../../../src/backup/pbm/replay/corrections.ts';
-import { documentKey, idOf } from '../../../src/backup/pbm/replay/documentId.ts';
 import { MIB } from '../../../src/base/units.ts';
+import { documentKey, idOf } from '../../../src/collections/oplog/documentId.ts';
 import { RawDocument } from '../../../src/collections/rawDocument.ts';
 import { documentHashes } from '../../../src/selftest/state.ts';
 import { SEED } from '../../support/comparison/restores.ts';

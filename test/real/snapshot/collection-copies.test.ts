@@ -6,7 +6,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { type Db, type Document, Long, MongoClient } from 'mongodb';
+import { type Db, type Document, Long, MongoClient, ObjectId } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import {
   type CopyRecord,
@@ -123,6 +123,39 @@ async function fillTenant(db: Db): Promise<void> {
   const graph = { from: 'b', startWith: '$_id', connectFromField: '_id', connectToField: '_id', as: 'g' };
   const pipeline = [{ $lookup: lookup }, { $graphLookup: graph }, { $unionWith: 'b' }];
   await db.createCollection('joined', { viewOn: 'a', pipeline });
+}
+
+/** Restores data that the server refuses unless it is created in the right order. */
+async function restoreLegacyData(isSharded: boolean): Promise<void> {
+  const db = client.db('legacy');
+  const orders = db.collection('orders');
+  await orders.createIndex({ code: 1 });
+  if (isSharded) await db.admin().command({ shardCollection: 'legacy.orders', key: { code: 1 } });
+  await orders.insertMany([{ code: 1 }, { code: 1 }]);
+  await db.command({ collMod: 'orders', index: { name: 'code_1', prepareUnique: true } });
+
+  // As after an upgrade from MongoDB 5.0, whose buckets mix types without the collection's options saying so.
+  await db.createCollection('series', SERIES);
+  const allowMixed = (timeseriesBucketsMayHaveMixedSchemaData: boolean): Promise<unknown> =>
+    db.command({ collMod: 'series', timeseriesBucketsMayHaveMixedSchemaData });
+  const at = new Date(6e11);
+  const bucket = {
+    _id: ObjectId.createFromTime(6e8),
+    control: { version: 1, min: { at, value: 1 }, max: { at, value: 'text' } },
+    data: { at: { 0: at, 1: at }, value: { 0: 1, 1: 'text' } },
+  };
+  await allowMixed(true);
+  await db.collection('system.buckets.series').insertOne(bucket);
+  await allowMixed(false);
+
+  expect(await new Job(['legacy.*'], 'old.*').run()).toContain('restored 2 collections with 4 documents');
+  const restored = client.db('old');
+  expect(await restored.collection('orders').indexes()).toEqual(await orders.indexes());
+  await expect(restored.collection('orders').insertOne({ code: 1 })).rejects.toMatchObject({ code: 11_000 });
+  expect(await restored.collection('series').countDocuments({ value: 'text' })).toBe(1);
+  // The options of the copy say that its buckets mix types.
+  expect(await new Job(['old.series'], 'old.again').run()).toContain('restored 2 documents');
+  await db.dropDatabase();
 }
 
 async function stopServers(): Promise<void> {
@@ -270,6 +303,21 @@ describe('a replica set', () => {
     );
   });
 
+  test('a copy whose index has other options fails the restore', async () => {
+    const job = new Job(['tenant.a'], 'old.a');
+    const hide = (): Promise<unknown> =>
+      client.db('old').command({
+        collMod: `${job.record.attempt?.name}.0`,
+        index: { name: 'name_1__id_-1', hidden: true },
+      });
+    await expect(job.run('checking the copy', hide)).rejects.toThrow(
+      'name_1__id_-1, or has it with other options',
+    );
+  });
+
+  test('buckets with mixed types, and duplicates under a prepareUnique index, come back', () =>
+    restoreLegacyData(false));
+
   test('a capped collection that is over its limit keeps its newest documents', async () => {
     const db = client.db('capped');
     await db.createCollection('log', { capped: true, size: 100_000 });
@@ -338,6 +386,9 @@ describe('a sharded cluster', () => {
     await expectEqual('tenant.', 'old.');
     expect(await shardKeys('old')).toEqual(await shardKeys('tenant'));
   });
+
+  test('buckets with mixed types, and duplicates under a prepareUnique shard key index, come back', () =>
+    restoreLegacyData(true));
 
   test('every kind of collection and index comes back, also from a shard other than the primary', async () => {
     await admin({ enableSharding: 'shop', primaryShard: 's0' });

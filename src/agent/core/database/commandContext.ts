@@ -1,6 +1,5 @@
 /** What every command of a member gets. */
 import type { Db, Document, MongoClient } from 'mongodb';
-import { codeOf } from '../../../driver/command.ts';
 import type { CommandOutcome, Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import {
   type ClientPool,
@@ -61,16 +60,5 @@ export async function tryLogin(context: Connection, login: Login): Promise<Done 
     return refusal(failure);
   } finally {
     dropClient(client);
-  }
-}
-
-/** The command's reply, or null when the server refused with one of these codes. */
-export async function unless(codes: readonly number[], call: Promise<Document>): Promise<Document | null> {
-  try {
-    return await call;
-  } catch (failure) {
-    const code = codeOf(failure);
-    if (code !== null && codes.includes(code)) return null;
-    throw failure;
   }
 }

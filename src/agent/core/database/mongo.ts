@@ -95,6 +95,7 @@ export function openClient(
   login: Login | null,
   stream: HelloStream | null = null,
 ): MongoClient {
+  const clientPem = login && isCertificate(login) ? login.password.reveal() : endpoint.clientPem;
   const options: MongoClientOptions = {
     appName: 'belay-agent',
     directConnection: true,
@@ -111,7 +112,7 @@ export function openClient(
       ? {}
       : {
           tls: true,
-          ca: endpoint.caPem,
+          secureContext: secureContextOf(endpoint.caPem, clientPem),
           ...(endpoint.unverified ? { tlsAllowInvalidCertificates: true } : {}),
           ...('peer' in endpoint ? {} : { checkServerIdentity: () => undefined }),
         }),
@@ -120,8 +121,6 @@ export function openClient(
   };
   const address = 'peer' in endpoint ? endpoint.peer : `127.0.0.1:${endpoint.port}`;
   const client = new MongoClient(`mongodb://${address}/`, options);
-  const clientPem = login && isCertificate(login) ? login.password.reveal() : endpoint.clientPem;
-  if (endpoint.caPem !== null) shareTls(client, endpoint.caPem, clientPem);
   if (stream !== null) {
     client.on('serverHeartbeatSucceeded', (event) => stream.hello(event.reply));
     client.on('serverHeartbeatFailed', (event) => stream.broken(event.failure));
@@ -136,14 +135,7 @@ const authOptions = (login: Login): MongoClientOptions =>
 
 const contexts = new Map<string, SecureContext>();
 
-/**
- * One TLS context for all members under one authority. The driver passes this option on to Node's TLS but knows no way to
- * set it; without it every connection of every member keeps a parsed copy of the authority.
- */
-function shareTls(client: MongoClient, caPem: string, clientPem: string | undefined): void {
-  (client.options as { secureContext?: SecureContext }).secureContext = secureContextOf(caPem, clientPem);
-}
-
+/** One TLS context for all members under one CA. Otherwise each connection would keep a parsed copy of it. */
 export function secureContextOf(caPem: string, clientPem: string | undefined): SecureContext {
   const id = caPem + (clientPem ?? '');
   let context = contexts.get(id);

@@ -5,6 +5,8 @@ import { BSON, type Document, type MongoClient, MongoError } from 'mongodb';
 import { withoutDocuments } from '../../../base/redact.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { storesDocuments } from '../../../collections/collectionKind.ts';
+import { applicationCatalog } from '../../../collections/liveCatalog.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
 import { osErrorIn } from '../../../model/mongodb/limits.ts';
 import type { DataCheck } from '../../../protocol/dataCheck.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../../protocol/goalConfig.ts';
@@ -88,16 +90,13 @@ async function followProgress(client: MongoClient, result: DataCheck): Promise<v
 }
 
 async function validateAll(client: MongoClient, result: DataCheck): Promise<void> {
-  const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
-  for (const database of databases.filter(({ name }) => !['admin', 'config', 'local'].includes(name))) {
-    const db = client.db(database.name);
-    const listing = await db.listCollections({}, { nameOnly: false }).toArray();
+  for await (const listed of applicationCatalog(client)) {
     // An unknown kind is validated too, so that the drill fails if that is impossible.
-    for (const { name } of listing.filter(storesDocuments)) {
-      result.message = `validating ${database.name}.${name}`;
-      result.documents += validRecords(await db.command({ validate: name, comment: COMMENT }));
-      result.collections++;
-    }
+    if (!storesDocuments(listed)) continue;
+    const { db, name } = listed;
+    result.message = `validating ${db}.${name}`;
+    result.documents += validRecords(await client.db(db).command({ validate: name, comment: COMMENT }));
+    result.collections++;
   }
 }
 
@@ -117,9 +116,9 @@ async function count(
   result: DataCheck,
 ): Promise<void> {
   result.message = `querying ${collection}`;
-  const dot = collection.indexOf('.');
+  const [db, name] = splitNamespace(collection);
   result.documents = await client
-    .db(collection.slice(0, dot))
-    .collection(collection.slice(dot + 1))
+    .db(db)
+    .collection(name)
     .countDocuments(BSON.EJSON.parse(filter, { relaxed: false }), { comment: COMMENT });
 }

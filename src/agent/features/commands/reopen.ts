@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Db, Long } from 'mongodb';
 import { equalValues } from '../../../base/equal.ts';
-import { codeOf } from '../../../driver/command.ts';
+import { ignoreRefusal } from '../../../driver/command.ts';
 import { OPLOG } from '../../../driver/oplog.ts';
 import { modesOf, satisfiesMode } from '../../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
@@ -42,10 +42,6 @@ export async function reopenReplicaSet(
     if (primary === undefined) await db().command({ replSetStepUp: 1 }).catch(ignoreRefusal);
   }
   return { kind: 'unknown', message: 'no primary has been elected in the new term yet' };
-}
-
-function ignoreRefusal(error: unknown): void {
-  if (codeOf(error) === null) throw error;
 }
 
 /**

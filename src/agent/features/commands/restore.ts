@@ -4,8 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Db, Document } from 'mongodb';
 import { formatCount, type Millis, SECOND } from '../../../base/units.ts';
 import { publicName } from '../../../collections/collectionKind.ts';
-import { splitNamespace } from '../../../collections/namespace.ts';
-import { NAMESPACE_NOT_FOUND } from '../../../driver/command.ts';
+import { applicationDatabases } from '../../../collections/liveCatalog.ts';
+import { isApplicationDatabase, splitNamespace } from '../../../collections/namespace.ts';
+import { MAJORITY, NAMESPACE_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { STILL_DROPPING } from '../../../protocol/dataDirectory.ts';
 import type { CommandOf, CommandOutcome, Login } from '../../../protocol/goalConfig.ts';
 import {
@@ -14,7 +15,6 @@ import {
   type Connection,
   done,
   notPrimary,
-  unless,
 } from '../../core/database/commandContext.ts';
 import { internalLogin } from '../../core/database/mongo.ts';
 import { refusedHere } from './localRefusals.ts';
@@ -23,7 +23,6 @@ import { reconcileUsers } from './users.ts';
 const [INDEX_NOT_FOUND, DATABASE_DROP_PENDING] = [27, 215];
 /** Below the time limit of a command. The server continues a drop that it has begun. */
 const REPLY_WITHIN: Millis = 8 * SECOND;
-const MAJORITY = { writeConcern: { w: 'majority' } } as const;
 
 /** Throws once the command has timed out, so that it sends nothing after its retry has finished. */
 const database = (context: CommandContext, as: Login, name: string): Db => admin(context, as).client.db(name);
@@ -102,7 +101,7 @@ export async function dropData(
   const refusal = await notPrimary(context);
   if (refusal) return refusal;
   const late = sleep(REPLY_WITHIN, null, { ref: false });
-  const all = namespaces.length > 0 ? namespaces : await applicationDatabases(context, as);
+  const all = namespaces.length > 0 ? namespaces : await allNamespaces(context, as);
   for (const [index, namespace] of all.entries()) {
     const [name, collection] = splitNamespace(namespace);
     const db = database(context, as, name);
@@ -131,16 +130,14 @@ export async function dropIndexes(
   return done();
 }
 
-async function applicationDatabases(context: CommandContext, as: Login): Promise<readonly string[]> {
-  const { databases } = await admin(context, as).admin().listDatabases({ nameOnly: true });
+async function allNamespaces(context: CommandContext, as: Login): Promise<readonly string[]> {
+  const listed = await applicationDatabases(admin(context, as).client);
   // A router does not list a database without collections, but shards still cache its version.
   const registered =
     context.config.role === 'router'
       ? await database(context, as, 'config').collection<{ _id: string }>('databases').distinct('_id')
       : [];
-  return [...new Set([...databases.map(({ name }) => name), ...registered])]
-    .filter((name) => !['admin', 'config', 'local'].includes(name))
-    .map((name) => `${name}.*`);
+  return [...new Set([...listed, ...registered.filter(isApplicationDatabase)])].map((name) => `${name}.*`);
 }
 
 export function resetUsers(

@@ -3,7 +3,7 @@ import { createHash, createHmac, pbkdf2, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import type { Db, Document } from 'mongodb';
 import type { Secret } from '../../../base/secret.ts';
-import { USER_NOT_FOUND } from '../../../driver/command.ts';
+import { USER_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { parseUserCredentials, SCRAM, type ScramCredentials } from '../../../model/mongodb/scram.ts';
 import type {
   CommandOf,
@@ -12,14 +12,7 @@ import type {
   ManagedRole,
   ManagedUser,
 } from '../../../protocol/goalConfig.ts';
-import {
-  admin,
-  type Connection,
-  done,
-  notPrimary,
-  tryLogin,
-  unless,
-} from '../../core/database/commandContext.ts';
+import { admin, type Connection, done, notPrimary, tryLogin } from '../../core/database/commandContext.ts';
 import { mayHaveHappened, refusal } from '../../core/database/mongo.ts';
 import { type Refusal, refused } from '../../core/database/refusals.ts';
 

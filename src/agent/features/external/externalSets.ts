@@ -6,7 +6,7 @@ import { readCollations } from '../../../backup/settings/collations.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { readClients, readConnected, type SeenClients } from '../../../driver/clients.ts';
-import { codeOf, isRouterReply, USER_NOT_FOUND } from '../../../driver/command.ts';
+import { codeOf, isRouterReply, USER_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { readDataSize } from '../../../driver/dataSize.ts';
 import { readExternalMember, servesClients } from '../../../driver/member.ts';
 import { ReplicationMonitor } from '../../../driver/replication.ts';
@@ -22,7 +22,7 @@ import type {
 import type { CommandOutcome } from '../../../protocol/goalConfig.ts';
 import { bounded } from '../../../system/clock.ts';
 import { backgroundReading } from '../../core/database/backgroundReading.ts';
-import { type Connection, unless } from '../../core/database/commandContext.ts';
+import type { Connection } from '../../core/database/commandContext.ts';
 import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../../core/database/mongo.ts';
 import { connectionError } from '../../core/database/peers.ts';
 import { runExternalBackupCommand } from '../backup/methods.ts';

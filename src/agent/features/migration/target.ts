@@ -4,10 +4,9 @@ import { randomBytes } from 'node:crypto';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { Secret } from '../../../base/secret.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
-import { USER_NOT_FOUND } from '../../../driver/command.ts';
+import { USER_NOT_FOUND, unless } from '../../../driver/command.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import type { MigrationJob } from '../../../protocol/migration.ts';
-import { unless } from '../../core/database/commandContext.ts';
 import { dropClient, memberEndpoint, openClient } from '../../core/database/mongo.ts';
 
 const COPY_USER = '__belay_migration';

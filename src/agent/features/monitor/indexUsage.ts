@@ -10,8 +10,8 @@ import {
   storedAs,
   storesDocuments,
 } from '../../../collections/collectionKind.ts';
-import { splitNamespace } from '../../../collections/namespace.ts';
-import { codeOf } from '../../../driver/command.ts';
+import { isApplicationDatabase, splitNamespace } from '../../../collections/namespace.ts';
+import { unless } from '../../../driver/command.ts';
 import { readDatabaseNames } from '../../../driver/statistics.ts';
 import type { IndexPage, IndexUsage, ShardKeys } from '../../../protocol/queryStatistics.ts';
 import { OBSERVE_TIMEOUT } from '../../../system/clock.ts';
@@ -21,7 +21,6 @@ import { publicIndex } from './timeSeries.ts';
 const PAGE_TIME: Millis = SECOND;
 const PAGE_INDEXES = 2_000;
 const LIMIT = { maxTimeMS: OBSERVE_TIMEOUT };
-const SYSTEM_DATABASES = ['admin', 'config', 'local'];
 /** NamespaceNotFound, CommandNotSupportedOnView. */
 const NO_COLLECTION = [26, 166];
 
@@ -48,7 +47,7 @@ export async function readIndexes(
 /** In ascending order, from the database of `after`. */
 async function* collections(client: MongoClient, after: string): AsyncGenerator<string> {
   const prefixes = (await readDatabaseNames(client))
-    .filter((name) => !SYSTEM_DATABASES.includes(name))
+    .filter(isApplicationDatabase)
     .map((name) => `${name}.`)
     .filter((prefix) => prefix > after || after.startsWith(prefix));
   for (const prefix of prefixes.sort()) {
@@ -95,11 +94,11 @@ async function statsOf(
 ): Promise<readonly IndexUsage[]> {
   // As an array, the key keeps the order of fields whose names are integers.
   const pipeline = [{ $indexStats: {} }, { $set: { key: { $objectToArray: '$key' } } }];
-  const stats = await collection
-    .aggregate(pipeline, { ...LIMIT, ...access })
-    .toArray()
-    .catch((failure) => (NO_COLLECTION.includes(codeOf(failure) ?? 0) ? [] : Promise.reject(failure)));
-  return stats.map((each) => usageOf(publicNamespace(collection.namespace), each));
+  const stats = await unless(
+    NO_COLLECTION,
+    collection.aggregate(pipeline, { ...LIMIT, ...access }).toArray(),
+  );
+  return (stats ?? []).map((each) => usageOf(publicNamespace(collection.namespace), each));
 }
 
 /** The expression of a partial index contains values, so it stays here. */

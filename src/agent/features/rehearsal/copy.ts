@@ -13,7 +13,8 @@ import { OWN_ADDRESS } from '../../jobs/scratchConfig.ts';
 import { withMongod } from '../../jobs/scratchMongod.ts';
 import type { LiveMember } from '../profiler/members.ts';
 import { dropSourceState, removeWriteBlock } from '../snapshotRestore/dataDirectory.ts';
-import { saved, spaceToReplay, withRecoveredData } from '../snapshotRestore/replay.ts';
+import { spaceToReplay, withRecoveredData } from '../snapshotRestore/replay.ts';
+import { saved } from '../snapshotRestore/savedOplog.ts';
 import { findOplogSource, liveEntries, storedSince } from './liveOplog.ts';
 
 const SET_NAME = 'rehearsal';

@@ -1,17 +1,15 @@
 /** Brings the copy up to date from a member's oplog, so that it has the documents and indexes that the samples have used. */
 import { Long, type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
-import { type Bytes, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
 import { readEntries } from '../../../collections/oplog/live.ts';
 import type { RawDocument } from '../../../collections/rawDocument.ts';
 import { OPLOG, oplogEdge, oplogOf } from '../../../driver/oplog.ts';
 import type { LiveMember } from '../profiler/members.ts';
 
 const PROBE_TIMEOUT: Millis = 10 * SECOND;
-const BATCH_TIMEOUT: Millis = MINUTE;
 /** A member that is further behind is used only if no other has the entry. */
 const MAX_LAG_SECONDS = 2;
-const BATCH_ENTRIES = 1000;
 
 export interface OplogSource {
   readonly client: MongoClient;
@@ -55,9 +53,8 @@ export async function* liveEntries(
   last: Cursor,
 ): AsyncGenerator<RawDocument> {
   const ts = { $gte: new Timestamp(last.ts), $lte: newest };
-  const options = { batchSize: BATCH_ENTRIES, timeoutMS: BATCH_TIMEOUT, timeoutMode: 'iteration' } as const;
   let connected = false;
-  for await (const entry of readEntries(client, { ts }, options)) {
+  for await (const entry of readEntries(client, { ts })) {
     const position = { ts: entry.uint64('ts'), term: entry.uint64('t') };
     if (connected) {
       Object.assign(last, position);

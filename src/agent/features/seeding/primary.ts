@@ -1,14 +1,16 @@
-/** Reads from the primary of a replica set that the member has not joined. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
+import { asBelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
+import { retry } from '../../../system/retry.ts';
 import { dropClient, internalLogin, memberEndpoint, openClient } from '../../core/database/mongo.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { READ_RETRY } from '../../jobs/limits.ts';
 
 const PATIENCE: Millis = 10 * MINUTE;
+
+const describe = (error: unknown): string => `cannot read from the primary: ${asBelayError(error).message}`;
 
 export class Primary {
   readonly #config: () => MemberGoalConfig | null;
@@ -43,17 +45,13 @@ export class Primary {
     { signal, retrying }: Pick<RecoveryContext, 'signal' | 'retrying'>,
     read: (client: MongoClient) => Promise<T>,
   ): Promise<T> {
-    for (const end = performance.now() + PATIENCE; ; await sleep(READ_RETRY, undefined, { signal })) {
-      try {
-        const result = await this.readOnce(read);
-        retrying(null);
-        return result;
-      } catch (error) {
-        if (error instanceof RecoveryFailure) throw error;
-        const message = `cannot read from the primary: ${(error as Error | undefined)?.message}`;
-        if (performance.now() > end) throw new RecoveryFailure('member', message);
-        retrying(message);
-      }
-    }
+    const isTemporary = (error: unknown): boolean => !(error instanceof RecoveryFailure);
+    const onRetry = (error: unknown): void => retrying(describe(error));
+    const policy = { limit: PATIENCE, pause: READ_RETRY, isTemporary, onRetry, signal };
+    const result = await retry(policy, () => this.readOnce(read)).catch((error: unknown) => {
+      throw isTemporary(error) && !signal.aborted ? new RecoveryFailure('member', describe(error)) : error;
+    });
+    retrying(null);
+    return result;
   }
 }

@@ -1,6 +1,7 @@
 /** Turns a snapshot into a data directory from which a new member can catch up. Its checkpoint stays as it is. */
 import { type Document, Long, type MongoClient, Timestamp } from 'mongodb';
 import { type Bytes, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { LOCAL } from '../../../driver/command.ts';
 import { oplogEdge, oplogOf, STORAGE_STATS } from '../../../driver/oplog.ts';
 import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
@@ -21,7 +22,6 @@ type OpTime = NonNullable<Awaited<ReturnType<typeof oplogEdge>>>;
 const OPLOG_CHECK_INTERVAL: Millis = 15 * SECOND;
 /** An initial sync does not copy the oplog, but takes about three times as long for the rest. */
 const MAX_OPLOG_SHARE = 0.7;
-const LOCAL = { readConcern: { level: 'local' } } as const;
 
 const unusable = (message: string): RecoveryFailure => new RecoveryFailure('source', message);
 

@@ -1,6 +1,6 @@
 /** The chunks on the shards that leave, and why the balancer may not move them. MongoDB's own reply names no cause. */
 import type { Document, MongoClient } from 'mongodb';
-import { fieldsOf } from '../../../collections/chunks.ts';
+import { rawDocuments } from '../../../collections/cursor.ts';
 import type { Fields } from '../../../collections/rawDocument.ts';
 import { type DrainFacts, MAX_LISTED } from '../../../protocol/shardRemoval.ts';
 import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
@@ -70,12 +70,10 @@ export async function blockingOrphans(
 ): Promise<Pick<DrainFacts, 'orphans'>> {
   for (const shard of staying) {
     const primary = await cluster.primaryOf(shard);
-    const scheduled = { pending: { $exists: false }, whenToClean: 'delayed' };
-    for (const raw of await readConfig(primary, 'rangeDeletions', scheduled, {
-      limit: MAX_LISTED,
-      raw: true,
-    })) {
-      const task = fieldsOf(raw);
+    const filter = { pending: { $exists: false }, whenToClean: 'delayed' };
+    const find = { find: 'rangeDeletions', filter, limit: MAX_LISTED, readConcern: { level: 'majority' } };
+    for (const document of await rawDocuments(primary.db('config'), find)) {
+      const task = document.fields();
       const range = task.get('range') as Fields;
       const overlap = {
         uuid: task.get('collectionUuid'),

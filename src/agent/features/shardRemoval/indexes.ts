@@ -2,9 +2,8 @@
 import type { Document, MongoClient } from 'mongodb';
 import { publicNamespace } from '../../../collections/collectionKind.ts';
 import { splitNamespace } from '../../../collections/namespace.ts';
-import { NAMESPACE_NOT_FOUND } from '../../../driver/command.ts';
+import { NAMESPACE_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { type IndexDifference, MAX_LISTED } from '../../../protocol/shardRemoval.ts';
-import { unless } from '../../core/database/commandContext.ts';
 import { BOUNDED, type ClusterReader } from './cluster.ts';
 
 /** The index specifications of each collection, by namespace. */

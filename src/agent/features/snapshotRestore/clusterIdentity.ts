@@ -5,9 +5,8 @@
 
 import type { Document, MongoClient } from 'mongodb';
 import { DDL_COORDINATORS, SHARD_LIST_CHANGES } from '../../../backup/oplog/breaks.ts';
-import { fieldsOf } from '../../../collections/chunks.ts';
+import { eachDocument, rawDocuments } from '../../../collections/cursor.ts';
 import type { Fields } from '../../../collections/rawDocument.ts';
-import { RAW_BATCHES } from '../../../driver/command.ts';
 import type { ClusterSeed } from '../../../protocol/recovery.ts';
 import { RecoveryFailure } from '../../jobs/context.ts';
 
@@ -36,11 +35,6 @@ export function withShardNames(value: unknown, names: Names, field = ''): unknow
   return value instanceof Map ? new Map(after) : after.map(([, item]) => item);
 }
 
-async function* documentsIn(client: MongoClient, name: string): AsyncGenerator<Fields> {
-  for await (const bytes of client.db('config').collection(name).find<Uint8Array>({}, RAW_BATCHES))
-    yield fieldsOf(bytes);
-}
-
 async function write(client: MongoClient, command: Document): Promise<void> {
   const { writeErrors } = await client.db('config').command({ ...command, bypassDocumentValidation: true });
   if (writeErrors) throw new RecoveryFailure('source', `cannot rename the shards: ${writeErrors[0].errmsg}`);
@@ -49,7 +43,8 @@ async function write(client: MongoClient, command: Document): Promise<void> {
 /** Covers the routing table, and the records from which migrations, range deletions and DDL commands resume. */
 async function renameShards(client: MongoClient, collection: string, names: Names): Promise<void> {
   const updates: Document[] = [];
-  for await (const document of documentsIn(client, collection)) {
+  for await (const raw of eachDocument(client.db('config'), { find: collection })) {
+    const document = raw.fields();
     const renamed = [...(withShardNames(document, names) as Fields)];
     const $set = new Map(renamed.filter(([field, value]) => value !== document.get(field)));
     if ($set.size > 0) updates.push({ q: { _id: document.get('_id') }, u: { $set } });
@@ -64,8 +59,7 @@ async function replaceShardList(client: MongoClient, { shards }: ClusterSeed): P
     if (change !== undefined)
       throw new RecoveryFailure('source', `at that time ${change}; choose another time or backup`);
   }
-  const listed: Fields[] = [];
-  for await (const document of documentsIn(client, 'shards')) listed.push(document);
+  const listed = (await rawDocuments(client.db('config'), { find: 'shards' })).map((shard) => shard.fields());
   const documents = listed.flatMap((document) => {
     const shard = shards.find(({ from }) => from === document.get('_id'));
     // A shard updates its address only from a later version of its config, and the source's may have been forced higher.

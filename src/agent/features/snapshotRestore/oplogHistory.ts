@@ -6,8 +6,9 @@ import type { MongoClient, Timestamp } from 'mongodb';
 import { savedFiles } from '../../../backup/methods.ts';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { readSnapshotMetadata } from '../../../backup/snapshots/metadata.ts';
-import { openStorage, withStorage } from '../../../backup/stored/run.ts';
+import { withStorage } from '../../../backup/stored/run.ts';
 import { type Bytes, formatMoment, SECOND } from '../../../base/units.ts';
+import { insertRaw } from '../../../collections/oplog/insert.ts';
 import { timeOf, timestampAt } from '../../../collections/oplog/timestamp.ts';
 import type { RawDocument } from '../../../collections/rawDocument.ts';
 import { OPLOG } from '../../../driver/oplog.ts';
@@ -15,8 +16,7 @@ import type { RecoverySource } from '../../../protocol/recovery.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
 import { dataPathOf } from '../../jobs/scratchMongod.ts';
 import { recordTimestampIn } from '../databaseSettings/record.ts';
-import { insertRaw } from './rawInsert.ts';
-import { savedEntries } from './savedOplog.ts';
+import { saved } from './savedOplog.ts';
 import { NeedsMoreFiles } from './snapshotFiles.ts';
 
 /** The parameters of a mongod into whose oplog entries are inserted. */
@@ -61,16 +61,16 @@ async function requireSaved(
   from: bigint,
   lastWrite: Cursor,
 ): Promise<void> {
-  const saved = await withStorage(source.storage, context.signal, (files) =>
+  const listed = await withStorage(source.storage, context.signal, (files) =>
     savedFiles(files, source, { ts: from - 1n, term: 0n }, timeOf(lastWrite.ts) + SECOND),
   );
-  if (saved.some(({ suffix, start }) => start < lastWrite.ts && !CHECKSUMMED.includes(suffix)))
+  if (listed.some(({ suffix, start }) => start < lastWrite.ts && !CHECKSUMMED.includes(suffix)))
     throw new NeedsMoreFiles('the compression of the saved oplog has no checksums', 'oplogFile');
-  const covered = saved.reduce(
+  const covered = listed.reduce(
     (until, { start, end }) => (start <= until && end > until ? end : until),
     from,
   );
-  if (saved[0] === undefined || saved[0].start > from || covered < lastWrite.ts)
+  if (listed[0] === undefined || listed[0].start > from || covered < lastWrite.ts)
     throw notSaved(from, from === lastWrite.ts ? "the snapshot's last write" : "the snapshot's checkpoint");
 }
 
@@ -101,7 +101,7 @@ export async function findHistory(
  */
 export async function* historyEntries(
   context: RecoveryContext,
-  { storage, ...source }: RecoverySource,
+  source: RecoverySource,
   { checkpoint, lastWrite }: History,
   from = checkpoint,
 ): AsyncGenerator<RawDocument> {
@@ -109,16 +109,11 @@ export async function* historyEntries(
   const end = { time: timeOf(lastWrite.ts), increment: Number(lastWrite.ts & 0xffff_ffffn) + 1 };
   const awaited = new Set([from, checkpoint]);
   try {
-    const files = await openStorage(storage, context.signal);
-    try {
-      for await (const entry of savedEntries(files, { ...source, ...end, last, isHistory: true }, context)) {
-        const [next = last.ts] = awaited;
-        if (last.ts > next) throw notSaved(next, 'an entry that the recovery begins with');
-        awaited.delete(last.ts);
-        yield entry;
-      }
-    } finally {
-      files.close?.();
+    for await (const entry of saved(context, source, { ...end, last, isHistory: true })) {
+      const [next = last.ts] = awaited;
+      if (last.ts > next) throw notSaved(next, 'an entry that the recovery begins with');
+      awaited.delete(last.ts);
+      yield entry;
     }
   } catch (error) {
     throw unreadable(context, error);

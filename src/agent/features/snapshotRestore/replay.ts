@@ -9,11 +9,12 @@ import { replaySpace } from '../../../backup/oplog/space.ts';
 import { OplogSample } from '../../../backup/replay/sample.ts';
 import { type CollectionName, checkSample } from '../../../backup/replay/sampleCheck.ts';
 import { directoryFiles } from '../../../backup/storage/files.ts';
-import { openStorage, withStorage } from '../../../backup/stored/run.ts';
+import { withStorage } from '../../../backup/stored/run.ts';
 import type { RestorePoint } from '../../../base/oplogPosition.ts';
 import { type Bytes, formatMoment, MIB, SECOND } from '../../../base/units.ts';
 import { liveCollections } from '../../../collections/liveCatalog.ts';
 import { splitNamespace } from '../../../collections/namespace.ts';
+import { insertRaw } from '../../../collections/oplog/insert.ts';
 import { transactionUntil } from '../../../collections/oplog/live.ts';
 import { outcomeOf } from '../../../collections/oplog/prepared.ts';
 import { timestampAt } from '../../../collections/oplog/timestamp.ts';
@@ -30,8 +31,7 @@ import { logPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { withSpace } from '../../jobs/space.ts';
 import { clusterEntries } from './clusterOplog.ts';
 import { type History, historyEntries, LARGE_ENTRIES, rebuildOplog } from './oplogHistory.ts';
-import { insertRaw } from './rawInsert.ts';
-import { savedEntries } from './savedOplog.ts';
+import { saved } from './savedOplog.ts';
 import { blameMissingFiles, requireAllViews, skippingOplogFile } from './skipOplogFile.ts';
 import {
   type Contents,
@@ -103,19 +103,6 @@ export interface Recovered {
   /** The UUIDs, in hex, of the collections that the saved entries wrote to. */
   readonly written: ReadonlySet<string>;
   readonly unfinishedIndexes: readonly IndexName[];
-}
-
-export async function* saved(
-  context: RecoveryContext,
-  { storage, ...source }: RecoverySource,
-  range: RestorePoint & { readonly last: Cursor; readonly needsMore?: () => boolean },
-): AsyncGenerator<RawDocument> {
-  const files = await openStorage(storage, context.signal);
-  try {
-    yield* savedEntries(files, { ...source, ...range }, context);
-  } finally {
-    files.close?.();
-  }
 }
 
 /** The estimated disk space for replaying the saved oplog. */

@@ -6,6 +6,7 @@ import { isAnotherHistory, reopensData, startsRestore } from '../../../backup/op
 import { type Cursor, Discontinuity, type SavedFile, type SavedOplog } from '../../../backup/oplog/cursor.ts';
 import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
+import { openStorage } from '../../../backup/storage/open.ts';
 import { pause } from '../../../base/clock.ts';
 import { formatPoint, type RestorePoint } from '../../../base/oplogPosition.ts';
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
@@ -13,6 +14,7 @@ import { timeOf, timestampAt } from '../../../collections/oplog/timestamp.ts';
 import type { RawDocument } from '../../../collections/rawDocument.ts';
 import { RANGE_ENDS } from '../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../model/kinds/restoreCause.ts';
+import type { RecoverySource } from '../../../protocol/recovery.ts';
 import { oplogDamaged, UNRELATED } from '../../../protocol/restoreCause.ts';
 import { systemClock } from '../../../system/clock.ts';
 import { faultOf, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
@@ -158,4 +160,18 @@ export async function* savedEntries(
   const endsEarly = covered + (increment ? 1n : 0n) < limit;
   if (endsEarly || needsMore?.()) refuseDamage();
   if (endsEarly) throw after('no oplog is saved', OPLOG_MISSING);
+}
+
+/** Opens the source's storage for `savedEntries`. */
+export async function* saved(
+  reader: Reader,
+  { storage, ...source }: RecoverySource,
+  range: Omit<Range, keyof SavedOplog>,
+): AsyncGenerator<RawDocument> {
+  const files = await openStorage(storage, reader.signal);
+  try {
+    yield* savedEntries(files, { ...source, ...range }, reader);
+  } finally {
+    files.close?.();
+  }
 }

@@ -4,12 +4,12 @@ import { BSON, Long } from 'mongodb';
 import { type Bytes, formatBytes, GIB, MIB } from '../../../base/units.ts';
 import { isBuckets } from '../../../collections/collectionKind.ts';
 import { isApplicationDatabase } from '../../../collections/namespace.ts';
+import { documentKey } from '../../../collections/oplog/documentId.ts';
 import { RawDocument } from '../../../collections/rawDocument.ts';
 import { BACKUP_UNUSABLE } from '../../../protocol/restoreCause.ts';
 import { DamagedFile, documentsOf } from '../../storage/documents.ts';
 import { readParsed, type StorageFiles } from '../../storage/files.ts';
 import { readSpecifications, SUFFIXES } from '../layout.ts';
-import { documentKey } from '../replay/documentId.ts';
 import { isSelected, NotRestorable, type RestoreTarget } from '../replay/inspect.ts';
 import { MAX_PBM_ENTRY } from '../replay/limits.ts';
 

@@ -5,10 +5,10 @@
  */
 import { crc32 } from 'node:zlib';
 import { type Bytes, MIB } from '../../../base/units.ts';
+import { exactKey, idOf, looseKey } from '../../../collections/oplog/documentId.ts';
 import { operationOf } from '../../../collections/oplog/operation.ts';
 import { RawDocument, type RawField } from '../../../collections/rawDocument.ts';
 import { BACKUP_UNUSABLE } from '../../../protocol/restoreCause.ts';
-import { exactKey, idOf, looseKey } from '../replay/documentId.ts';
 import { NotRestorable, storedEntries } from '../replay/inspect.ts';
 import { forEachCommitted } from '../replay/transactions.ts';
 import { rewriteDump, withRecovery } from './dumpRewrite.ts';

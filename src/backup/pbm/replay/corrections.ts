@@ -6,10 +6,10 @@
 import { type Document, Timestamp, UUID } from 'mongodb';
 import { isBuckets, publicName } from '../../../collections/collectionKind.ts';
 import { isApplicationDatabase, isDumped, splitNamespace } from '../../../collections/namespace.ts';
+import { idOf, looseKey } from '../../../collections/oplog/documentId.ts';
 import { INDEX_COMMANDS, type Operation, operationOf } from '../../../collections/oplog/operation.ts';
 import { RawDocument } from '../../../collections/rawDocument.ts';
 import type { Catalog, Collection } from './catalog.ts';
-import { idOf, looseKey } from './documentId.ts';
 import { DeferredWrites, splitEntry } from './limits.ts';
 import { SettingsChanges, writesBalancerSettings } from './settingsChanges.ts';
 import { SupersededUpdates } from './superseded.ts';

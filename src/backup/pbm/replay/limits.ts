@@ -5,6 +5,7 @@
 import { type Bytes, MIB } from '../../../base/units.ts';
 import { hasConstraint, isBuckets } from '../../../collections/collectionKind.ts';
 import { isApplicationDatabase, isDumped } from '../../../collections/namespace.ts';
+import { idOf, looseKey } from '../../../collections/oplog/documentId.ts';
 import {
   INDEX_COMMANDS,
   INTERNAL_COMMANDS,
@@ -14,7 +15,6 @@ import {
 import { RawDocument } from '../../../collections/rawDocument.ts';
 import { firstReason, ownClusterBreak } from '../../oplog/breaks.ts';
 import type { Collection } from './catalog.ts';
-import { idOf, looseKey } from './documentId.ts';
 import { Transactions } from './transactions.ts';
 
 const COMMANDS: ReadonlySet<string> = new Set([

@@ -5,9 +5,9 @@
  */
 import { type Bytes, MIB } from '../../../base/units.ts';
 import { isBuckets } from '../../../collections/collectionKind.ts';
+import { documentKey, idOf } from '../../../collections/oplog/documentId.ts';
 import { operationOf } from '../../../collections/oplog/operation.ts';
 import { RawDocument, type RawField } from '../../../collections/rawDocument.ts';
-import { documentKey, idOf } from './documentId.ts';
 import { forEachCommitted } from './transactions.ts';
 
 const LARGE_WRITE: Bytes = MIB / 4;

@@ -1,7 +1,6 @@
 /** `belay server` and `belay agent`. Logs go to stderr as JSON lines. */
 
 import os from 'node:os';
-import { setFlagsFromString } from 'node:v8';
 import {
   type NetworkFlags,
   networkOptions,
@@ -13,6 +12,7 @@ import { Secret } from '../../../base/secret.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import type { InstallFlags } from '../../../install/settings.ts';
+import { limitHeapGrowth } from '../../../internals/v8.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { type ServerOptions, startServer } from '../../../server/start.ts';
@@ -40,8 +40,7 @@ interface ServerFlags
 
 /** Runs until SIGINT or SIGTERM. */
 export async function server(options: ServerFlags): Promise<void> {
-  // By default, V8 lets the heap grow to four times the live data before it collects. Here that data is a large cache.
-  setFlagsFromString('--heap-growing-percent=30');
+  limitHeapGrowth();
   const log = makeLog({ level: 'info' });
   const running = await surviveFullDisk(log, () =>
     startServer({

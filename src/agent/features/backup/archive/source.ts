@@ -9,7 +9,7 @@ import { trackPrepared } from '../../../../collections/oplog/prepared.ts';
 import { timestampAt } from '../../../../collections/oplog/timestamp.ts';
 import { RawDocument } from '../../../../collections/rawDocument.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../../../driver/oplog.ts';
-import { discardedBuffers } from '../../../../system/garbage.ts';
+import { discardedBuffers } from '../../../../internals/v8.ts';
 
 const BOUNDED = { timeoutMS: MINUTE, readPreference: 'primaryPreferred' } as const;
 export const LOCAL = { ...BOUNDED, readConcern: { level: 'local' } } as const;
@@ -60,7 +60,7 @@ export async function openTransactions(
     op: 'c',
     $or: [{ 'o.prepare': true }, { 'o.applyOps': { $exists: false } }],
   };
-  for await (const entry of readEntries(client, filter, { ...LOCAL, projection: { 'o.applyOps': 0 } }))
+  for await (const entry of readEntries(client, filter, { projection: { 'o.applyOps': 0 } }))
     trackPrepared(open, entry);
   return open;
 }

@@ -17,7 +17,7 @@ import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { MINUTE } from '../../../../base/units.ts';
 import { liveCollections, liveIndexes } from '../../../../collections/liveCatalog.ts';
 import { RawDocument } from '../../../../collections/rawDocument.ts';
-import { codeOf } from '../../../../driver/command.ts';
+import { ignoreRefusal } from '../../../../driver/command.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
 import type { JobResult } from '../queue/queue.ts';
 import type { TransferJob } from './cli.ts';
@@ -157,10 +157,7 @@ async function skippedCollections(
       readConcern: { level: 'snapshot', atClusterTime },
     };
     // The server may no longer have that snapshot.
-    const reply = await client
-      .db(db)
-      .command(find, { timeoutMS: MINUTE })
-      .catch((error: unknown) => (codeOf(error) === null ? Promise.reject(error) : null));
+    const reply = await client.db(db).command(find, { timeoutMS: MINUTE }).catch(ignoreRefusal);
     if (reply?.['cursor'].firstBatch.length > 0) skipped.push(`${db}.${name}`);
   }
   return skipped;
@@ -170,7 +167,7 @@ const indexOptions = ({ access }: JobContext, set: string): Promise<Manifest['in
   access.withPrimary(set, async (client) => {
     const found: Manifest['indexOptions'] = {};
     for await (const { db, name, uuid } of liveCollections(client))
-      for (const [index, spec] of await liveIndexes(client, db, name)) {
+      for (const [index, spec] of await liveIndexes(client.db(db), { name })) {
         const options = new Map([...spec].filter(([field]) => OMITTED.includes(field)));
         if (options.size > 0)
           found[`${set}/${uuid}/${index}`] = RawDocument.from(options).bytes.toString('base64');

@@ -23,6 +23,7 @@ import {
 import { OplogSample } from '../../../../backup/replay/sample.ts';
 import { checkSample } from '../../../../backup/replay/sampleCheck.ts';
 import { asBelayError } from '../../../../base/error.ts';
+import { inLanes } from '../../../../base/lanes.ts';
 import { withoutDocuments } from '../../../../base/redact.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { causeOfOutput } from '../../../../model/kinds/restoreCause.ts';
@@ -32,7 +33,7 @@ import { disablePasswords } from '../../../core/database/disabledPasswords.ts';
 import type { JobResult } from '../queue/queue.ts';
 import type { TransferJob } from './cli.ts';
 import { aliasOf } from './collections.ts';
-import { type JobContext, type Polled, poll } from './context.ts';
+import { type JobContext, retryBriefly } from './context.ts';
 import { applyDeferredWrites, repairCatalog } from './repair.ts';
 import { completeRestore, withholdWriteConcern } from './settings.ts';
 import { runTransfer } from './transfer.ts';
@@ -110,20 +111,11 @@ async function diagnose(
 
 const usesCopy = ({ entry }: JobContext): boolean => Boolean(entry().corrected || entry().joined);
 
-/** Retries errors of the storage and the database for a minute. */
-async function retrying<T>(context: JobContext, work: () => Promise<T>): Promise<T> {
-  const failed = (error: unknown): Polled<Error> =>
-    isRefusal(error) ? { value: error } : { waiting: asBelayError(error).message, limit: MINUTE };
-  const result = await poll<T | Error>(context, () => work().then((value) => ({ value }), failed));
-  if (result instanceof Error) throw result;
-  return result;
-}
-
 const inspect = (
   context: JobContext,
   { backup, time, namespaces, skipChecks }: RestoreJob,
 ): Promise<Inspection> =>
-  retrying(context, () =>
+  retryBriefly(context, () =>
     context.access.withStorage(async (files) => {
       context.progress('reading the oplog');
       const meta = await requireMetadata(files, backup);
@@ -148,7 +140,7 @@ const hasCappedData = ({ target, sets }: Inspection): boolean =>
 async function prepare(context: JobContext, { target, sets }: Inspection, directory: string): Promise<void> {
   const { name, replsets } = target.meta;
   const needed = [...sets.values()].some((set) => set.corrections.needed);
-  await retrying(context, () =>
+  await retryBriefly(context, () =>
     context.access.withStorage(async (files) => {
       for (const set of sets.keys()) await repairDumpIndex(files, name, set);
       if (!(await readManifest(files, name))?.deduplicated)
@@ -206,18 +198,14 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
   try {
     const { target, sets } = inspection ?? (await inspect(context, job));
     const targets = new Map(Object.entries(job.remap ?? {}).map(([to, from]) => [from, to]));
-    const onEachPrimary = async (
+    const onEachPrimary = (
       work: (client: MongoClient, set: InspectedSet, name: string) => Promise<void>,
-    ): Promise<void> => {
-      const results = await Promise.allSettled(
-        [...sets].map(([name, set]) =>
-          retrying(context, () =>
-            context.access.withPrimary(targets.get(name) ?? name, (client) => work(client, set, name)),
-          ),
+    ): Promise<void> =>
+      inLanes(sets, sets.size, ([name, set]) =>
+        retryBriefly(context, () =>
+          context.access.withPrimary(targets.get(name) ?? name, (client) => work(client, set, name)),
         ),
       );
-      for (const result of results) if (result.status === 'rejected') throw result.reason;
-    };
     if (!context.entry().deferredApplied) {
       await onEachPrimary((client, _, name) => applyDeferredWrites(context, client, target, name, sets));
       context.save({ deferredApplied: true });
@@ -235,7 +223,7 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
       ([name, { corrections }]) =>
         [name, { name: targets.get(name) ?? name, changes: corrections.settings }] as const,
     );
-    const settings = await retrying(context, () =>
+    const settings = await retryBriefly(context, () =>
       completeRestore(context, target, new Map(restored), job.replacedPasswords),
     );
     return { state: 'succeeded', message: '', ...(settings && { settings }) };

@@ -8,7 +8,7 @@ import type { Collection, Db, Document, MongoClient } from 'mongodb';
 import { foreignPbmAgents, readExistingPbm } from '../../../../backup/pbm/existing.ts';
 import { isStale } from '../../../../backup/pbm/metadata.ts';
 import { SECOND } from '../../../../base/units.ts';
-import { NAMESPACE_NOT_FOUND } from '../../../../driver/command.ts';
+import { LOCAL, NAMESPACE_NOT_FOUND, unless } from '../../../../driver/command.ts';
 import type { BackupDatabaseCommand } from '../../../../protocol/backups.ts';
 import type { CommandOf, CommandOutcome } from '../../../../protocol/goalConfig.ts';
 import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../protocol/pbm/commands.ts';
@@ -18,7 +18,6 @@ import {
   type Connection,
   done,
   notPrimary,
-  unless,
 } from '../../../core/database/commandContext.ts';
 import { internalLogin } from '../../../core/database/mongo.ts';
 import { refused } from '../../../core/database/refusals.ts';
@@ -35,7 +34,6 @@ const LOGS = ['pbmCmd', 'pbmLog', 'pbmOpLog'];
 const MAJORITY = { writeConcern: { w: 'majority', wtimeoutMS: 10 * SECOND } } as const;
 /** Without a time limit. */
 const UNTIL_MAJORITY = { writeConcern: { w: 'majority' } } as const;
-const LOCAL = { readConcern: { level: 'local' } } as const;
 const BATCH = 1000;
 
 /** Written after the copies, so they are complete while it exists. */

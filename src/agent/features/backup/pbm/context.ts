@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
+import { isRefusal } from '../../../../backup/pbm/replay/inspect.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { requireMarker } from '../../../../backup/storage/marker.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
@@ -10,6 +11,7 @@ import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import type { PbmJob } from '../../../../protocol/pbm/contract.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
+import { retry } from '../../../../system/retry.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Session } from '../method.ts';
 import type { JournalEntry, QueuedJob } from '../queue/queue.ts';
@@ -77,9 +79,14 @@ export async function poll<T>(
   }
 }
 
-/** Repeats `work` after an error, for up to a minute. */
-export const retryBriefly = <T>(context: JobContext, work: () => Promise<T>): Promise<T> =>
-  poll(context, async () => ({ value: await work() }), MINUTE);
+/** Repeats `work` for a minute after an error of the storage or the database. */
+export function retryBriefly<T>({ signal, progress }: JobContext, work: () => Promise<T>): Promise<T> {
+  const onRetry = (error: unknown): void => progress(asBelayError(error).message);
+  return retry(
+    { limit: MINUTE, pause: POLL, isTemporary: (error) => !isRefusal(error), onRetry, signal },
+    work,
+  );
+}
 
 /** PBM accepts a command that no agent can run, and then never reports on it. */
 export function waitUntilReady(context: JobContext, kind: PbmJob['kind']): Promise<null> {

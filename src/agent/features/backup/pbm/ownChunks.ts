@@ -2,6 +2,7 @@
 import { type MongoClient, Timestamp } from 'mongodb';
 import { reopensData, startsRestore } from '../../../../backup/oplog/breaks.ts';
 import { compressed } from '../../../../backup/storage/documents.ts';
+import { inLanes } from '../../../../base/lanes.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { entriesUntil, readEntries } from '../../../../collections/oplog/live.ts';
 import type { RawDocument } from '../../../../collections/rawDocument.ts';
@@ -12,7 +13,6 @@ import { type JobContext, retryBriefly } from './context.ts';
 type OplogOnly = NonNullable<Extract<BackupJob, { kind: 'configure' }>['oplogOnly']>;
 
 const BOUNDED = { timeoutMS: 10 * SECOND, readConcern: { level: 'local' } } as const;
-const TWO_ENTRIES = { ...BOUNDED, limit: 2 };
 
 /** The replica set, or the config servers and the shards. */
 export const replicaSetsOf = async ({ cluster, replicaSet }: JobContext): Promise<readonly string[]> => [
@@ -33,7 +33,7 @@ const onPrimary = <T>(
 /** The end of a sharded cluster's backup need not be an entry on every replica set. */
 async function reaches(context: JobContext, rs: string, ts: Timestamp | undefined): Promise<boolean> {
   if (ts === undefined) return false;
-  const last = (await onPrimary(context, rs, (client) => entriesUntil(client, ts, TWO_ENTRIES))).at(-1);
+  const last = (await onPrimary(context, rs, (client) => entriesUntil(client, ts, 2))).at(-1);
   const sharded = context.member.config()?.role === 'configServer';
   return sharded ? last !== undefined : last?.uint64('ts') === ts.toBigInt();
 }
@@ -69,7 +69,7 @@ async function writeFirstChunk(context: JobContext, rs: string, until: Timestamp
   const { collections, access } = context;
   const entries = await onPrimary(context, rs, async (client) => {
     const { lastWrite } = await client.db('admin').command({ hello: 1 }, BOUNDED);
-    return entriesUntil(client, until ?? lastWrite.majorityOpTime.ts, TWO_ENTRIES);
+    return entriesUntil(client, until ?? lastWrite.majorityOpTime.ts, 2);
   });
   const [start_ts, end_ts = start_ts] = entries.map((entry) => new Timestamp(entry.uint64('ts')));
   if (start_ts === undefined || end_ts === undefined) throw new Error('the oplog is empty');
@@ -90,7 +90,7 @@ async function* entriesBetween(
   start: Timestamp,
   end: Timestamp,
 ): AsyncGenerator<RawDocument> {
-  const [first] = await entriesUntil(client, start, { limit: 1 });
+  const [first] = await entriesUntil(client, start, 1);
   if (first === undefined) throw new NoContinuation();
   const ts = { $gte: new Timestamp(first.uint64('ts')), $lte: end };
   let connected = false;
@@ -154,10 +154,7 @@ export async function saveRestOfOplog(context: JobContext, stopped: () => Promis
   if (!overlaps) await stopped();
   context.progress('saving the rest of the oplog');
   const baseEnd = base && (await collections.lastWriteOf(base.name));
-  const sets = await replicaSetsOf(context);
-  const saving = Promise.allSettled(
-    [...new Set(sets)].map((rs) => saveReplicaSet(context, rs, baseEnd, overlaps)),
-  );
-  for (const result of await bounded(systemClock, saving, SAVE_TIMEOUT))
-    if (result.status === 'rejected') throw result.reason;
+  const sets = new Set(await replicaSetsOf(context));
+  const saving = inLanes(sets, sets.size, (rs) => saveReplicaSet(context, rs, baseEnd, overlaps));
+  await bounded(systemClock, saving, SAVE_TIMEOUT);
 }

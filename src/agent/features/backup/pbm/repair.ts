@@ -1,5 +1,5 @@
 /** After PBM has restored a replica set: applies the writes that it left out, gives each collection the source's options and indexes, and compares the result. */
-import type { Document, MongoClient } from 'mongodb';
+import type { Db, Document, MongoClient } from 'mongodb';
 import { COLLMOD_OPTIONS, type Collection } from '../../../../backup/pbm/replay/catalog.ts';
 import type { Corrections } from '../../../../backup/pbm/replay/corrections.ts';
 import {
@@ -10,20 +10,14 @@ import {
 } from '../../../../backup/pbm/replay/inspect.ts';
 import type { DeferredWrite } from '../../../../backup/pbm/replay/limits.ts';
 import { publicName } from '../../../../collections/collectionKind.ts';
-import { indexDefinition } from '../../../../collections/indexes.ts';
+import { indexCommands } from '../../../../collections/indexBuild.ts';
+import { differingIndexes } from '../../../../collections/indexes.ts';
 import { liveCollections, liveIndexes } from '../../../../collections/liveCatalog.ts';
-import type { Fields } from '../../../../collections/rawDocument.ts';
+import { MAJORITY } from '../../../../driver/command.ts';
 import type { JobContext } from './context.ts';
 
-const MAJORITY = { writeConcern: { w: 'majority' } };
-/** These are set without a rebuild. An index with prepareUnique may hold duplicates, so it cannot be built that way. */
-const FLAGS = ['hidden', 'prepareUnique'];
-
-/** A time series collection lists an index as it was created, whatever collMod has changed since. Only a rebuild sets these. */
-function listedFlags(spec: Fields | undefined): string {
-  const original = spec?.get('originalSpec');
-  return FLAGS.filter((flag) => original instanceof Map && original.get(flag)).join();
-}
+/** PBM builds every index with the server's default version. */
+const MAY_DIFFER = ['v'];
 
 /** Idempotent. Throws NotRestorable if a difference remains. */
 export async function repairCatalog(
@@ -47,7 +41,7 @@ export async function repairCatalog(
     if (leftover) await client.db(db).command({ drop: name, ...MAJORITY });
     else if (collection === undefined) throw new NotRestorable(`the source had no collection ${namespace}`);
     else {
-      await repairIndexes(client, collection, progress);
+      await repairIndexes(client.db(db), collection, progress);
       await resumeOptions(client, collection, suspended.get(collection.uuid));
     }
   }
@@ -68,38 +62,18 @@ async function resumeOptions(
 }
 
 async function repairIndexes(
-  client: MongoClient,
-  { db, name, indexes, options }: Collection,
+  db: Db,
+  collection: Collection,
   progress: (message: string) => void,
 ): Promise<void> {
-  const run = (command: Document): Promise<unknown> => client.db(db).command({ ...command, ...MAJORITY });
-  const differing = (live: ReadonlyMap<string, Fields>, ignored?: readonly string[]): string[] =>
-    [...new Set([...live.keys(), ...indexes.keys()])].filter(
-      (index) =>
-        indexDefinition(live.get(index), ignored) !== indexDefinition(indexes.get(index), ignored) ||
-        listedFlags(live.get(index)) !== listedFlags(indexes.get(index)),
-    );
-  const live = await liveIndexes(client, db, name);
-  if (differing(live).length === 0) return;
-  progress(`building the indexes of ${db}.${publicName(name)}`);
-  const wrong = differing(live, FLAGS);
-  for (const index of wrong) if (live.delete(index)) await run({ dropIndexes: name, index });
-  // Without this, an index would inherit the collection's collation.
-  const simple = options.has('collation') ? [['collation', { locale: 'simple' }] as const] : [];
-  const missing = wrong
-    .flatMap((index) => indexes.get(index) ?? [])
-    .map(
-      (spec) =>
-        new Map([...simple, ...[...spec].filter(([field]) => field !== 'ns' && !FLAGS.includes(field))]),
-    );
-  if (missing.length > 0) await run({ createIndexes: name, indexes: missing, commitQuorum: 'majority' });
-  for (const [index, spec] of indexes)
-    for (const flag of FLAGS)
-      if (Boolean(spec.get(flag)) !== Boolean(live.get(index)?.get(flag)))
-        await run({ collMod: publicName(name), index: { name: index, [flag]: Boolean(spec.get(flag)) } });
-  const [remaining] = differing(await liveIndexes(client, db, name));
+  const { name, indexes } = collection;
+  const commands = indexCommands(collection, await liveIndexes(db, collection), indexes, MAY_DIFFER);
+  if (commands.length === 0) return;
+  progress(`building the indexes of ${collection.db}.${publicName(name)}`);
+  for (const command of commands) await db.command({ ...command, ...MAJORITY });
+  const [remaining] = differingIndexes(await liveIndexes(db, collection), indexes, MAY_DIFFER);
   if (remaining !== undefined)
-    throw new NotRestorable(`index ${remaining} of ${db}.${name} differs from the source's`);
+    throw new NotRestorable(`index ${remaining} of ${collection.db}.${name} differs from the source's`);
 }
 
 /**
@@ -124,7 +98,7 @@ export async function applyDeferredWrites(
     await client.db('admin').command({
       applyOps: [new Map([...fields, ['ns', `${collection.db}.${collection.name}`]])],
       bypassDocumentValidation: true,
-      writeConcern: { w: 'majority' },
+      ...MAJORITY,
     });
   };
   await access.withStorage((files) => inspectRestore(files, target, set, { deferred: apply }));

@@ -1,22 +1,14 @@
 /** After PBM has restored a sharded cluster: removes the documents and the metadata that no shard owns. */
 
 import type { Document, MongoClient } from 'mongodb';
-import {
-  type ChunkRange,
-  chunkRanges,
-  fieldsOf,
-  rangeQuery,
-  shardKeyIndex,
-} from '../../../../collections/chunks.ts';
-import { rawBatch } from '../../../../collections/liveCatalog.ts';
+import { type ChunkRange, chunkRanges, rangeQuery, shardKeyIndex } from '../../../../collections/chunks.ts';
+import { rawDocuments } from '../../../../collections/cursor.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
 import type { Fields } from '../../../../collections/rawDocument.ts';
-import { RAW_BATCHES } from '../../../../driver/command.ts';
+import { LOCAL, MAJORITY } from '../../../../driver/command.ts';
 import type { PbmAccess } from './context.ts';
 
 const SESSIONS = 'config.system.sessions';
-const MAJORITY = { writeConcern: { w: 'majority' } } as const;
-const LOCAL = { readConcern: { level: 'local' } } as const;
 const BATCH = 1_000;
 
 async function deleteRange(
@@ -32,10 +24,9 @@ async function deleteRange(
     projection: { _id: 1 },
     limit: BATCH,
     batchSize: BATCH,
-    singleBatch: true,
   };
   for (;;) {
-    const ids = (await rawBatch(shard.db(db), find)).map((document) => document.fields().get('_id'));
+    const ids = (await rawDocuments(shard.db(db), find)).map((document) => document.fields().get('_id'));
     if (ids.length === 0) return;
     const filter: Document = { _id: { $in: ids } };
     const { deletedCount } = await shard.db(db).collection(name).deleteMany(filter, MAJORITY);
@@ -50,15 +41,16 @@ async function deleteOrphans(
   name: string,
   includes: (namespace: string) => boolean,
 ): Promise<void> {
-  const collections = config.db('config').collection('collections');
-  const entries = await collections
-    .find({}, { ...LOCAL, ...RAW_BATCHES })
-    .map(fieldsOf)
-    .toArray();
-  for (const collection of entries) {
+  for (const entry of await rawDocuments(config.db('config'), { find: 'collections', ...LOCAL })) {
+    const collection = entry.fields();
     const namespace = String(collection.get('_id'));
     if (namespace === SESSIONS || !includes(namespace)) continue;
-    const index = await shardKeyIndex(shard, namespace, collection.get('key') as Fields);
+    const [db, stored] = splitNamespace(namespace);
+    const index = await shardKeyIndex(
+      shard.db(db),
+      { name: stored, access: {} },
+      collection.get('key') as Fields,
+    );
     if (index === undefined) continue;
     for (const range of await chunkRanges(config, collection.get('uuid'), (owner) => owner !== name))
       await deleteRange(shard, namespace, index, range);

@@ -7,6 +7,7 @@ import { constants, existsSync } from 'node:fs';
 import { copyFile, mkdir, readlink, rm, stat, symlink, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { asBelayError } from '../../../../base/error.ts';
+import { inLanes } from '../../../../base/lanes.ts';
 import { type Bytes, formatBytes, type Millis } from '../../../../base/units.ts';
 import { cloneObstacle, cloneReserve } from '../../../../protocol/snapshot.ts';
 import { processEnvironment } from '../../../../system/environment.ts';
@@ -87,15 +88,12 @@ export class DataClone {
         else if (entry.isFile()) files.push(name);
       }
       let total = 0;
-      const cloneFiles = async (): Promise<void> => {
-        for (let name = files.pop(); name !== undefined && !signal.aborted; name = files.pop()) {
-          await reflink(join(path, name), join(target, name));
-          const { size } = await stat(join(target, name));
-          total += size;
-        }
-      };
-      for (const result of await Promise.allSettled(Array.from({ length: FILES_AT_ONCE }, cloneFiles)))
-        if (result.status === 'rejected') throw result.reason;
+      await inLanes(files, FILES_AT_ONCE, async (name) => {
+        signal.throwIfAborted();
+        await reflink(join(path, name), join(target, name));
+        const { size } = await stat(join(target, name));
+        total += size;
+      });
       return total;
     };
     return this.#inTurn(work)

@@ -16,6 +16,7 @@ import { withStorage } from '../../../../backup/stored/run.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { readEntries } from '../../../../collections/oplog/live.ts';
 import type { RawDocument } from '../../../../collections/rawDocument.ts';
+import { LOCAL } from '../../../../driver/command.ts';
 import { compareSeries } from '../../../../model/mongodb/series.ts';
 import {
   type ClusterSnapshotJob,
@@ -25,6 +26,7 @@ import {
 } from '../../../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { type Progress, whileProgressing } from '../../../../system/progress.ts';
+import { retry } from '../../../../system/retry.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../../databaseSettings/record.ts';
 import type { Cluster } from '../cluster.ts';
 import type { JobResult } from '../queue/queue.ts';
@@ -38,7 +40,6 @@ const RETRY: Millis = 3 * SECOND;
 /** For a clock that is behind, and for the outcome of a transaction. */
 const SETTLE_LIMIT: Millis = 5 * MINUTE;
 const STALL_LIMIT: Millis = HOUR;
-const LOCAL = { readConcern: { level: 'local' } } as const;
 
 /** Another attempt would not help. */
 class Inconsistent extends Error {}
@@ -66,17 +67,11 @@ export const completeSnapshot = (context: ClusterContext, job: ClusterSnapshotJo
     return metadata;
   });
 
-async function retried<T>({ signal }: Completion, work: () => Promise<T>): Promise<T> {
-  for (let deadline: Millis | undefined; ; await sleep(RETRY, undefined, { signal })) {
-    signal.throwIfAborted();
-    try {
-      return await work();
-    } catch (error) {
-      deadline ??= performance.now() + RETRY_LIMIT;
-      if (error instanceof Inconsistent || performance.now() > deadline) throw error;
-    }
-  }
-}
+const retried = <T>({ signal }: Completion, work: () => Promise<T>): Promise<T> =>
+  retry(
+    { limit: RETRY_LIMIT, pause: RETRY, isTemporary: (error) => !(error instanceof Inconsistent), signal },
+    work,
+  );
 
 const withFiles = <T>(context: Completion, work: (files: StorageFiles) => Promise<T>): Promise<T> =>
   retried(context, () =>
@@ -185,7 +180,7 @@ async function* entriesOf(
 ): AsyncGenerator<RawDocument> {
   const start = new Timestamp({ t: lastWrite.seconds, i: lastWrite.increment });
   let last: bigint | undefined;
-  for await (const entry of readEntries(client, { ts: { $gte: start, $lte: end } }, LOCAL)) {
+  for await (const entry of readEntries(client, { ts: { $gte: start, $lte: end } })) {
     const connected = entry.uint64('ts') === start.toBigInt() && entry.uint64('t') === BigInt(lastWrite.term);
     if (last === undefined && !connected)
       throw new Inconsistent(

@@ -2,20 +2,18 @@
 
 import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Document, MongoClient } from 'mongodb';
+import type { Document } from 'mongodb';
 import { asBelayError } from '../../../../base/error.ts';
 import type { Log } from '../../../../base/log.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { codeOf } from '../../../../driver/command.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { atomicWrite } from '../../../../system/files.ts';
-import { dropClient, endpointOf, internalLogin, openClient } from '../../../core/database/mongo.ts';
-import { NO_TIMEOUT, whileWriting } from './server.ts';
+import { retry } from '../../../../system/retry.ts';
+import { SnapshotServer, whileWriting } from './server.ts';
 
-const NOT_LOCKED = 20;
 /** Without progress. Above the time that mongod itself waits for running writes. */
 const LOCK_TIMEOUT: Millis = 2 * MINUTE;
-const UNLOCK_TIMEOUT: Millis = 10 * SECOND;
 const RETRY: Millis = SECOND;
 /** IllegalOperation, LockTimeout, MaxTimeMSExpired, ExceededTimeLimit. */
 const TRY_LATER = [20, 24, 50, 262];
@@ -30,51 +28,10 @@ interface Options {
   readonly log: Log;
 }
 
-/** Keeps its connection, so that no login adds to the time under lock. */
-export class LockClient {
-  readonly #config: Options['config'];
-  #client: MongoClient | null = null;
-
-  constructor(config: Options['config']) {
-    this.#config = config;
-  }
-
-  async connect(): Promise<void> {
-    await this.run({ ping: 1 }, UNLOCK_TIMEOUT);
-  }
-
-  /** Locks nest. */
-  async unlock(locks: 'one' | 'all'): Promise<void> {
-    try {
-      let count: number;
-      do count = Number((await this.run({ fsyncUnlock: 1 }, UNLOCK_TIMEOUT))['lockCount']);
-      while (count > 0 && locks === 'all');
-    } catch (error) {
-      if (codeOf(error) !== NOT_LOCKED) throw error;
-    }
-  }
-
-  async run(command: Document, timeoutMS: Millis): Promise<Document> {
-    const config = this.#config();
-    if (config === null) throw new Error('the member has no configuration');
-    this.#client ??= openClient(endpointOf(config), internalLogin(config));
-    try {
-      return await this.#client.db('admin').command(command, { timeoutMS });
-    } catch (error) {
-      this.close();
-      throw error;
-    }
-  }
-
-  close(): void {
-    dropClient(this.#client);
-    this.#client = null;
-  }
-}
-
 export class FsyncLock {
   readonly #options: Options;
-  readonly #client: LockClient;
+  /** It keeps its connection, so that no login adds to the time under lock. */
+  readonly #client: SnapshotServer;
   /** This process took the lock, and has not tried to release it. Otherwise the number of nested locks is unknown. */
   #held = false;
   #releasing: Promise<void> | null = null;
@@ -82,7 +39,7 @@ export class FsyncLock {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#client = new LockClient(options.config);
+    this.#client = new SnapshotServer(options.config);
   }
 
   /** The member may be locked. */
@@ -105,9 +62,7 @@ export class FsyncLock {
 
   async #lock(options: Document): Promise<void> {
     try {
-      await whileWriting(this.#options.pid(), 'fsyncLock', LOCK_TIMEOUT, () =>
-        this.#client.run({ fsync: 1, lock: true, ...options }, NO_TIMEOUT),
-      );
+      await whileWriting(this.#options.pid(), 'fsyncLock', LOCK_TIMEOUT, () => this.#client.lock(options));
     } catch (error) {
       this.#client.close();
       throw error;
@@ -119,18 +74,13 @@ export class FsyncLock {
    * decides them. So each attempt is short. mongod honours the timeout only with `forBackup`, as mongos sends it, and then
    * also refuses the lock during a DDL command.
    */
-  async #lockBetweenTransactions(): Promise<void> {
-    const deadline = performance.now() + LOCK_TIMEOUT;
-    for (let wait = FIRST_WAIT; ; wait = Math.min(wait + FIRST_WAIT, LONGEST_WAIT)) {
-      try {
-        await this.#lock({ forBackup: true, fsyncLockAcquisitionTimeoutMillis: wait });
-        return;
-      } catch (error) {
-        const later = TRY_LATER.includes(codeOf(error) ?? 0);
-        if (!later || this.#closed || performance.now() > deadline) throw error;
-      }
-      await sleep(wait);
-    }
+  #lockBetweenTransactions(): Promise<void> {
+    const waitOf = (attempt: number): Millis => Math.min(attempt * FIRST_WAIT, LONGEST_WAIT);
+    const isTemporary = (error: unknown): boolean => !this.#closed && TRY_LATER.includes(codeOf(error) ?? 0);
+    let attempts = 0;
+    return retry({ limit: LOCK_TIMEOUT, pause: waitOf, isTemporary }, () =>
+      this.#lock({ forBackup: true, fsyncLockAcquisitionTimeoutMillis: waitOf(++attempts) }),
+    );
   }
 
   /** Keeps trying until mongod answers. Never rejects. */

@@ -2,6 +2,7 @@
 
 import type { Document, MongoClient, Timestamp } from 'mongodb';
 import { type Bytes, HOUR, type Millis, SECOND } from '../../../../base/units.ts';
+import { unless } from '../../../../driver/command.ts';
 import { OPLOG, STORAGE_STATS } from '../../../../driver/oplog.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { systemClock } from '../../../../system/clock.ts';
@@ -10,6 +11,7 @@ import { processActivity, whileProgressing } from '../../../../system/progress.t
 import { dropClient, internalLogin, memberEndpoint, openClient } from '../../../core/database/mongo.ts';
 
 const TIMEOUT: Millis = 10 * SECOND;
+const NOT_LOCKED = 20;
 
 export interface Position {
   readonly ts: Timestamp;
@@ -41,11 +43,11 @@ export interface OplogLimits {
 }
 
 export class SnapshotServer {
-  readonly #config: () => MemberGoalConfig;
+  readonly #config: () => MemberGoalConfig | null;
   /** By `host:port`; the member itself has the empty key. */
   readonly #clients = new Map<string, MongoClient>();
 
-  constructor(config: () => MemberGoalConfig) {
+  constructor(config: () => MemberGoalConfig | null) {
     this.#config = config;
   }
 
@@ -66,6 +68,21 @@ export class SnapshotServer {
   async isLocked(): Promise<boolean> {
     // The filter matches no operation; only the flag is needed.
     return (await this.#run('', 'admin', { currentOp: 1, opid: null, active: null }))['fsyncLock'] === true;
+  }
+
+  connect(): Promise<unknown> {
+    return this.#run('', 'admin', { ping: 1 });
+  }
+
+  lock(options: Document): Promise<unknown> {
+    return this.#run('', 'admin', { fsync: 1, lock: true, ...options }, NO_TIMEOUT);
+  }
+
+  /** Locks nest. */
+  async unlock(locks: 'one' | 'all'): Promise<void> {
+    let reply: Document | null;
+    do reply = await unless([NOT_LOCKED], this.#run('', 'admin', { fsyncUnlock: 1 }));
+    while (locks === 'all' && Number(reply?.['lockCount']) > 0);
   }
 
   /** Writes the cache to the data files. */
@@ -154,12 +171,13 @@ export class SnapshotServer {
 
   #open(peer: string): MongoClient {
     const config = this.#config();
+    if (config === null) throw new Error('the member has no configuration');
     return openClient(memberEndpoint(config, peer), internalLogin(config));
   }
 }
 
 /** The driver's value of `timeoutMS` for no limit. */
-export const NO_TIMEOUT: Millis = 0;
+const NO_TIMEOUT: Millis = 0;
 
 /** Queries keep a member busy even if its checkpoint hangs, so only writes count. */
 function writesOf(pid: number): ProcessUsage | null {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { decode } from '../../../../channel/wire.ts';
 import { memberGoalConfig } from '../../../../protocol/goalConfig.ts';
-import { LockClient } from './fsyncLock.ts';
+import { SnapshotServer } from './server.ts';
 
 const RETRY: Millis = SECOND / 4;
 /** A lock that the agent has requested may not have reached mongod yet. */
@@ -15,7 +15,7 @@ const ATTEMPTS_AFTER_AGENT = 3;
 
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const config = decode(memberGoalConfig, JSON.parse((await lines.next()).value ?? ''), 'config');
-const client = new LockClient(() => config);
+const client = new SnapshotServer(() => config);
 await client.connect();
 process.stdout.write('ready\n');
 

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { type ClientSession, type Db, type Document, Long, MongoServerError } from 'mongodb';
 import { type Bytes, MIB, type Millis } from '../../../../base/units.ts';
 import { DUPLICATE_KEY } from '../../../../driver/command.ts';
+import { conditionOf } from '../../../../driver/errorCodes.ts';
 import { planOf } from '../../monitor/slowEntries.ts';
 import { PROFILE } from '../../profiler/profiler.ts';
 import { ResultDigest } from './digest.ts';
@@ -18,8 +19,6 @@ export const MAX_TIME_EXPIRED = { code: 50, codeName: 'MaxTimeMSExpired' } as co
 const NOT_IN_TRANSACTION = 263;
 /** LockTimeout, WriteConflict, SnapshotUnavailable, TemporarilyUnavailable and TransactionTooLargeForCache. */
 const NO_ROOM = new Set([24, 112, 246, 365, 388]);
-/** The server is stopping, is no longer primary, or has no disk space. That says nothing about the command. */
-const SERVER_FAULTS = new Set([91, 189, 10107, 11600, 11602, 13435, 13436, 14031]);
 /** A write error has no `codeName`. */
 const WRITE_ERRORS: Readonly<Record<number, string>> = {
   2: 'BadValue',
@@ -71,7 +70,9 @@ function outcomeOf(failure: unknown, { traits, limit }: Execution): Outcome {
   }
   const code = Number(failure.code ?? 0);
   const codeName = failure.codeName ?? WRITE_ERRORS[code] ?? 'WriteError';
-  if (SERVER_FAULTS.has(code)) throw new Error(`the temporary server failed with ${codeName} (${code})`);
+  // These say nothing about the command.
+  if (conditionOf(code) === 'steppedDown' || conditionOf(code) === 'diskFull')
+    throw new Error(`the temporary server failed with ${codeName} (${code})`);
   if (code === MAX_TIME_EXPIRED.code) return { kind: 'timedOut', millis: limit };
   if (traits.isWrite && code === NOT_IN_TRANSACTION) return { kind: 'skipped', reason: 'NotReplayable' };
   if (traits.isWrite && NO_ROOM.has(code)) return { kind: 'skipped', reason: 'TooLarge' };

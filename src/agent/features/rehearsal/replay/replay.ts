@@ -3,7 +3,7 @@
 import type { ClientSession, Db, MongoClient } from 'mongodb';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { storedAs } from '../../../../collections/collectionKind.ts';
-import { codeOf } from '../../../../driver/command.ts';
+import { ignoreRefusal } from '../../../../driver/command.ts';
 import { type Sample, SampleReader } from '../sampling/samples.ts';
 import { type Execution, execute, explainFailure } from './execute.ts';
 import { type Baseline, BEFORE, type Outcome, readBaselines, sameDigests, writeRun } from './outcomes.ts';
@@ -162,7 +162,5 @@ async function open(db: Db): Promise<Views> {
 
 /** A cached plan would make a sample's work depend on the samples before it. The server refuses a view. */
 async function clearPlanCache(db: Db, collection: string): Promise<void> {
-  await db.command({ planCacheClear: collection }).catch((failure) => {
-    if (codeOf(failure) === null) throw failure;
-  });
+  await db.command({ planCacheClear: collection }).catch(ignoreRefusal);
 }

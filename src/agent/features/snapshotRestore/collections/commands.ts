@@ -3,13 +3,21 @@
 import { type Db, type Document, UUID } from 'mongodb';
 import { formatList } from '../../../../base/units.ts';
 import { hasConstraint, type Stored } from '../../../../collections/collectionKind.ts';
-import { keepEmptyTimestamps } from '../../../../collections/documentSequence.ts';
-import { measurementKey } from '../../../../collections/indexes.ts';
+import { indexCommands, SIMPLE_COLLATION } from '../../../../collections/indexBuild.ts';
+import { type Indexes, isSameIndex, measurementKey } from '../../../../collections/indexes.ts';
+import { RESTORE_WRITE_TIMEOUT } from '../../../../collections/limits.ts';
 import { liveIndexes } from '../../../../collections/liveCatalog.ts';
-import { canonical, type Fields } from '../../../../collections/rawDocument.ts';
+import type { Fields } from '../../../../collections/rawDocument.ts';
+import {
+  insertOf,
+  keepEmptyTimestamps,
+  storeDocuments,
+  type WriteError,
+} from '../../../../collections/write.ts';
+import { bounded, systemClock } from '../../../../system/clock.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
 import type { Definition } from './journal.ts';
-import { findStored, type Listed, MAJORITY, write } from './live.ts';
+import { findStored, type Listed, write } from './live.ts';
 
 /** Every write names the UUID, so that it fails if the collection has been replaced. */
 export interface Copy extends Stored {
@@ -17,7 +25,7 @@ export interface Copy extends Stored {
   readonly uuid: string;
 }
 
-export const create = (db: Db, name: string, options: Fields): Promise<void> =>
+export const create = (db: Db, name: string, options: Fields): Promise<unknown> =>
   write(db, { create: name, ...Object.fromEntries(options) });
 
 export const copyOf = (db: Db, { stored, uuid }: Listed): Copy => ({ db, ...stored, uuid });
@@ -30,36 +38,29 @@ export async function createStored(db: Db, name: string, options: Fields): Promi
   return created;
 }
 
+type Indexed = Pick<Definition, 'options' | 'indexes'>;
+
+const byName = (indexes: readonly Fields[]): Indexes =>
+  new Map(indexes.map((index) => [String(index.get('name')), index]));
+
 /** Leaves the collection with only these indexes, besides that on `_id`. A new time series collection has one that its source may lack. */
-export async function createIndexes(
-  { db, name, access, uuid }: Copy,
-  indexes: readonly Fields[],
-): Promise<void> {
-  const collectionUUID = new UUID(uuid);
-  const existing = await liveIndexes(db.client, db.databaseName, name, access);
-  for (const [index, spec] of existing)
-    if (!spec.has('clustered') && !indexes.some((wanted) => isSameIndex(wanted, spec)))
-      await write(db, { dropIndexes: name, index, collectionUUID, ...access });
-  // By default the build waits for every voting member, also for one that is down.
-  if (indexes.length > 0)
-    await write(db, { createIndexes: name, indexes, collectionUUID, commitQuorum: 'majority', ...access });
+export async function setIndexes(copy: Copy, { options, indexes }: Indexed): Promise<void> {
+  const { db, name, access, uuid } = copy;
+  const identity = { collectionUUID: new UUID(uuid), ...access };
+  // `collMod` names a time series collection, and not its buckets.
+  for (const command of indexCommands({ name, options }, await liveIndexes(db, copy), byName(indexes)))
+    await write(db, 'collMod' in command ? command : { ...command, ...identity });
 }
 
-/** Compares only these fields, because the server may normalize the others. */
-const isSameIndex = (a: Fields, b: Fields | undefined): boolean =>
-  ['name', 'key', 'partialFilterExpression'].every(
-    (field) => canonical(a.get(field)) === canonical(b?.get(field)),
+/** Describes the wanted indexes that the copy lacks, or has with other options; null if there are none. */
+export async function missingIndexes(copy: Copy, indexes: readonly Fields[]): Promise<string | null> {
+  const existing = await liveIndexes(copy.db, copy);
+  const missing = [...byName(indexes)].flatMap(([name, index]) =>
+    isSameIndex(index, existing.get(name)) ? [] : name,
   );
-
-export async function missingIndexes(
-  { db, name, access }: Copy,
-  indexes: readonly Fields[],
-): Promise<string | null> {
-  const existing = await liveIndexes(db.client, db.databaseName, name, access);
-  const missing = indexes.filter((index) => !isSameIndex(index, existing.get(String(index.get('name')))));
   return missing.length === 0
     ? null
-    : `it lacks the index ${formatList(missing.map((index) => String(index.get('name'))))}`;
+    : `it lacks the index ${formatList(missing)}, or has it with other options`;
 }
 
 export function shard(
@@ -67,24 +68,30 @@ export function shard(
   name: string,
   { key, unique }: NonNullable<Definition['sharding']>,
   options: Fields,
-): Promise<void> {
+): Promise<unknown> {
   const timeseries = options.get('timeseries') as Fields | undefined;
   return write(db.client.db('admin'), {
     shardCollection: `${db.databaseName}.${name}`,
     key: timeseries ? measurementKey(key, timeseries) : key,
     unique,
-    collation: { locale: 'simple' },
+    collation: SIMPLE_COLLATION,
   });
 }
 
-/** An `insert` without its documents, which stores them unchanged. */
-export async function insertCommand({ db, name, access, uuid }: Copy, options: Fields): Promise<Document> {
-  return {
+/** Inserts documents unchanged, and returns those that were refused. */
+type Insert = (documents: readonly Buffer[]) => Promise<readonly WriteError[]>;
+
+export async function inserter({ db, name, access, uuid }: Copy, options: Fields): Promise<Insert> {
+  const command = {
     insert: name,
     collectionUUID: new UUID(uuid),
+    ordered: !options.has('timeseries'),
     bypassDocumentValidation: options.has('validator') && !hasConstraint(options),
     ...access,
     ...(await keepEmptyTimestamps(db, name)),
-    ...MAJORITY,
   };
+  const send = (fields: Document): Promise<Document> =>
+    bounded(systemClock, write(db, fields), RESTORE_WRITE_TIMEOUT);
+  const insert = (batch: readonly Buffer[]): Promise<Document> => send({ ...command, ...insertOf(batch) });
+  return (documents) => storeDocuments({ collection: name, write: insert, modify: send }, documents);
 }

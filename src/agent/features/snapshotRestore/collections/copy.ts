@@ -1,37 +1,29 @@
 /** Copies one recovered collection into the running database under a temporary name, and reads it back. */
 import { type Db, type Document, type MongoClient, UUID } from 'mongodb';
 import { formatCount } from '../../../../base/units.ts';
-import { rangeQuery, shardKeyIndex } from '../../../../collections/chunks.ts';
-import { isBuckets, optionsForCopiedBuckets, type Stored } from '../../../../collections/collectionKind.ts';
-import { liveIndexes } from '../../../../collections/liveCatalog.ts';
-import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
-import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
-import { measuring, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
-import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
-import { insertRaw } from '../rawInsert.ts';
 import {
   addDocument,
-  batchSizeFor,
   type Checksum,
   describeDifference,
   emptyChecksum,
   readChecksum,
-} from './checksum.ts';
-import {
-  type Copy,
-  copyOf,
-  createIndexes,
-  createStored,
-  insertCommand,
-  missingIndexes,
-  shard,
-} from './commands.ts';
+} from '../../../../collections/checksum.ts';
+import { rangeQuery, shardKeyIndex } from '../../../../collections/chunks.ts';
+import { isBuckets, optionsForCopiedBuckets, type Stored } from '../../../../collections/collectionKind.ts';
+import { rawBatches, sizeOf } from '../../../../collections/cursor.ts';
+import { withOwnCollation } from '../../../../collections/indexBuild.ts';
+import { RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
+import { liveIndexes } from '../../../../collections/liveCatalog.ts';
+import { TTL, without } from '../../../../collections/options.ts';
+import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
+import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
+import { measuring, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
+import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
+import { type Copy, copyOf, createStored, inserter, missingIndexes, setIndexes, shard } from './commands.ts';
 import type { Definition, Step } from './journal.ts';
 import { drop, find, permanentFailure } from './live.ts';
 import type { Chunks } from './routing.ts';
 import type { Original } from './selection.ts';
-
-const TTL = 'expireAfterSeconds';
 
 /** The documents of a collection that one replica set has. */
 export interface Part {
@@ -77,28 +69,18 @@ async function readDefinition(
   const withoutExpiry = (fields: Fields, subject: string): Fields => {
     if (fields.has(TTL))
       notes.push(`${subject} had ${TTL} ${fields.get(TTL)}, which is left out so that no document expires`);
-    return new Map([...fields].filter(([name]) => name !== TTL && name !== 'temp'));
+    return without(fields, TTL, 'temp');
   };
   const options = withoutExpiry(original.options, from);
-  const indexes = [
-    ...(await liveIndexes(source.db.client, source.db.databaseName, source.name, source.access)),
-  ]
-    .filter(([, spec]) => !spec.has('clustered'))
-    .map(([index, spec]) => {
-      // Without one, the index would inherit the collection's.
-      if (options.has('collation') && !spec.has('collation')) spec.set('collation', { locale: 'simple' });
-      return withoutExpiry(spec, `in ${from}, index ${index}`);
-    });
+  const indexes = [...(await liveIndexes(source.db, source))].map(([index, spec]) =>
+    withoutExpiry(withOwnCollation(spec, options), `in ${from}, index ${index}`),
+  );
   const sharding = chunks && { key: chunks.key, unique: chunks.unique };
   return { definition: { options, indexes, ...(sharding && { sharding }) }, notes };
 }
 
-async function keyIndexOf(
-  { db, name, access }: Source,
-  { from, original }: Part,
-  chunks: Chunks,
-): Promise<Fields> {
-  const index = await shardKeyIndex(db.client, `${db.databaseName}.${name}`, chunks.key, access);
+async function keyIndexOf(source: Source, { from, original }: Part, chunks: Chunks): Promise<Fields> {
+  const index = await shardKeyIndex(source.db, source, chunks.key);
   if (index !== undefined && new UUID(original.uuid).equals(chunks.uuid)) return index;
   throw permanentFailure(
     `at that time, a shard had no shard key index of ${from}, or the collection was being replaced; choose another time, or clone the snapshot`,
@@ -128,51 +110,48 @@ async function createCopy(
 ): Promise<Copy> {
   const copy = await createEmpty(db, name, refills ? new Map() : options);
   if (sharding && !refills) {
-    await createIndexes(
-      copy,
-      indexes.filter((index) => index.get('name') === keyIndex?.get('name')),
-    );
+    const own = indexes.filter((index) => index.get('name') === keyIndex?.get('name'));
+    // With `prepareUnique`, the index would refuse the duplicates among the copied documents.
+    await setIndexes(copy, { options, indexes: own.map((index) => without(index, 'prepareUnique')) });
     await shard(db, name, sharding, options);
   }
   return copy;
 }
 
 /** A compressed bucket has a count. Otherwise it has a field for each measurement's time. */
-function measurementsIn(bucket: Uint8Array, timeField: unknown): number {
-  const document = new RawDocument(Buffer.from(bucket.buffer, bucket.byteOffset, bucket.length));
+function measurementsIn(bucket: Buffer, timeField: unknown): number {
+  const document = new RawDocument(bucket);
   const count = document.document('control').rawField('count');
   if (count !== undefined) return Number(RawDocument.decode(count));
   const times = [...document.document('data').rawFields()].find(({ name }) => name === timeField);
   return times === undefined ? 0 : new RawDocument(times.value).names.length;
 }
 
-/** Copies the results of the queries, and calls `copied` with each document. */
-async function copyDocuments(
+/** Yields the results of the queries in batches, and shows the share that has been handled. */
+async function* batchesOf(
   { context, label }: Copying,
-  source: Source,
+  { db, name, access }: Source,
   queries: readonly Document[],
-  { db, insert }: { readonly db: Db; readonly insert: Document },
-  copied: (document: Uint8Array) => void,
-): Promise<void> {
-  const { size, count } = await source.db.command({ collStats: source.name });
-  const options = { raw: true, batchSize: batchSizeFor(size, count) };
-  async function* documents(): AsyncGenerator<Uint8Array> {
-    for (const query of queries)
-      for await (const document of source.db
-        .collection(source.name)
-        .find<Uint8Array>({}, { ...query, ...source.access, ...options })) {
-        copied(document);
-        yield document;
-      }
-  }
-  const show = (done: number): void =>
+): AsyncGenerator<Buffer[]> {
+  const { size } = await db.command({ collStats: name });
+  let done = 0;
+  const show = (): void =>
     context.progress('copy', done, Math.max(done, size), `copying the documents${label}`);
-  show(0);
-  await insertRaw(db, insert, documents(), show);
+  show();
+  for (const query of queries)
+    for await (const batch of rawBatches(
+      db,
+      { find: name, ...query, ...access },
+      { batchBytes: RESTORE_BATCH_BYTES },
+    )) {
+      yield batch;
+      done += sizeOf(batch);
+      show();
+    }
 }
 
 /** Builds the copy's indexes. The job has progress as long as the running database lists an operation on the copy. */
-function buildIndexes({ context, label }: Copying, copy: Copy, indexes: readonly Fields[]): Promise<void> {
+function buildIndexes({ context, label }: Copying, copy: Copy, definition: Definition): Promise<void> {
   const activity = `building the indexes${label}`;
   let sightings = 0;
   const measure = async (): Promise<number> => {
@@ -187,7 +166,7 @@ function buildIndexes({ context, label }: Copying, copy: Copy, indexes: readonly
     return sightings;
   };
   context.progress('indexes', 0, 0, activity);
-  return measuring(context, measure, createIndexes(copy, indexes));
+  return measuring(context, measure, setIndexes(copy, definition));
 }
 
 /** Returns how many of the oldest documents a capped copy lacks because its source was over its limit. */
@@ -199,11 +178,11 @@ async function checkCopy(
   expected: { readonly checksum: Checksum; readonly indexes: readonly Fields[] },
 ): Promise<number> {
   context.progress('indexes', 0, 0, `checking the copy${label}`);
-  const found = await readChecksum(copy, expected.checksum, advance);
+  const found = await readChecksum(copy, advance);
   const isCapped = original.options.get('capped') === true && found.documents > 0;
   const evicted = isCapped ? Math.max(0, expected.checksum.documents - found.documents) : 0;
   const newest = { hint: { $natural: 1 }, skip: evicted };
-  const wanted = evicted === 0 ? expected.checksum : await readChecksum(source, found, advance, newest);
+  const wanted = evicted === 0 ? expected.checksum : await readChecksum(source, advance, newest);
   const difference = describeDifference(wanted, found) ?? (await missingIndexes(copy, expected.indexes));
   if (difference === null) return evicted;
   if ((await find(copy.db, copy.name))?.uuid !== copy.uuid)
@@ -235,14 +214,18 @@ export async function copyPart(
     chunks && keyIndex
       ? chunks.ranges.map((range) => rangeQuery(keyIndex, range))
       : [{ hint: { $natural: 1 } }];
-  const insert = await insertCommand(copy, definition.options);
+  const insert = await inserter(copy, definition.options);
   const checksum = { ...(staged?.step.checksum ?? emptyChecksum()) };
   const timeField = (original.options.get('timeseries') as Fields | undefined)?.get('timeField');
   let documents = staged?.documents ?? 0;
-  await copyDocuments(copying, source, queries, { db, insert }, (document) => {
-    addDocument(checksum, document);
-    documents += timeField === undefined ? 1 : measurementsIn(document, timeField);
-  });
+  for await (const batch of batchesOf(copying, source, queries)) {
+    const [refused] = await insert(batch);
+    if (refused !== undefined) throw refused.error;
+    for (const document of batch) {
+      addDocument(checksum, document);
+      documents += timeField === undefined ? 1 : measurementsIn(document, timeField);
+    }
+  }
   const step = {
     action: actionOf(copy, refills),
     to,
@@ -255,7 +238,7 @@ export async function copyPart(
   if (result.parts < (chunks?.shards ?? 1)) return result;
 
   const indexes = refills ? [] : definition.indexes;
-  await buildIndexes(copying, copy, indexes);
+  await buildIndexes(copying, copy, { ...definition, indexes });
   const evicted = copying.skipChecks
     ? 0
     : await checkCopy(copying, part, source, copy, { checksum, indexes });

@@ -5,11 +5,11 @@
  * its new name is never dropped, because an application may have written to it.
  */
 import { Binary, BSON, type Collection, type Db, type Document, type MongoClient } from 'mongodb';
+import type { Checksum } from '../../../../collections/checksum.ts';
 import { publicName } from '../../../../collections/collectionKind.ts';
 import { namesIn } from '../../../../collections/liveCatalog.ts';
 import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
-import type { Checksum } from './checksum.ts';
 import { drop, MAJORITY } from './live.ts';
 
 const ATTEMPT_NAME = /^belay\.restoring\.[0-9a-f]{16}\.[0-9a-f]{8}/;

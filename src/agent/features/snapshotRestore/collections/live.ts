@@ -1,5 +1,3 @@
-/** Access to the running database into which collections are restored. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Db, type Document, type MongoClient, MongoServerError } from 'mongodb';
 import {
   BUCKETS,
@@ -9,21 +7,25 @@ import {
   type Stored,
   storedAs,
 } from '../../../../collections/collectionKind.ts';
-import { rawBatch } from '../../../../collections/liveCatalog.ts';
+import { rawDocuments } from '../../../../collections/cursor.ts';
+import { RESTORE_WRITE_TIMEOUT } from '../../../../collections/limits.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
+import { without } from '../../../../collections/options.ts';
 import type { Fields } from '../../../../collections/rawDocument.ts';
-import { codeOf, NAMESPACE_NOT_FOUND } from '../../../../driver/command.ts';
+import { majorityWithin } from '../../../../collections/write.ts';
+import { codeOf, isTemporary, NAMESPACE_NOT_FOUND, unless } from '../../../../driver/command.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import type { RouterAccess } from '../../../../protocol/recovery.ts';
 import { UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { abortable, bounded, systemClock } from '../../../../system/clock.ts';
-import { dropClient, endpointOf, internalLogin, openClient, refusal } from '../../../core/database/mongo.ts';
+import { retry } from '../../../../system/retry.ts';
+import { dropClient, endpointOf, internalLogin, openClient } from '../../../core/database/mongo.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
-import { COPY_ATTEMPTS, COPY_RETRY, WRITE_TIMEOUT } from '../../../jobs/limits.ts';
+import { COPY_ATTEMPTS, COPY_RETRY } from '../../../jobs/limits.ts';
 
-export const MAJORITY = { writeConcern: { w: 'majority', wtimeout: WRITE_TIMEOUT / 2 } } as const;
-/** With IndexBuildAborted and CollectionUUIDMismatch: an attempt on another member dropped the temporary collection. */
-const REPLACED: readonly unknown[] = [NAMESPACE_NOT_FOUND, 276, 361];
+export const MAJORITY = majorityWithin(RESTORE_WRITE_TIMEOUT);
+/** With CollectionUUIDMismatch: an attempt on another member dropped the temporary collection. */
+const REPLACED: readonly unknown[] = [NAMESPACE_NOT_FOUND, 361];
 
 /** Runs `work` with a new connection. */
 export type Live = <T>(signal: AbortSignal, work: (client: MongoClient) => Promise<T>) => Promise<T>;
@@ -63,30 +65,20 @@ export function liveDatabase(
   };
 }
 
-export function isTransient(error: unknown): boolean {
-  if (error instanceof RecoveryFailure) return error.fault === 'transient';
-  return (
-    !(error instanceof MongoServerError) ||
-    refusal(error).class === 'transient' ||
-    REPLACED.includes(error.code)
-  );
-}
+/** Whether another attempt may succeed, as after an election or a lost connection. */
+export const mayPass = (error: unknown): boolean =>
+  error instanceof RecoveryFailure
+    ? error.fault === 'transient'
+    : isTemporary(error) || REPLACED.includes(codeOf(error));
 
-/** Repeats `work` after an election or a lost connection. */
-export async function retried<T>(
+export const retried = <T>(
   live: Live,
   signal: AbortSignal,
   work: (client: MongoClient) => Promise<T>,
-): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await live(signal, work);
-    } catch (error) {
-      if (!isTransient(error) || attempt === COPY_ATTEMPTS) throw error;
-      await sleep(COPY_RETRY, undefined, { signal });
-    }
-  }
-}
+): Promise<T> =>
+  retry({ attempts: COPY_ATTEMPTS, pause: COPY_RETRY, isTemporary: mayPass, signal }, () =>
+    live(signal, work),
+  );
 
 /** A failure that no other attempt, member or backup would avoid. */
 export const permanentFailure = (message: string): RecoveryFailure =>
@@ -94,7 +86,7 @@ export const permanentFailure = (message: string): RecoveryFailure =>
 
 /** A refusal by the running database fails the job permanently. */
 export const creationFailure = (error: unknown, to: string): unknown =>
-  error instanceof MongoServerError && !isTransient(error)
+  error instanceof MongoServerError && !mayPass(error)
     ? permanentFailure(`cannot create ${to}: ${error.message}`)
     : error;
 
@@ -107,7 +99,7 @@ export interface Listed {
 }
 
 export async function find(db: Db, name: string): Promise<Listed | null> {
-  const [entry] = await rawBatch(db, { listCollections: 1, filter: { name } }, { timeoutMS: WRITE_TIMEOUT });
+  const [entry] = await rawDocuments(db, { listCollections: 1, filter: { name } });
   if (entry === undefined) return null;
   const uuid = entry.document('info').uuid('uuid');
   const listed = listedCollectionOf(entry);
@@ -119,19 +111,17 @@ export async function find(db: Db, name: string): Promise<Listed | null> {
   };
 }
 
+/** The options with which a time series collection is created, from those of its separate buckets. */
+export const seriesOptionsOf = (buckets: Fields): Fields => without(buckets, 'validator', 'clusteredIndex');
+
 /** The separate buckets of the time series collection with this name, or else the collection or the view. */
 export async function findStored(client: MongoClient, namespace: string): Promise<Listed | null> {
   const [db, name] = splitNamespace(namespace);
   return (await find(client.db(db), BUCKETS + name)) ?? (await find(client.db(db), name));
 }
 
-export async function write(db: Db, command: Document): Promise<void> {
-  const { writeConcernError } = await db.command({ ...command, ...MAJORITY });
-  if (writeConcernError) throw new MongoServerError(writeConcernError);
-}
+export const write = (db: Db, command: Document): Promise<Document> =>
+  db.command({ ...command, ...MAJORITY });
 
-export async function drop(db: Db, name: string): Promise<void> {
-  await write(db, { drop: name }).catch((error: unknown) => {
-    if (codeOf(error) !== NAMESPACE_NOT_FOUND) throw error;
-  });
-}
+export const drop = (db: Db, name: string): Promise<unknown> =>
+  unless([NAMESPACE_NOT_FOUND], write(db, { drop: name }));

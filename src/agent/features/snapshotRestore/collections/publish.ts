@@ -1,26 +1,27 @@
 /** Gives the copies of a committed attempt their new names. Every step can be repeated, also by another member. */
 
-import { Readable } from 'node:stream';
-import { type Db, type MongoClient, UUID } from 'mongodb';
+import { type Db, type MongoClient, MongoServerError, UUID } from 'mongodb';
+import { describeDifference, readChecksum } from '../../../../collections/checksum.ts';
 import { BUCKETS } from '../../../../collections/collectionKind.ts';
+import { rawBatches } from '../../../../collections/cursor.ts';
+import { idOf, idValue } from '../../../../collections/ids.ts';
+import { RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
-import { canonical, RawDocument } from '../../../../collections/rawDocument.ts';
-import { codeOf, DUPLICATE_KEY } from '../../../../driver/command.ts';
-import { BATCH_BYTES, BATCH_DOCUMENTS } from '../../../jobs/limits.ts';
-import { insertRaw } from '../rawInsert.ts';
-import { batchSizeFor, describeDifference, readChecksum } from './checksum.ts';
+import { canonical } from '../../../../collections/rawDocument.ts';
+import { DUPLICATE_KEY, LOCAL } from '../../../../driver/command.ts';
+import { RecoveryFailure } from '../../../jobs/context.ts';
 import {
   type Copy,
   copyOf,
   create,
-  createIndexes,
   createStored,
-  insertCommand,
+  inserter,
   missingIndexes,
+  setIndexes,
   shard,
 } from './commands.ts';
 import type { Journal, Step } from './journal.ts';
-import { find, findStored, isTransient, permanentFailure, write } from './live.ts';
+import { find, findStored, mayPass, permanentFailure, seriesOptionsOf, write } from './live.ts';
 
 export interface Publishing {
   readonly client: MongoClient;
@@ -70,29 +71,8 @@ async function rename(task: Task): Promise<void> {
   const found = await storedAt(task);
   if (found === null) throw permanentFailure('its copy was dropped or renamed');
   if (found.uuid !== step.uuid) throw nameTaken();
-  // On existing buckets, this creates the view.
-  if (prefix !== '') await create(db, name, step.definition.options);
-}
-
-/** Yields batches that fit into one `insert`. */
-async function* remainingBuckets({ step, db }: Task): AsyncGenerator<readonly Uint8Array[]> {
-  const { filledUntil, checksum } = step;
-  const filter = filledUntil == null ? {} : { _id: { $gt: filledUntil as never } };
-  const batchSize = batchSizeFor(checksum.bytes, checksum.documents);
-  const cursor = db
-    .collection(step.copy)
-    .find<Uint8Array>(filter, { raw: true, sort: { _id: 1 }, batchSize, readConcern: { level: 'local' } });
-  let batch: Uint8Array[] = [];
-  let size = 0;
-  for await (const bucket of cursor) {
-    if (batch.length === BATCH_DOCUMENTS || (size > 0 && size + bucket.length > BATCH_BYTES)) {
-      yield batch;
-      [batch, size] = [[], 0];
-    }
-    batch.push(bucket);
-    size += bucket.length;
-  }
-  if (batch.length > 0) yield batch;
+  // On existing buckets, this creates the view. Their options have changed if they mix types.
+  if (prefix !== '') await create(db, name, seriesOptionsOf(found.options));
 }
 
 const isEmpty = async ({ db, name, access }: Copy): Promise<boolean> =>
@@ -107,9 +87,9 @@ async function createSeries(task: Task): Promise<Copy> {
   const isFree =
     existing === null || (existing.options.has('timeseries') && (await isEmpty(copyOf(db, existing))));
   if (!isFree) throw nameTaken();
-  const { options, indexes, sharding } = step.definition;
+  const { options, sharding } = step.definition;
   const buckets = copyOf(db, await createStored(db, name, options));
-  await createIndexes(buckets, indexes);
+  await setIndexes(buckets, step.definition);
   if (sharding) await shard(db, name, sharding, options);
   await task.record({ uuid: buckets.uuid, filledUntil: null });
   return buckets;
@@ -117,19 +97,21 @@ async function createSeries(task: Task): Promise<Copy> {
 
 async function refill(task: Task, checksDocuments: boolean): Promise<void> {
   const buckets = await createSeries(task);
-  const step = buckets.uuid === task.step.uuid ? task.step : { ...task.step, filledUntil: null };
-  const insert = { ...(await insertCommand(buckets, step.definition.options)), ordered: false };
-  for await (const batch of remainingBuckets({ ...task, step })) {
+  const { step, db } = task;
+  const insert = await inserter(buckets, step.definition.options);
+  const filledUntil = buckets.uuid === step.uuid ? step.filledUntil : null;
+  const filter = filledUntil == null ? {} : { _id: { $gt: filledUntil } };
+  const remaining = { find: step.copy, filter, sort: { _id: 1 }, ...LOCAL };
+  for await (const batch of rawBatches(db, remaining, { batchBytes: RESTORE_BATCH_BYTES })) {
     // An interrupted run may have inserted a part of the batch.
-    await insertRaw(task.db, insert, Readable.from(batch)).catch((error: unknown) => {
-      if (codeOf(error) !== DUPLICATE_KEY) throw error;
-    });
-    await task.record({ filledUntil: new RawDocument(Buffer.from(batch.at(-1)!)).fields().get('_id') });
+    const refused = (await insert(batch)).find(({ error }) => error.code !== DUPLICATE_KEY);
+    if (refused !== undefined) throw refused.error;
+    await task.record({ filledUntil: idValue(idOf(batch.at(-1)!)) });
     task.advance();
   }
   if (!checksDocuments) return;
   const difference =
-    describeDifference(step.checksum, await readChecksum(buckets, step.checksum, task.advance)) ??
+    describeDifference(step.checksum, await readChecksum(buckets, task.advance)) ??
     (await missingIndexes(buckets, step.definition.indexes));
   if (difference !== null)
     throw permanentFailure(`${difference}, perhaps because an application wrote to it`);
@@ -143,8 +125,9 @@ async function obstacleOf(task: Task, checksDocuments: boolean): Promise<string 
     else await rename(task);
     return null;
   } catch (error) {
-    if (isTransient(error)) throw error;
-    return (error as Error).message;
+    const isRefusal = error instanceof MongoServerError || error instanceof RecoveryFailure;
+    if (!isRefusal || mayPass(error)) throw error;
+    return error.message;
   }
 }
 

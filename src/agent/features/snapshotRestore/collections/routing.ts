@@ -1,9 +1,9 @@
 /** Finds the shards that owned the documents of the selected collections at the target time, in the config servers' data. */
 import type { MongoClient, UUID } from 'mongodb';
-import { type ChunkRange, chunkRanges, fieldsOf } from '../../../../collections/chunks.ts';
+import { type ChunkRange, chunkRanges } from '../../../../collections/chunks.ts';
 import { publicNamespace } from '../../../../collections/collectionKind.ts';
+import { eachDocument } from '../../../../collections/cursor.ts';
 import type { Fields } from '../../../../collections/rawDocument.ts';
-import { RAW_BATCHES } from '../../../../driver/command.ts';
 import { databaseOf, isWholeDatabase } from '../../../../model/kinds/restoreNames.ts';
 import type { RecoverySource } from '../../../../protocol/recovery.ts';
 import { permanentFailure } from './live.ts';
@@ -31,13 +31,12 @@ export interface Share {
 
 async function trackedEntries(config: MongoClient, from: readonly string[]): Promise<Map<string, Fields>> {
   const entries = new Map<string, Fields>();
-  const collections = config.db('config').collection<{ _id: string }>('collections');
   for (const db of new Set(from.map(databaseOf))) {
     // The slash is the character after the dot.
-    for await (const bytes of collections.find({ _id: { $gt: `${db}.`, $lt: `${db}/` } }, RAW_BATCHES)) {
-      const entry = fieldsOf(bytes);
-      const namespace = publicNamespace(String(entry.get('_id')));
-      if (isSelected(from, namespace)) entries.set(namespace, entry);
+    const find = { find: 'collections', filter: { _id: { $gt: `${db}.`, $lt: `${db}/` } } };
+    for await (const entry of eachDocument(config.db('config'), find)) {
+      const namespace = publicNamespace(entry.text('_id'));
+      if (isSelected(from, namespace)) entries.set(namespace, entry.fields());
     }
   }
   return entries;

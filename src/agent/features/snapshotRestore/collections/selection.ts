@@ -13,7 +13,7 @@ import {
   nameBytes,
 } from '../../../../model/kinds/restoreNames.ts';
 import type { RecoveredNamespaces } from '../namespaces.ts';
-import { findStored, permanentFailure } from './live.ts';
+import { findStored, permanentFailure, seriesOptionsOf } from './live.ts';
 
 const MAX_SHARDED_NAMESPACE_BYTES = 235;
 const MAX_SUGGESTED = 20;
@@ -73,10 +73,7 @@ export async function readOriginal(scratch: MongoClient, namespace: string): Pro
     );
   const { kind, stored, uuid, options } = listed;
   // Only a database's primary shard has the view of a time series collection, so the options are those of its buckets.
-  if (kind === 'buckets') {
-    const own = new Map([...options].filter(([key]) => !['validator', 'clusteredIndex'].includes(key)));
-    return { type: 'timeseries', stored, uuid, options: own };
-  }
+  if (kind === 'buckets') return { type: 'timeseries', stored, uuid, options: seriesOptionsOf(options) };
   const alternative = 'name the other collections, or clone the snapshot';
   if (options.has('encryptedFields'))
     throw permanentFailure(

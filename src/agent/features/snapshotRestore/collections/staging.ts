@@ -1,6 +1,7 @@
 /** Collects the checked copies and the views of one attempt, from each replica set in turn. */
 import type { MongoClient } from 'mongodb';
 import { formatCount, formatList } from '../../../../base/units.ts';
+import { emptyChecksum } from '../../../../collections/checksum.ts';
 import type { Fields } from '../../../../collections/rawDocument.ts';
 import {
   collectionOf,
@@ -12,7 +13,6 @@ import {
 } from '../../../../model/kinds/restoreNames.ts';
 import { readSpace } from '../../../core/host/space.ts';
 import type { RecoveredNamespaces } from '../namespaces.ts';
-import { emptyChecksum } from './checksum.ts';
 import { type Copying, copyPart, type Part, type Staged } from './copy.ts';
 import type { Result, Step } from './journal.ts';
 import { creationFailure, type Live, permanentFailure, retried } from './live.ts';

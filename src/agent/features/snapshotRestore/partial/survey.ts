@@ -75,7 +75,7 @@ async function followFile(
 ): Promise<Cursor> {
   const top = await oplogEdge(client, 'newest');
   if (top === null) throw new NeedsMoreFiles("the oplog's file is empty");
-  await follow(context, changes, readEntries(client, { ts: { $gte: new Timestamp(checkpoint) } }, {}));
+  await follow(context, changes, readEntries(client, { ts: { $gte: new Timestamp(checkpoint) } }));
   return { ts: top.ts.toBigInt(), term: BigInt(top.t) };
 }
 

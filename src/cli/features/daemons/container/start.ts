@@ -2,10 +2,10 @@
 import { existsSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { setFlagsFromString } from 'node:v8';
 import { asBelayError, usage } from '../../../../base/error.ts';
 import type { Log } from '../../../../base/log.ts';
 import { type Bytes, formatBytes, MINUTE } from '../../../../base/units.ts';
+import { limitHeapGrowth } from '../../../../internals/v8.ts';
 import { DEFAULT_PORT, type SourceDocument } from '../../../../model/index.ts';
 import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
@@ -99,8 +99,7 @@ const containerCacheGb = (): number => cacheGb({ memoryBytes: availableMemory() 
 const availableMemory = (): Bytes => memoryLimit() ?? os.totalmem();
 
 async function start({ options, io, terminal, dataDir, signal }: Container): Promise<Local> {
-  // As in `belay server`.
-  setFlagsFromString('--heap-growing-percent=30');
+  limitHeapGrowth();
   // The quiesce period lets clients move to another member, and there is none.
   process.env['BELAY_QUIESCE_MILLIS'] ||= '0';
   const agentDir = path.join(dataDir, 'agent');

@@ -1,5 +1,5 @@
 /** Keys by which the writes to one document are found. */
-import { RawDocument, type RawField } from '../../../collections/rawDocument.ts';
+import { RawDocument, type RawField } from '../rawDocument.ts';
 
 const NUMBERS = [1, 16, 18, 19];
 const STRINGS = [2, 14];

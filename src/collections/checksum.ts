@@ -2,10 +2,10 @@
 
 import { crc32 } from 'node:zlib';
 import type { Db, Document } from 'mongodb';
-import type { Bytes } from '../../../../base/units.ts';
-import type { Stored } from '../../../../collections/collectionKind.ts';
-import { RAW_BATCHES } from '../../../../driver/command.ts';
-import { BATCH_BYTES } from '../../../jobs/limits.ts';
+import type { Bytes } from '../base/units.ts';
+import { LOCAL } from '../driver/command.ts';
+import type { Stored } from './collectionKind.ts';
+import { rawBatches } from './cursor.ts';
 
 export interface Checksum {
   documents: number;
@@ -22,27 +22,15 @@ export function addDocument(checksum: Checksum, document: Uint8Array): void {
   checksum.sum = (checksum.sum + crc32(document)) % 2 ** 48;
 }
 
-/** Keeps a cursor's batches near `BATCH_BYTES`. By default, they have 16 MiB. */
-export function batchSizeFor(size: Bytes, count: number): number {
-  const fitting = Math.ceil((BATCH_BYTES * count) / size);
-  // The statistics are estimates, which can be missing or negative.
-  return fitting > 0 ? Math.min(fitting, RAW_BATCHES.batchSize) : RAW_BATCHES.batchSize;
-}
-
-/** `expected` gives the size of the batches. */
+/** `query` has further fields of `find`. */
 export async function readChecksum(
   { db, name, access }: Stored & { readonly db: Db },
-  expected: Checksum,
   advance: () => void,
-  options: Document = {},
+  query: Document = {},
 ): Promise<Checksum> {
   const checksum = emptyChecksum();
-  const batchSize = batchSizeFor(expected.bytes, expected.documents);
-  const cursor = db
-    .collection(name)
-    .find<Uint8Array>({}, { raw: true, batchSize, readConcern: { level: 'local' }, ...access, ...options });
-  for await (const document of cursor) {
-    addDocument(checksum, document);
+  for await (const batch of rawBatches(db, { find: name, ...LOCAL, ...access, ...query })) {
+    for (const document of batch) addDocument(checksum, document);
     advance();
   }
   return checksum;
