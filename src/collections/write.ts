@@ -1,5 +1,5 @@
 /** Writes documents to a running database without decoding them. */
-import { type Db, type Document, MongoServerError } from 'mongodb';
+import { type Db, type Document, MongoServerError, type WriteConcernSettings } from 'mongodb';
 import type { Millis } from '../base/units.ts';
 import { codeOf } from '../driver/command.ts';
 import { documentSequence } from '../internals/driver.ts';
@@ -10,8 +10,9 @@ const EMPTY_BATCH = 16;
 const MIXED_SCHEMA_BUCKET = 408;
 
 /** A write that waits for a majority cannot be undone by an election. The wait gets half of the command's time limit. */
-export const majorityWithin = (limit: Millis) =>
-  ({ writeConcern: { w: 'majority', wtimeout: limit / 2 } }) as const;
+export const majorityWithin = (limit: Millis): { readonly writeConcern: WriteConcernSettings } => ({
+  writeConcern: { w: 'majority', wtimeout: limit / 2 },
+});
 
 /** A command's array `field` with these concatenated documents. Decoding, which is the fallback, alters invalid UTF-8. */
 export function rawArray(field: string, documents: Buffer): Document {

@@ -96,7 +96,6 @@ export function creationCommands(wanted: Definition): readonly Document[] {
 
 /** A unique index cannot be built as a non-unique one if the collection has that one too. */
 const hasNonUniqueTwin = (index: Fields, { indexes }: Definition): boolean =>
-  index.has('unique') &&
   [...indexes.values()].some(
     (other) => !other.has('unique') && isSameIndex(index, other, ['name', 'unique', 'hidden', 'v']),
   );

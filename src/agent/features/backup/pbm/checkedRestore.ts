@@ -111,11 +111,14 @@ async function diagnose(
 
 const usesCopy = ({ entry }: JobContext): boolean => Boolean(entry().corrected || entry().joined);
 
+const retrying = <T>(context: JobContext, work: () => Promise<T>): Promise<T> =>
+  retryBriefly(context, work, (error) => !isRefusal(error));
+
 const inspect = (
   context: JobContext,
   { backup, time, namespaces, skipChecks }: RestoreJob,
 ): Promise<Inspection> =>
-  retryBriefly(context, () =>
+  retrying(context, () =>
     context.access.withStorage(async (files) => {
       context.progress('reading the oplog');
       const meta = await requireMetadata(files, backup);
@@ -140,7 +143,7 @@ const hasCappedData = ({ target, sets }: Inspection): boolean =>
 async function prepare(context: JobContext, { target, sets }: Inspection, directory: string): Promise<void> {
   const { name, replsets } = target.meta;
   const needed = [...sets.values()].some((set) => set.corrections.needed);
-  await retryBriefly(context, () =>
+  await retrying(context, () =>
     context.access.withStorage(async (files) => {
       for (const set of sets.keys()) await repairDumpIndex(files, name, set);
       if (!(await readManifest(files, name))?.deduplicated)
@@ -202,7 +205,7 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
       work: (client: MongoClient, set: InspectedSet, name: string) => Promise<void>,
     ): Promise<void> =>
       inLanes(sets, sets.size, ([name, set]) =>
-        retryBriefly(context, () =>
+        retrying(context, () =>
           context.access.withPrimary(targets.get(name) ?? name, (client) => work(client, set, name)),
         ),
       );
@@ -223,7 +226,7 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
       ([name, { corrections }]) =>
         [name, { name: targets.get(name) ?? name, changes: corrections.settings }] as const,
     );
-    const settings = await retryBriefly(context, () =>
+    const settings = await retrying(context, () =>
       completeRestore(context, target, new Map(restored), job.replacedPasswords),
     );
     return { state: 'succeeded', message: '', ...(settings && { settings }) };

@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
-import { isRefusal } from '../../../../backup/pbm/replay/inspect.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { requireMarker } from '../../../../backup/storage/marker.ts';
 import { withStorage } from '../../../../backup/stored/run.ts';
@@ -80,12 +79,13 @@ export async function poll<T>(
 }
 
 /** Repeats `work` for a minute after an error of the storage or the database. */
-export function retryBriefly<T>({ signal, progress }: JobContext, work: () => Promise<T>): Promise<T> {
+export function retryBriefly<T>(
+  { signal, progress }: JobContext,
+  work: () => Promise<T>,
+  isTemporary: (error: unknown) => boolean = () => true,
+): Promise<T> {
   const onRetry = (error: unknown): void => progress(asBelayError(error).message);
-  return retry(
-    { limit: MINUTE, pause: POLL, isTemporary: (error) => !isRefusal(error), onRetry, signal },
-    work,
-  );
+  return retry({ limit: MINUTE, pause: POLL, isTemporary, onRetry, signal }, work);
 }
 
 /** PBM accepts a command that no agent can run, and then never reports on it. */
