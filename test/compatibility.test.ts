@@ -25,6 +25,7 @@ const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
   '0.2.0-d9a6a3c': [],
   '0.3.0': [],
   '0.4.0': [],
+  '0.5.0': [],
 };
 
 let current: Interfaces;

@@ -1,7 +1,7 @@
 /** The production checklist. */
 
 import { z } from 'zod';
-import { routes } from './route.ts';
+import { flagParameter, routes } from './route.ts';
 import { flag, list, named, object, text } from './schema.ts';
 
 const finding = object({
@@ -12,7 +12,9 @@ const finding = object({
 export type ProductionFinding = z.output<typeof finding>;
 
 const check = named('ProductionCheck', {
-  id: text.describe('A name such as clocks or drill. More may be added.'),
+  id: text.describe(
+    'A name such as clocks or drill, with the same meaning in each checklist. More may be added.',
+  ),
   requirement: text,
   result: z.enum(['passed', 'failed', 'warning']),
   findings: list(finding).describe('The first 20.'),
@@ -22,6 +24,13 @@ export type ProductionCheck = z.output<typeof check>;
 
 const report = object({
   passed: flag.describe('No check failed.'),
+  checklist: z
+    .enum(['redundant', 'one-machine'])
+    .optional()
+    .describe('The checklist that applied. Absent before 0.6.0.'),
+  isOneMachine: flag
+    .optional()
+    .describe('There is one host, and every database is on it. Absent before 0.6.0.'),
   checks: list(check),
   unchecked: list(text).describe('Requirements that Belay cannot check.'),
 });
@@ -32,6 +41,9 @@ export const PRODUCTION = routes('ProductionCheck', {
     route: 'GET production-checks',
     summary: 'Check the installation against the production checklist',
     role: 'admin',
+    query: {
+      allowOneMachine: flagParameter('If there is one host, apply the checklist without redundancy'),
+    },
     responses: { 200: ['The results', report] },
   },
 });

@@ -16,6 +16,7 @@ const COMMITS = {
   '0.2.0-d9a6a3c': 'd9a6a3cb2938ec61f3563cc4503934e60e672f2a',
   '0.3.0': '1753711de32be33d811ba0a247c71aa7e55c9977',
   '0.4.0': '680548149a293cf4b4cb92cd3c647b7306c60714',
+  '0.5.0': '71d2590eca441af4f20dbba5d0a58fd7ad9169bd',
 };
 export type Release = keyof typeof COMMITS;
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];

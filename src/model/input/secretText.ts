@@ -15,14 +15,30 @@ const INVISIBLE = /[\p{Cc}\p{Cf}]/u;
 
 export const isQuoted = (text: string): boolean => QUOTED.test(text);
 
-/** Returns the only line that is not blank. An error continues a sentence that names the file, and never quotes the secret. */
-export function parseSecret(bytes: Uint8Array, form: SecretForm): Result<string, string> {
+export type SecretLines = readonly [string, ...string[]];
+
+/** Returns the lines that are not blank. An error continues a sentence that names the file, and never quotes a secret. */
+export function parseSecrets(bytes: Uint8Array, form: SecretForm, most: number): Result<SecretLines, string> {
   const text = decodeText(bytes);
   if (!text.ok) return err('is not UTF-8 or UTF-16 text');
   const lines = text.value.split(/\r\n?|\n/).filter((line) => line.trim() !== '');
-  const [line] = lines;
-  if (line === undefined) return err('is empty');
-  if (lines.length > 1) return err(`has ${lines.length} lines instead of one`);
+  if (lines.length > most) return err(`has ${lines.length} lines instead of one`);
+  const secrets: string[] = [];
+  for (const line of lines) {
+    const secret = parseLine(line, form);
+    if (!secret.ok) return secret;
+    secrets.push(secret.value);
+  }
+  const [first, ...others] = secrets;
+  return first === undefined ? err('is empty') : ok([first, ...others]);
+}
+
+export function parseSecret(bytes: Uint8Array, form: SecretForm): Result<string, string> {
+  const secrets = parseSecrets(bytes, form, 1);
+  return secrets.ok ? ok(secrets.value[0]) : secrets;
+}
+
+function parseLine(line: string, form: SecretForm): Result<string, string> {
   if (form === 'password') return ok(line);
 
   const secret = line.trim();

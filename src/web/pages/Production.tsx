@@ -12,6 +12,7 @@ const FIXES_SHOWN = 3;
 /** The pages on which a check's fixes can also be made. */
 const PAGES: Readonly<Record<string, readonly [href: string, text: string]>> = {
   hosts: ['/hosts', 'Open the hosts'],
+  'one-host': ['/hosts', 'Open the hosts'],
   databases: ['/', 'Open the databases'],
   alerts: ['/notifications', 'Open the notifications'],
 };
@@ -24,7 +25,7 @@ const withResult = (
 ): readonly ProductionCheck[] => checks.filter(({ result }) => result === wanted);
 
 export function Production(): ReactNode {
-  const query = useGet('GET production-checks', {}, MINUTE);
+  const query = useGet('GET production-checks', { query: { allowOneMachine: true } }, MINUTE);
   const { data: report } = query;
   return (
     <>
@@ -46,7 +47,8 @@ export function Production(): ReactNode {
           </SmallButton>
         }
       >
-        The checks of <code>belay doctor --production</code>.
+        The checks of{' '}
+        <code>belay doctor --production{report?.checklist === 'one-machine' && ' --allow-one-machine'}</code>.
       </PageHeader>
       <Loaded query={query}>{(loaded) => <Report report={loaded} />}</Loaded>
     </>

@@ -31,7 +31,9 @@ async function succeed(command: string): Promise<string> {
 
 /** The first finding of each failed check. The kernel and its limits are those of the machine that runs the test. */
 async function failures(): Promise<Record<string, ProductionFinding | undefined>> {
-  const { checks } = await stack.server.api.get<ProductionReport>('/api/v1/production-checks');
+  const { checks } = await stack.server.api.get<ProductionReport>(
+    '/api/v1/production-checks?allowOneMachine=true',
+  );
   const failed = checks.filter(({ id, result }) => result === 'failed' && id !== 'kernel');
   return Object.fromEntries(failed.map(({ id, findings }) => [id, findings[0]]));
 }
@@ -63,27 +65,27 @@ test('the files of init become a database whose backup restores', { timeout: 2 *
     .collection('items')
     .insertOne({ item: 'rope' })
     .finally(() => client.close());
-  await untilFailing('failure-domains', 'drill', 'alerts', 'state-backup');
+  await untilFailing('backup-location', 'drill', 'alerts', 'state-backup');
   expect(await succeed(await fixOf('drill'))).toContain('Succeeded');
 });
 
 test('the check warns once, and fails only the storage on this machine', { timeout: LONG }, async () => {
   await succeed(await fixOf('alerts'));
   await succeed('belay state schedule orders-backups');
-  await untilFailing('failure-domains', 'state-backup');
+  await untilFailing('backup-location', 'state-backup');
   expect((await failures())['state-backup']?.message).toContain('is on this machine');
-  const output = await succeed('belay doctor --production; test $? = 1');
+  const output = await succeed('belay doctor --production --allow-one-machine; test $? = 1');
   expect(output.match(/only machine/g)).toHaveLength(1);
   expect(output).not.toMatch(/belay move|belay setup|host token|systemctl|rack or zone/);
 });
 
 test('after the change of storage, only a drill from the new one counts', { timeout: 2 * LONG }, async () => {
   const answers = `--bucket ${s3.bucket} --endpoint-url ${s3.endpointUrl} --credentials-file s3.keys`;
-  await succeed((await fixOf('failure-domains')).replace('--storage-only', `$& ${answers}`));
+  await succeed((await fixOf('backup-location')).replace('--storage-only', `$& ${answers}`));
   expect((await failures())['drill']?.message).toContain('now go to orders-2-backups');
   await succeed(await fixOf('drill'));
   // This S3 server is on loopback, and so on the same machine too.
-  await untilFailing('failure-domains', 'state-backup');
+  await untilFailing('backup-location', 'state-backup');
   expect((await stack.status('orders')).drills?.lastProven?.storage).toBe('orders-2-backups');
 });
 
@@ -94,7 +96,7 @@ test('the fixes make a single member with other settings pass', { timeout: 2 * L
     version: MONGODB_7,
     security: { tls: { mode: 'preferTLS' } },
   });
-  for (const check of ['members', 'memory', 'tls', 'deletion']) await succeed(await fixOf(check));
+  for (const check of ['restarts', 'memory', 'tls', 'deletion']) await succeed(await fixOf(check));
   await legacy.ready();
   await untilFailing('recovery-point', 'drill', 'state-backup');
 });

@@ -2,11 +2,11 @@
 import { belay } from '../../../base/commandLine.ts';
 import { isQuoted } from '../../../model/input/secretText.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
-import { readSecretLine } from '../../core/input/secretInput.ts';
+import { readSecretLines } from '../../core/input/secretInput.ts';
 
 /** Applications may read the same file, so spaces and quotes stay in the password. */
 async function readPassword({ io, terminal, quiet }: Context, file: string): Promise<string> {
-  const password = await readSecretLine(file, io, 'password', 'password');
+  const [password] = await readSecretLines(file, io, 'password', 'password');
   if (!quiet && (password !== password.trim() || isQuoted(password)))
     terminal.err('warning: the spaces or quotes around the password are part of it');
   return password;

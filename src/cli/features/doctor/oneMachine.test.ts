@@ -16,7 +16,9 @@ async function apply(body: unknown): Promise<void> {
 }
 
 async function check(wanted: string): Promise<ProductionCheck> {
-  const { checks }: ProductionReport = (await cli.api.call('GET', '/api/v1/production-checks')).body;
+  const { checks }: ProductionReport = (
+    await cli.api.call('GET', '/api/v1/production-checks?allowOneMachine=true')
+  ).body;
   return checks.find(({ id }) => id === wanted)!;
 }
 
@@ -41,13 +43,33 @@ beforeAll(async () => {
 afterAll(() => cli.close());
 
 test('the only machine is one warning, and no fix needs another host', async () => {
-  expect(await check('hosts')).toMatchObject({ result: 'warning', findings: [{}] });
-  expect(await check('members')).toMatchObject({ result: 'passed' });
-  expect(await check('failure-domains')).toMatchObject({ result: 'passed' });
+  expect(await check('one-host')).toMatchObject({ result: 'warning', findings: [{}] });
+  expect(await check('restarts')).toMatchObject({ result: 'passed' });
+  expect(await check('backup-location')).toMatchObject({ result: 'passed' });
   setFacts({ memoryBytes: GIB });
-  const { out } = await cli.belay(['doctor', '--production']);
+  const { out } = await cli.belay(['doctor', '--production', '--allow-one-machine']);
   expect(out).toContain('no size fits');
   expect(out).not.toMatch(/belay move|host token|rack or zone|systemctl|maintenance lock/);
+});
+
+test('without the flag, the check requires redundancy and names the flag', async () => {
+  const run = async (...flags: readonly string[]) => {
+    const { code, out, err } = await cli.belay(['doctor', '--production', '-o', 'json', ...flags]);
+    const { checklist, checks }: ProductionReport = JSON.parse(out);
+    return { code, err, checklist, checks: new Map(checks.map((one) => [one.id, one])) };
+  };
+  const [strict, allowed] = [await run(), await run('--allow-one-machine')];
+  expect(strict).toMatchObject({ code: 1, checklist: 'redundant' });
+  expect(strict.err).toContain('pass --allow-one-machine');
+  expect(allowed).toMatchObject({ checklist: 'one-machine', err: '' });
+  for (const id of ['hosts', 'failure-domains']) expect(strict.checks.get(id)?.result).toBe('failed');
+  expect([...strict.checks.keys()].filter((id) => !allowed.checks.has(id))).toEqual([
+    'hosts',
+    'members',
+    'failure-domains',
+  ]);
+  for (const [id, one] of allowed.checks)
+    expect(strict.checks.get(id), id).toEqual(['one-host', 'restarts'].includes(id) ? undefined : one);
 });
 
 test("a cache that follows a container's limit needs no declared memory", async () => {
@@ -69,7 +91,7 @@ test("a cache that follows a container's limit needs no declared memory", async 
 
 test('a disconnected machine fails', async () => {
   cli.api.fleet.connect('db1', false);
-  expect(await check('hosts')).toMatchObject({
+  expect(await check('one-host')).toMatchObject({
     result: 'failed',
     findings: [{ command: 'belay describe host db1' }],
   });
@@ -97,13 +119,13 @@ test('a second host ends the exception, and members on localhost are not told to
   expect(await commands('failure-domains')).toBe('belay init orders-rs -n default');
   cli.api.fleet.connect('db2', false);
   await apply(host('db2', { lost: true }));
-  expect(await check('hosts')).toMatchObject({ result: 'warning' });
+  expect(await check('one-host')).toMatchObject({ result: 'warning' });
 });
 
 test('one member must be allowed to restart', async () => {
   await cli.api.control.close();
   await apply(orders({ members: 1 }, { name: 'solo' }));
-  expect(await commands('members')).toMatch(/^belay patch mongodb solo .*"interruption":"Allowed"/);
+  expect(await commands('restarts')).toMatch(/^belay patch mongodb solo .*"interruption":"Allowed"/);
 });
 
 const s3 = (endpointUrl: string): object => ({
@@ -124,13 +146,13 @@ test.each([
   setFacts({ address: 'db1.example.com', networkMounts: ['/mnt/nas'] });
   await apply(storage(name, spec));
   await apply(orders({ backup: { storage: name, recoveryWindow: '7d' } }));
-  expect((await check('failure-domains')).result).toBe(result);
-  if (result === 'failed') expect(await commands('failure-domains')).toContain('--storage-only');
+  expect((await check('backup-location')).result).toBe(result);
+  if (result === 'failed') expect(await commands('backup-location')).toContain('--storage-only');
 });
 
 test('a local storage is replaced by one that exists elsewhere', async () => {
   await apply(orders({ backup: { storage: 'disk', recoveryWindow: '7d' } }));
-  expect(await commands('failure-domains')).toMatch(/^belay patch .*"storage":"(nfs|remote)"/);
+  expect(await commands('backup-location')).toMatch(/^belay patch .*"storage":"(nfs|remote)"/);
 });
 
 test('state backups must leave the machine too', async () => {

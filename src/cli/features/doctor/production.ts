@@ -6,8 +6,10 @@ import { inLine } from '../../core/output.ts';
 const MARKS = { passed: '✔', warning: '!', failed: '✘' };
 
 /** `belay doctor --production`. */
-export async function checkProduction(context: Context): Promise<void> {
-  const report = await context.client.call('GET production-checks');
+export async function checkProduction(context: Context, allowOneMachine: boolean): Promise<void> {
+  // Earlier control planes refuse the parameter.
+  const query = allowOneMachine ? { allowOneMachine } : {};
+  const report = await context.client.call('GET production-checks', { query });
   const failed = report.checks.filter(({ result }) => result === 'failed').length;
   const lines = [
     ...report.checks.flatMap(({ id, requirement, result, findings, omitted }) => [
@@ -24,5 +26,10 @@ export async function checkProduction(context: Context): Promise<void> {
     report.passed ? '\nProduction check passed' : `\n${formatCount(failed, 'check')} failed`,
   ];
   await printResult(context, report, lines.join('\n'));
-  if (!report.passed) throw new Exit(EXIT.failed);
+  if (report.passed) return;
+  if (report.isOneMachine && report.checklist === 'redundant')
+    context.terminal.err(
+      'this checklist requires redundancy, and there is one host: add hosts, or pass --allow-one-machine',
+    );
+  throw new Exit(EXIT.failed);
 }

@@ -27,7 +27,7 @@ const describesNewStorage = ({
 export async function newStorageFor(
   context: Context,
   database: string,
-  options: StorageOptions & { readonly backupsOnly?: boolean },
+  options: StorageOptions,
 ): Promise<NewStorage | null> {
   const { backupsOnly, storage } = options;
   if (!backupsOnly && (storage !== undefined || describesNewStorage(options)))

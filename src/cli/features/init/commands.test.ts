@@ -43,18 +43,25 @@ async function keysFrom(file: string | Buffer) {
 test.each([
   'KEY:SECRET \n\n',
   'KEY : SECRET',
+  'KEY\r\nSECRET \r\n',
   Buffer.from('KEY:SECRET', 'utf16le'),
   Buffer.from('\uFEFFKEY:SECRET\r\n', 'utf16le'),
 ])('the keys are read from %j', async (file) => {
   expect(await keysFrom(file)).toEqual({ accessKeyId: 'KEY', secretAccessKey: 'SECRET', err: '' });
 });
 
-test('the key ID ends at the first colon, with a warning', async () => {
-  expect(await keysFrom('KEY:sec:ret')).toEqual({
-    accessKeyId: 'KEY',
+test('on two lines, both keys can contain colons', async () => {
+  expect(await keysFrom('tenant:KEY\nsec:ret\n')).toEqual({
+    accessKeyId: 'tenant:KEY',
     secretAccessKey: 'sec:ret',
-    err: expect.stringContaining('first colon'),
+    err: '',
   });
+});
+
+test('for belay adopt, the key ID ends at the first colon, with a warning', async () => {
+  const args = `adopt kept --backups-only ${BUCKET}`;
+  const { err } = await cli.belay(args.split(' '), { stdin: 'KEY:sec:ret' });
+  expect(err).toContain('warning: the access key ID ends at the first colon');
 });
 
 test.each([
@@ -63,7 +70,10 @@ test.each([
   ['KEY canary', 'no colon'],
   [':canary', 'the access key ID is missing'],
   ['KEY:canary # production', 'the secret key contains a space'],
-  ['KEY\ncanary\n', 'has 2 lines'],
+  ['tenant:KEY:canary', 'on the first line of the file'],
+  ['KEY\n"canary"', 'has quotes'],
+  ['AWS_ACCESS_KEY_ID=KEY\nAWS_SECRET_ACCESS_KEY=canary', 'NAME=VALUE'],
+  ['KEY\ncanary\nTOKEN', 'has 3 lines'],
 ])('the keys %j are refused', async (file, cause) => {
   const { code, err } = await keysFrom(file);
   expect({ code, err }).toEqual({ code: 2, err: expect.stringContaining(cause) });
@@ -115,6 +125,11 @@ test('the number of hosts decides the members, and an outage does not', async ()
   expect(await members('--memory 1Gi')).toMatch(/members: 3.*when three hosts have joined/s);
   await lose('db2');
   expect(await members('')).toMatch(/members: 1.*because there is one host/s);
+  for (const words of ['', ' --memory 1Gi']) {
+    const { code, err, dir } = await init(`solo --storage orders-backups${words}`);
+    expect({ code, files: readdirSync(dir) }).toEqual({ code: 2, files: [] });
+    expect(err).toMatch(/--members 1 .* --members 3/);
+  }
   expect(await members('--members 3 --memory 1Gi')).toContain('members: 3');
   const { dir } = await init('solo --backup-dir /var/backups --memory 1Gi');
   expect(await cli.belay(['apply', '-f', dir])).toMatchObject({ code: 0, err: '' });

@@ -9,7 +9,10 @@ export const withStorageOptions = (command: CliCommand): CliCommand =>
     .option('--bucket <name>', 'S3 bucket for the backups')
     .option('--endpoint-url <url>', 'S3-compatible service (default: Amazon S3)')
     .option('--region <name>', 'region of the bucket (default: us-east-1)')
-    .option('--credentials-file <file>', 'file with ACCESS_KEY_ID:SECRET_KEY, or - for standard input')
+    .option(
+      '--credentials-file <file>',
+      'file with ACCESS_KEY_ID:SECRET_KEY or each key on its own line, or - for standard input',
+    )
     .addOption(
       new Option('--backup-dir <dir>', 'directory for the backups, instead of a bucket').conflicts([
         ...S3_OPTIONS,
@@ -25,7 +28,10 @@ export function initCommand(program: CliCommand): void {
     program.subcommand('init <name>', 'write the file of a production database, its user and its storage'),
   )
     .addOption(
-      new Option('--members <count>', 'number of members (default: 1 with one host, otherwise 3)')
+      new Option(
+        '--members <count>',
+        'number of members (default: 3; with one host it is required, or 1 with --backup-dir)',
+      )
         .choices(['1', '3'])
         .conflicts('kubernetes'),
     )

@@ -13,6 +13,7 @@ export interface SizeOptions {
   readonly members?: '1' | '3';
   readonly memory?: string;
   readonly kubernetes?: boolean;
+  readonly backupDir?: string;
 }
 
 export interface Size {
@@ -35,7 +36,7 @@ export async function chooseSize({ client }: Context, options: SizeOptions): Pro
   const listed = await (options.memory === undefined ? listing : listing.catch(ignoring('Forbidden')));
   // Disconnected hosts count, so that an outage does not reduce a new database to one member.
   const hosts = (listed ?? []).filter(({ metadata, spec }) => !spec.lost && !isDedicatedHost(metadata.name));
-  const members = Number(options.members ?? (hosts.length === 1 ? 1 : 3));
+  const members = Number(options.members ?? defaultMembers(hosts.length, options));
   const memory = options.memory ?? memoryFor(members, hosts, await listAll(client, 'mongodb', null));
   if (listed !== undefined && hosts.length < members)
     return {
@@ -46,6 +47,19 @@ export async function chooseSize({ client }: Context, options: SizeOptions): Pro
   const isImplied = members === 1 && options.members === undefined;
   const note = 'the database has one member, because there is one host; for three hosts, pass --members 3';
   return { members, memory, note: isImplied ? note : undefined };
+}
+
+/**
+ * One host may be the whole installation or the first of three, so the user must choose. Only `--backup-dir` implies one
+ * member, as it has since its first release.
+ */
+function defaultMembers(hosts: number, { backupDir }: SizeOptions): number {
+  if (hosts !== 1) return 3;
+  if (backupDir !== undefined) return 1;
+  throw usage(
+    'the installation has one host, so choose the number of members',
+    'pass --members 1 for a database without redundancy, or --members 3 with --memory if more hosts will join',
+  );
 }
 
 /** Placement ignores memory, so the size must fit every host, beside its members and a drill. */

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { usage } from '../../../base/error.ts';
 import { isQuoted } from '../../../model/input/secretText.ts';
 import type { Context } from '../../core/context.ts';
-import { readSecretLine } from '../../core/input/secretInput.ts';
+import { readSecretLines } from '../../core/input/secretInput.ts';
 import type { Io } from '../../core/io.ts';
 import { type Bucket, passwordDocument, secretDocument, storageDocument, type Target } from './documents.ts';
 
@@ -12,6 +12,8 @@ export interface StorageOptions extends Partial<Bucket> {
   readonly backupDir?: string;
   /** An existing BackupStorage. */
   readonly storage?: string;
+  /** Set by `belay adopt`, which has always split the keys at the first colon. */
+  readonly backupsOnly?: boolean;
 }
 
 /** The YAML of the BackupStorage `name`, and of its Secrets. */
@@ -54,9 +56,14 @@ interface AccessKeys {
   readonly secretAccessKey: string;
 }
 
-async function keysOf(context: Context, { credentialsFile }: StorageOptions): Promise<AccessKeys> {
+async function keysOf(
+  context: Context,
+  { credentialsFile, backupsOnly }: StorageOptions,
+): Promise<AccessKeys> {
   const keys =
-    credentialsFile === undefined ? await askForKeys(context.io) : await readKeys(context, credentialsFile);
+    credentialsFile === undefined
+      ? await askForKeys(context.io)
+      : await readKeys(context, credentialsFile, backupsOnly);
   for (const [name, key] of [
     ['access key ID', keys.accessKeyId],
     ['secret key', keys.secretAccessKey],
@@ -76,13 +83,28 @@ async function askForKeys({ prompt }: Io): Promise<AccessKeys> {
   };
 }
 
-async function readKeys({ io, terminal }: Context, file: string): Promise<AccessKeys> {
-  const [id = '', ...rest] = (await readSecretLine(file, io, 'keys')).split(':');
+const TWO_LINES_FIX =
+  'write the access key ID on the first line of the file, and the secret key on the second';
+
+async function readKeys(
+  { io, terminal }: Context,
+  file: string,
+  splitsAtFirstColon = false,
+): Promise<AccessKeys> {
+  const [first, second] = await readSecretLines(file, io, 'keys', 'key', 2);
+  if (second !== undefined) {
+    if (/^\w+=/.test(first)) throw usage('the keys are written as NAME=VALUE', TWO_LINES_FIX);
+    return { accessKeyId: first, secretAccessKey: second };
+  }
+  const [id = '', ...rest] = first.split(':');
   if (rest.length === 0) throw usage('the keys have no colon between them', KEYS_FIX);
-  // Some S3 servers have key IDs of the form TENANT:KEY.
-  if (rest.length > 1)
+  // Some S3 servers have key IDs of the form TENANT:KEY, and a secret key can contain a colon too.
+  if (rest.length > 1) {
+    if (!splitsAtFirstColon)
+      throw usage('the keys have several colons, so the end of the access key ID is unclear', TWO_LINES_FIX);
     terminal.err(
-      'warning: the access key ID ends at the first colon; if yours contains a colon, correct both keys in the .secrets.yaml file',
+      `warning: the access key ID ends at the first colon; if yours contains a colon, ${TWO_LINES_FIX}`,
     );
+  }
   return { accessKeyId: id.trim(), secretAccessKey: rest.join(':').trim() };
 }

@@ -5,7 +5,7 @@ import { permanent, usage } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
 import { DEFAULT_INTERVAL } from '../../../protocol/notifications.ts';
 import { type Context, inform, printData, printResult, structured } from '../../core/context.ts';
-import { readSecretLine } from '../../core/input/secretInput.ts';
+import { readSecretLines } from '../../core/input/secretInput.ts';
 import { type Options, text } from '../../core/options.ts';
 import { age, table } from '../../core/output.ts';
 
@@ -34,7 +34,7 @@ export async function setDestination(context: Context, name: string, options: Op
   if (files.url === '-' && files.routingKey === '-')
     throw usage('only one of the URL and the routing key can come from standard input');
   const read = async (file: string | undefined, what: string): Promise<string | undefined> =>
-    file === undefined ? undefined : readSecretLine(file, context.io, what);
+    file === undefined ? undefined : readSecretLines(file, context.io, what).then(([line]) => line);
   const body = {
     ...settingsOf(options),
     url: await read(files.url, 'URL'),

@@ -25,15 +25,17 @@ const each =
     return findings;
   };
 
-type Checks = Readonly<Record<string, readonly [requirement: string, ...Check[]]>>;
-
-const CHECKS: Checks = {
+/** Scripts read the ids, so a new requirement gets a new id. */
+const CHECKS = {
   hosts: ['at least three hosts, all connected', shared.hosts],
+  'one-host': ['one host, which is connected', oneMachine.host],
   clocks: ["the hosts' clocks agree with the control plane's", shared.clocks],
   kernel: ['recommended kernel settings and limits', shared.kernel],
   databases: ['every database is healthy', shared.anyDatabase, each(database.health)],
   members: ['at least three voting members', each(database.members)],
+  restarts: ['members may restart for upgrades and repairs', each(oneMachine.restarts)],
   'failure-domains': ['members are spread over machines and failure domains', each(database.placement)],
+  'backup-location': ['no database keeps its backups on this machine', each(oneMachine.backupLocation)],
   memory: ['memory is set and fits the hosts', each(memory)],
   tls: ['TLS is required', each(database.tls)],
   builds: [
@@ -49,13 +51,15 @@ const CHECKS: Checks = {
   alerts: ['a tested destination gets all alerts', shared.alerts],
   'state-backup': ['the control plane has a current backup', shared.stateBackup],
   advice: ['further recommendations, which fail nothing', shared.advice, builds.updates],
-};
+} as const satisfies Record<string, readonly [requirement: string, ...Check[]]>;
 
-const ON_ONE_MACHINE: Checks = {
-  ...CHECKS,
-  hosts: ['one host, which is connected', oneMachine.host],
-  members: ['members may restart for upgrades and repairs', each(oneMachine.restarts)],
-  'failure-domains': ['no database keeps its backups on this machine', each(oneMachine.backupLocation)],
+type CheckId = keyof typeof CHECKS;
+type Checklist = NonNullable<ProductionReport['checklist']>;
+
+/** The checks that each checklist leaves out. */
+const LEFT_OUT: Readonly<Record<Checklist, readonly CheckId[]>> = {
+  redundant: ['one-host', 'restarts'],
+  'one-machine': ['hosts', 'members', 'failure-domains'],
 };
 
 /** Without hosts, these would pass although nothing was read. */
@@ -88,11 +92,17 @@ const unchecked = (installation: Installation): readonly string[] => [
     : []),
 ];
 
-export async function productionReport(installation: Installation): Promise<ProductionReport> {
+/** The number of hosts alone never selects the weaker checklist, because a script may be waiting for more hosts. */
+export async function productionReport(
+  installation: Installation,
+  allowOneMachine = false,
+): Promise<ProductionReport> {
+  const { isOneMachine } = installation;
+  const checklist = allowOneMachine && isOneMachine ? 'one-machine' : 'redundant';
+  const leftOut: readonly string[] = [...LEFT_OUT[checklist], ...(isOneMachine ? [] : ['backup-location'])];
   const checks: ProductionCheck[] = [];
-  for (const [id, [requirement, ...parts]] of Object.entries(
-    installation.isOneMachine ? ON_ONE_MACHINE : CHECKS,
-  )) {
+  for (const [id, [requirement, ...parts]] of Object.entries(CHECKS)) {
+    if (leftOut.includes(id)) continue;
     const all = (await Promise.all(parts.map((check) => check(installation)))).flat();
     if (all.length === 0 && installation.hosts.length === 0 && NEED_HOSTS.includes(id)) continue;
     const findings = all.slice(0, MAX_FINDINGS);
@@ -103,6 +113,8 @@ export async function productionReport(installation: Installation): Promise<Prod
   }
   return {
     passed: checks.every(({ result }) => result !== 'failed'),
+    checklist,
+    isOneMachine,
     checks,
     unchecked: unchecked(installation),
   };

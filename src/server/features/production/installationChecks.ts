@@ -38,7 +38,7 @@ export function hosts(installation: Installation): Findings {
   return [
     ...when(needed && all.length < 3, {
       message: `the installation has ${formatCount(all.length, 'host')}`,
-      fix: 'on each new host, run the command that this prints',
+      fix: `${installation.isOneMachine ? 'check with --allow-one-machine, or ' : ''}on each new host, run the command that this prints`,
       command: ADD_HOST,
     }),
     ...disconnected(installation),

@@ -1,4 +1,4 @@
-/** The checks that take the place of those about redundancy when the installation has one host. */
+/** The checks of an installation with one host. */
 
 import type { ProductionFinding } from '../../../api/production.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';

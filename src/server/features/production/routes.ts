@@ -5,4 +5,7 @@ import { productionReport } from './checklist.ts';
 import { observeInstallation } from './observe.ts';
 
 export const productionRoutes = (deps: ApiDeps): readonly Endpoint[] =>
-  implement(PRODUCTION, { checkProduction: async () => productionReport(await observeInstallation(deps)) });
+  implement(PRODUCTION, {
+    checkProduction: async (call) =>
+      productionReport(await observeInstallation(deps), call.query('allowOneMachine')),
+  });
