@@ -1,5 +1,4 @@
 /** Checks the images of a static MongoDB before its version or its pods change. */
-import { waitingPeriod } from '../../base/periods.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { hasStatus } from '../http.ts';
@@ -13,7 +12,7 @@ import { Halt } from '../plan/status.ts';
 import type { Scope } from './scope.ts';
 
 /** A check pod can fail for a passing reason, such as an eviction. */
-const RETRY_AFTER: Millis = waitingPeriod(MINUTE);
+const RETRY_AFTER: Millis = MINUTE;
 
 /**
  * The build that runs spec.version, or undefined unless the database is static. Halts unless every image has that build and

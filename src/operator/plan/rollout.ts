@@ -1,5 +1,4 @@
 /** Which outdated pods to replace next. A pod template must run in one pod before it reaches another. */
-import { waitingPeriod } from '../../base/periods.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { Group } from './database.ts';
 import { isDeleting, type KubeObject, range } from './objects.ts';
@@ -8,7 +7,7 @@ import type { Pod, StatefulSet } from './shapes.ts';
 import { type Outcome, pending } from './status.ts';
 
 /** A container that crashes repeatedly is ready for a moment after each start. */
-const STABLE_AFTER_CRASH: Millis = waitingPeriod(MINUTE);
+const STABLE_AFTER_CRASH: Millis = MINUTE;
 /** The maintenance service counts a member as unavailable for a short time after its pod is ready. */
 const REJOIN_TIME: Millis = 30 * SECOND;
 const REJOINING = ['WouldLoseMajority', 'TooManyUnavailableMembers', 'WaitingForMembers', 'LastCopy'];

@@ -190,12 +190,7 @@ function runtimeConfig(source: string): object {
     stage.match(new RegExp(`(?<=^${instruction} ).*`, 'gm')) ?? [];
   return {
     User: values('USER')[0],
-    Env: [
-      ...values('ENV'),
-      'BELAY_INSTALL_SOURCES=mirror,conda',
-      `BELAY_CATALOG=${NEUTRAL_CATALOG}`,
-      'BELAY_TEST_PERIODS=short',
-    ],
+    Env: [...values('ENV'), 'BELAY_INSTALL_SOURCES=mirror,conda', `BELAY_CATALOG=${NEUTRAL_CATALOG}`],
     Entrypoint: JSON.parse(values('ENTRYPOINT')[0] ?? ''),
   };
 }
