@@ -235,7 +235,7 @@ test('a data directory of belay up --simulate opens with its data', async () => 
     metadata: { name: 'local' },
     spec: { firstPort },
   });
-  const db = await Database.create(stack, 'demo', { type: 'ReplicaSet', members: 1 });
+  const db = await Database.create(stack, 'demo', { type: 'ReplicaSet', members: 1, version: undefined });
   const uri = await printedUri(db);
   expect(await insert(uri)).toBe(1);
 
