@@ -18,6 +18,7 @@ export const REPORTERS: readonly string[] = ['default', path.join(import.meta.di
   (name) => `--reporter=${name}`,
 );
 const VITEST = [process.execPath, path.join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run'];
+const END_WITH_RUN = ['setpriv', '--pdeathsig', 'KILL'];
 const LOGS = 'artifacts/test-logs';
 
 export interface JobOptions {
@@ -124,6 +125,7 @@ export class Job {
     const { prefix, env } = this.#surroundings;
     const log = fs.openSync(output, 'a');
     const [program = '', ...args] = [
+      ...END_WITH_RUN,
       ...prefix,
       ...VITEST,
       '--project',
@@ -134,6 +136,8 @@ export class Job {
     ];
     const child = spawn(program, args, {
       cwd: ROOT,
+      // Linux shares the CPU among sessions, and each member has its own. In one session, all files' daemons would starve.
+      detached: true,
       stdio: ['ignore', log, log],
       env: {
         ...process.env,

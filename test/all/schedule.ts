@@ -16,7 +16,7 @@ const OVERCOMMIT = 1.25;
 /** The rest is for the page cache and the Kubernetes cluster. */
 const MEMORY_SHARE = 0.7;
 /** The recorded loads may be too low, so a busy machine gets no further file. */
-const LEAST_SPARE_CORES = 0.1;
+const LEAST_SPARE_CORES = 0.2;
 
 const usesCluster = ({ suite }: TestFile): boolean => suite === 'kubernetes';
 const isExclusive = ({ tags }: TestFile): boolean => tags.includes('exclusive');

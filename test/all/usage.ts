@@ -88,6 +88,5 @@ export class Meter {
   }
 }
 
-/** The seconds that all cores together have been idle, or have run processes of a lower priority. */
-export const spareSeconds = (): number =>
-  os.cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0) / 1000;
+/** The seconds that all cores together have been idle. */
+export const spareSeconds = (): number => os.cpus().reduce((sum, { times }) => sum + times.idle, 0) / 1000;
