@@ -2,7 +2,7 @@ import { type BelayError, usage } from '../../base/error.ts';
 import { ApiClient, serverUrl } from './connection/client.ts';
 import { findToken, readProfile } from './connection/profile.ts';
 import type { Io } from './io.ts';
-import { asText, type Terminal, terminalOf } from './output.ts';
+import { asText, inLine, type Terminal, terminalOf } from './output.ts';
 
 /** The options of every subcommand. They can precede or follow it. */
 export interface GlobalOptions {
@@ -62,19 +62,22 @@ export function inform({ quiet, terminal }: Context, text: string): void {
   if (!quiet) terminal.err(text);
 }
 
+/** Prints a warning on one line, unless `--quiet` is set. */
+export const warn = (context: Context, text: string): void => inform(context, inLine(`warning: ${text}`));
+
 /** Prints a value as YAML under `-o yaml`, and otherwise as JSON. */
 export const printData = async (context: Context, value: unknown): Promise<void> =>
   context.terminal.out(await asText(value, structured(context) ?? 'json'));
 
-/** Prints a result in the requested format: the value, its name or the text. */
+/** Prints a result in the requested format: the value, its name or names, or the text. */
 export async function printResult(
   context: Context,
   value: unknown,
   text: string,
-  name: string = text,
+  name: string | readonly string[] = text,
 ): Promise<void> {
   if (structured(context)) return printData(context, value);
-  context.terminal.out(context.output === 'name' ? name : text);
+  for (const line of context.output === 'name' ? [name].flat() : [text]) context.terminal.out(line);
 }
 
 /** Also accepts `mongodb/orders`, as commands print it. */

@@ -44,6 +44,10 @@ export const inLine = (text: string): string => text.replace(/\p{Cc}/gu, escaped
 /** Like `inLine`, but keeps newlines and tabs. */
 export const inBlock = (text: string): string => text.replace(/[^\P{Cc}\n\t]/gu, escaped);
 
+/** A heading with indented lines as one text, or nothing without lines. */
+export const section = (heading: string, lines: readonly string[] = []): readonly string[] =>
+  lines.length === 0 ? [] : [[heading, ...lines.map((line) => `  ${inLine(line)}`)].join('\n')];
+
 /** Column widths, shared by the tables of a watch. */
 export type Widths = number[];
 
@@ -98,6 +102,9 @@ export async function asText(value: unknown, format: 'json' | 'yaml'): Promise<s
   const { stringify } = await import('yaml');
   return stringify(value, { lineWidth: 0 }).trimEnd();
 }
+
+export const asYamlStream = async (documents: readonly unknown[]): Promise<string> =>
+  (await Promise.all(documents.map((document) => asText(document, 'yaml')))).join('\n---\n');
 
 /** How long ago, in one unit: `12 s`, `4 h`, `80 d`. */
 export function age(iso: string | undefined, now: number): string {

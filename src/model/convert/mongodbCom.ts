@@ -23,7 +23,7 @@ import { applyFieldTable } from './fieldEffects.ts';
 import { checkKubernetesFields } from './kubernetesRules.ts';
 import { operatorMongodbSpec, operatorUserSpec, USER_EXTENSIONS } from './mongodbComSchema.ts';
 import { convertConfig } from './mongodbConfig.ts';
-import { isFcv, operatorRules } from './operatorRules.ts';
+import { checkOperatorRules, isFcv } from './operatorRules.ts';
 import { convertPodSpecs } from './podSpec.ts';
 import { type Read, readSpec, reportUnknown, type Spec } from './read.ts';
 import { convertSecurity } from './security.ts';
@@ -130,7 +130,7 @@ export function convertMetadata(metadata: unknown, kept: string | undefined): un
 
 function convertMongodb(name: string, given: Spec, conversion: Conversion, stored: unknown): void {
   const { target } = conversion;
-  conversion.problems.push(...operatorRules(given));
+  checkOperatorRules(given, conversion);
   const spec = applyFieldTable(given, conversion);
   if ('arbiters' in spec && spec.arbiters !== 0) conversion.problem('arbiters', NO_ARBITERS);
   conversion.set('type', spec.type);
@@ -156,7 +156,7 @@ function convertMongodb(name: string, given: Spec, conversion: Conversion, store
 
 function convertHorizons({ connectivity }: Spec, conversion: Conversion): void {
   const path = 'connectivity.replicaSetHorizons';
-  // Horizons that operatorRules has refused are not reported twice.
+  // Horizons that checkOperatorRules has refused are not reported twice.
   if (!conversion.problems.some((problem) => problem.path.startsWith(`spec.${path}`)))
     conversion.set(path, connectivity?.replicaSetHorizons);
 }

@@ -1,4 +1,5 @@
 /** Runs discovery before the pods of an adoption are created, and gives the replica set back before they are deleted. */
+import { withLevel } from '../../base/findings.ts';
 import { kubectlCreate } from '../../model/remedies/kubectl.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
@@ -54,7 +55,7 @@ export async function prepareAdoption(
   );
   const adoption = compared(scope.resource, model, document?.spec ?? {}, findings);
   await scope.saveStatus({ adoption });
-  const blockers = adoption.findings.filter(({ level }) => level === 'blocker');
+  const blockers = withLevel(adoption.findings, 'blocker');
   if (blockers.length > 0) throw new Halt(failed('CannotAdopt', blockers.map(findingText).join('. ')));
   if (model.paused)
     throw new Halt(

@@ -3,9 +3,9 @@
 import { IMPORT_RECORD, PROJECT } from '../../api/opsManager.ts';
 import { equalValues } from '../../base/equal.ts';
 import { asBelayError } from '../../base/error.ts';
+import { warning } from '../../base/findings.ts';
 import { keyOf } from '../../engine/informer.ts';
 import { PLACEMENT_ANNOTATION, RISKS_ANNOTATION, risksOf } from '../../model/kinds/risk.ts';
-import { warning } from '../../mongodb/plan/external/discovery/types.ts';
 import { ApiError, notFound } from '../features/projects/errors.ts';
 import { changeObject } from '../objects/objects.ts';
 import { drillStatus } from './backupRoutes.ts';

@@ -22,7 +22,7 @@ import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayo
 import { cloneSeries, specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/source.ts';
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
-import { type Context, inform, kindOf } from '../../core/context.ts';
+import { type Context, inform, kindOf, warn } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { create, followJob, jobDocument, show, showResult } from '../../core/jobs.ts';
 import { flag, type Options, text, type WaitOptions } from '../../core/options.ts';
@@ -239,7 +239,7 @@ export async function clone(context: Context, options: Options, source: string, 
   const database = await create(context, { ...document, spec });
   if (!context.quiet)
     for (const warning of cloneWarnings(await listCandidates(context), backup, original, spec, options))
-      context.terminal.err(inLine(`warning: ${warning}`));
+      warn(context, warning);
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));
   const restores = await listAll(context.client, 'restores', context.namespace);

@@ -8,9 +8,8 @@ import type { Connection } from '../../../api/connections.ts';
 import { attempt } from '../../../base/attempt.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, permanent, usage } from '../../../base/error.ts';
-import { type Context, databaseName, inform, printData, structured } from '../../core/context.ts';
+import { type Context, databaseName, printData, structured, warn } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { inLine } from '../../core/output.ts';
 
 interface ConnectOptions {
   readonly print?: boolean;
@@ -44,7 +43,7 @@ export async function connect(
     const problem = loginProblem(pem, connection.username);
     if (problem !== undefined) context.terminal.err(`warning: ${problem}`);
   }
-  if (connection.warning !== undefined) inform(context, inLine(`warning: ${connection.warning}`));
+  if (connection.warning !== undefined) warn(context, connection.warning);
   if (structured(context)) await printData(context, { ...connection, connectionString: uri });
   else if (options.print) context.terminal.out(uri);
   else throw new Exit(await startShell(context, name, uri, userArguments));

@@ -3,24 +3,17 @@ import os from 'node:os';
 import path from 'node:path';
 import { openExecutables } from '../../../agent/core/host/executables.ts';
 import { BelayError } from '../../../base/error.ts';
+import { blocker, type Finding, hasBlocker, passed, resultOf, warning } from '../../../base/findings.ts';
 import { formatBytes, formatCount, GIB } from '../../../base/units.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { resolveVersion } from '../../../model/index.ts';
 import { listAll } from '../../core/connection/client.ts';
-import { type Context, printData, structured } from '../../core/context.ts';
+import { type Context, printResult } from '../../core/context.ts';
+import { fixLines, resultLine } from '../../core/display/findings.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { switchedOff, tasksOf } from '../maintenance/commands.ts';
 import { inMaintenance } from '../maintenance/display.ts';
-import {
-  databaseFindings,
-  type Finding,
-  hostFindings,
-  ok,
-  problem,
-  taskFindings,
-  updateFindings,
-  warning,
-} from './findings.ts';
+import { databaseFindings, hostFindings, taskFindings, updateFindings } from './findings.ts';
 
 /** `belay doctor`. It changes nothing, and exits with 1 if it finds a problem. */
 export async function doctor(context: Context, binDir: string | undefined): Promise<void> {
@@ -32,22 +25,28 @@ export async function doctor(context: Context, binDir: string | undefined): Prom
     shell(context.io.env),
     ...(await server(context)),
   ];
-  if (structured(context)) await printData(context, findings);
-  else for (const finding of findings) context.terminal.out(findingText(finding));
-  if (findings.some((f) => f.level === 'problem')) throw new Exit(EXIT.failed);
+  const lines = findings.flatMap((one) => [
+    resultLine(resultOf([one]), one.code, 14, one.message),
+    ...fixLines(one, 17),
+  ]);
+  await printResult(context, findings.map(asJson), lines.join('\n'));
+  if (hasBlocker(findings)) throw new Exit(EXIT.failed);
 }
 
-const MARKS = { ok: '✔', warning: '!', problem: '✘' };
-
-const findingText = ({ level, about, message, fix }: Finding): string =>
-  `${MARKS[level]} ${about.padEnd(14)} ${message}${fix === undefined ? '' : `\n${' '.repeat(17)}fix: ${fix}`}`;
+/** Scripts read these names. */
+const asJson = ({ level, code, message, fix }: Finding): object => ({
+  level: level === 'blocker' ? 'problem' : level,
+  about: code,
+  message,
+  fix,
+});
 
 function nodeVersion(): Finding {
   const [major = 0] = process.versions.node.split('.').map(Number);
   const message = `Node ${process.versions.node}`;
   return major >= 24
-    ? ok('node', message)
-    : problem('node', message, 'Node 24 is required; npm ci installs it');
+    ? passed('node', message)
+    : blocker('node', message, 'Node 24 is required; npm ci installs it');
 }
 
 async function executables(binDir: string | undefined, env: NodeJS.ProcessEnv): Promise<Finding> {
@@ -59,7 +58,7 @@ async function executables(binDir: string | undefined, env: NodeJS.ProcessEnv): 
   if (mongod.length === 0) return warning(about, 'no mongod found', fix);
   const message = `mongod ${mongod.join(', ')}`;
   const unknown = mongod.filter((v) => resolveVersion(v).kind === 'refused');
-  if (unknown.length === 0) return ok(about, message);
+  if (unknown.length === 0) return passed(about, message);
   return warning(about, `${message}; not supported: ${unknown.join(', ')}`, 'see: belay catalog');
 }
 
@@ -69,21 +68,21 @@ function shell(env: Readonly<Record<string, string | undefined>>): Finding {
     .split(path.delimiter)
     .find((directory) => directory !== '' && existsSync(path.join(directory, 'mongosh')));
   const fix = 'install mongosh to use belay connect; belay connect NAME --print does not need it';
-  return found === undefined ? warning('mongosh', 'not on PATH', fix) : ok('mongosh', `in ${found}`);
+  return found === undefined ? warning('mongosh', 'not on PATH', fix) : passed('mongosh', `in ${found}`);
 }
 
 function disk(): Finding {
   const stat = statfsSync(os.tmpdir());
   const free = stat.bavail * stat.bsize;
   const message = `${formatBytes(free)} free in ${os.tmpdir()}`;
-  if (free > 2 * GIB) return ok('disk', message);
+  if (free > 2 * GIB) return passed('disk', message);
   return warning('disk', message, 'free disk space; mongod stops when its disk is full');
 }
 
 function homeWritable(): Finding {
   try {
     accessSync(os.homedir(), constants.W_OK);
-    return ok('home', `${os.homedir()} is writable`);
+    return passed('home', `${os.homedir()} is writable`);
   } catch {
     return warning('home', `${os.homedir()} is not writable`, 'pass --data and set XDG_CONFIG_HOME');
   }
@@ -98,8 +97,8 @@ async function disconnectedHostFindings(
   const { items } = await context.client.call('GET maintenance/hosts');
   return names.map((name): Finding => {
     const held = items.find(({ host }) => host === name)?.held ?? null;
-    if (held !== null) return ok('agent', `host ${name} is ${inMaintenance(held)}`);
-    return problem(
+    if (held !== null) return passed('agent', `host ${name} is ${inMaintenance(held)}`);
+    return blocker(
       'agent',
       `host ${name} is not connected`,
       'start its agent on that host; under systemd, run: systemctl status belay-agent',
@@ -114,7 +113,9 @@ async function server(context: Context): Promise<readonly Finding[]> {
     const disconnected = hosts.items
       .filter((h) => h.spec.lost !== true && h.status?.connected !== true)
       .map((h) => h.metadata.name);
-    const findings = [ok('control plane', `${reachable}, ${formatCount(hosts.items.length, 'host')}`)];
+    const findings: Finding[] = [
+      passed('control plane', `${reachable}, ${formatCount(hosts.items.length, 'host')}`),
+    ];
     if (hosts.items.length === 0) {
       const fix = 'add a host with belay host token NAME, or use this machine with belay up';
       findings.push(warning('agent', 'no host has joined, so no member can be scheduled', fix));
@@ -134,7 +135,8 @@ async function server(context: Context): Promise<readonly Finding[]> {
   } catch (error) {
     const { code, message, fix } =
       error instanceof BelayError ? error : new BelayError('Internal', String(error));
-    if (code === 'Forbidden') return [ok('control plane', `${reachable}; this token cannot check its hosts`)];
-    return [(code === 'ServerUnreachable' ? warning : problem)('control plane', message, fix)];
+    if (code === 'Forbidden')
+      return [passed('control plane', `${reachable}; this token cannot check its hosts`)];
+    return [(code === 'ServerUnreachable' ? warning : blocker)('control plane', message, fix)];
   }
 }

@@ -3,27 +3,13 @@
 import type { TaskRow } from '../../../api/maintenance.ts';
 import type { ApiList, ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
+import { blocker, type Finding, passed, warning } from '../../../base/findings.ts';
 import { formatDuration, formatList, HOUR, type Millis } from '../../../base/units.ts';
 import { needsAttention, nextSteps, nextStepText, summarize } from '../../../model/display/summary.ts';
 import { manualUpdate } from '../../../model/kinds/patches.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { inLine } from '../../core/output.ts';
 import { actionNames, namesText, staleText, waiting } from '../maintenance/display.ts';
-
-export interface Finding {
-  readonly level: 'ok' | 'warning' | 'problem';
-  readonly about: string;
-  readonly message: string;
-  readonly fix: string | undefined;
-}
-
-const withLevel =
-  (level: Finding['level']) =>
-  (about: string, message: string, fix?: string): Finding => ({ level, about, message, fix });
-
-export const ok = withLevel('ok');
-export const warning = withLevel('warning');
-export const problem = withLevel('problem');
 
 /** A task that has been pending this long probably needs intervention. */
 const LONG_WAIT: Millis = HOUR;
@@ -33,7 +19,7 @@ export function taskFindings(tasks: readonly TaskRow[], now: Millis): readonly F
   const warnings = tasks.flatMap((task) => warningFor(task, now) ?? []);
   const holding = tasks.filter((task) => heldOf(task).length > 0);
   if (holding.length === 0) return warnings;
-  return [ok('maintenance', `locked: ${holding.map(holdingText).join('; ')}`), ...warnings];
+  return [passed('maintenance', `locked: ${holding.map(holdingText).join('; ')}`), ...warnings];
 }
 
 /** Null if the task needs no attention. */
@@ -85,7 +71,7 @@ export function hostFindings({ items }: ApiList<ApiObject<'Host'>>): readonly Fi
     const { code, message, fix } = same[0]!;
     const hosts = namesText(same.map(({ host }) => host));
     const about = code === 'StartupWarning' ? 'mongod' : 'host';
-    return (code === 'PublicRoutes' ? problem : warning)(about, `${hosts}: ${message}`, fix);
+    return (code === 'PublicRoutes' ? blocker : warning)(about, `${hosts}: ${message}`, fix);
   });
 }
 

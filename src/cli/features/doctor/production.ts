@@ -1,9 +1,8 @@
 import { formatCount } from '../../../base/units.ts';
 import { type Context, printResult } from '../../core/context.ts';
+import { fixLines, resultLine } from '../../core/display/findings.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { inLine } from '../../core/output.ts';
-
-const MARKS = { passed: '✔', warning: '!', failed: '✘' };
 
 /** `belay doctor --production`. */
 export async function checkProduction(context: Context, allowOneMachine: boolean): Promise<void> {
@@ -13,12 +12,8 @@ export async function checkProduction(context: Context, allowOneMachine: boolean
   const failed = report.checks.filter(({ result }) => result === 'failed').length;
   const lines = [
     ...report.checks.flatMap(({ id, requirement, result, findings, omitted }) => [
-      `${MARKS[result]} ${id.padEnd(16)} ${requirement}`,
-      ...findings.flatMap(({ message, fix, command }) => [
-        `    ${inLine(message)}`,
-        `      fix: ${inLine(fix)}`,
-        ...(command === undefined ? [] : [`      $ ${inLine(command)}`]),
-      ]),
+      resultLine(result, id, 16, requirement),
+      ...findings.flatMap((one) => [`    ${inLine(one.message)}`, ...fixLines(one, 6)]),
       ...(omitted > 0 ? [`    and ${omitted} more; fix these, and check again`] : []),
     ]),
     '\nBelay cannot check these:',

@@ -4,20 +4,19 @@ import { parse } from 'yaml';
 import type { DiscoveryReport } from '../../../api/external.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { hasCode, refused } from '../../../base/error.ts';
+import { hasBlocker } from '../../../base/findings.ts';
 import { formatBytes } from '../../../base/units.ts';
 import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import type { Context } from '../../core/context.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
 import { asText, inLine, table } from '../../core/output.ts';
 import { writeSecrets } from '../init/commands.ts';
 import type { StorageOptions } from '../init/storage.ts';
 import { type NewStorage, newStorageFor } from './adoptStorage.ts';
-import { countBlockers, findingLines } from './findings.ts';
+import { reportFindings } from './findings.ts';
 import { readFile, readUri } from './input.ts';
 
 interface AdoptOptions extends StorageOptions {
-  readonly backupsOnly?: boolean;
   readonly watch?: boolean;
   readonly kubernetes?: boolean;
   readonly keyfile?: string;
@@ -49,8 +48,8 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   const report = await client
     .call('POST namespaces/{ns}/discoveries', { params: { ns: namespace }, body })
     .catch(explainOldControlPlane);
-  const blockers = countBlockers(report.findings);
-  if (storage !== null && blockers === 0 && !options.dryRun)
+  const isBlocked = hasBlocker(report.findings);
+  if (storage !== null && !isBlocked && !options.dryRun)
     writeSecrets(
       storage.secretsFile,
       storage.secrets,
@@ -58,14 +57,12 @@ export async function discover(context: Context, name: string, options: AdoptOpt
     );
   if (output === 'json')
     terminal.out(await asText({ ...report, ...(storage && { storage: parse(storage.document) }) }, 'json'));
-  else {
-    // A pipe into belay apply must not start what a blocker has stopped.
-    if (report.document !== null && blockers === 0)
-      terminal.out(`${storage ? `${storage.document}---\n` : ''}${await asText(report.document, 'yaml')}`);
-    if (!context.quiet || blockers > 0)
-      terminal.err(describe(report, () => nextSteps(report, namespace, options, storage)).join('\n'));
-  }
-  if (blockers > 0) throw new Exit(EXIT.refused);
+  // A pipe into belay apply must not start what a blocker has stopped.
+  else if (report.document !== null && !isBlocked)
+    terminal.out(`${storage ? `${storage.document}---\n` : ''}${await asText(report.document, 'yaml')}`);
+  reportFindings(context, summaryLines(report), report.findings, () =>
+    nextSteps(report, namespace, options, storage),
+  );
 }
 
 function explainOldControlPlane(error: unknown): never {
@@ -74,22 +71,18 @@ function explainOldControlPlane(error: unknown): never {
   throw error;
 }
 
-function describe(report: DiscoveryReport, next: () => string): readonly string[] {
-  const { replicaSet: set, findings } = report;
-  const summary =
-    set === null
-      ? []
-      : [
-          inLine(
-            `Replica set ${set.name}: FCV ${set.featureCompatibilityVersion}, TLS ${set.tlsMode}, ${formatBytes(set.dataBytes)} of data`,
-          ),
-          table(
-            ['MEMBER', 'STATE', 'VOTES', 'VERSION'],
-            set.members.map(({ host, state, votes, version = '-' }) => [host, state, String(votes), version]),
-          ),
-          '',
-        ];
-  return [...summary, ...findingLines(findings, next)];
+function summaryLines({ replicaSet: set }: DiscoveryReport): readonly string[] {
+  if (set === null) return [];
+  return [
+    inLine(
+      `Replica set ${set.name}: FCV ${set.featureCompatibilityVersion}, TLS ${set.tlsMode}, ${formatBytes(set.dataBytes)} of data`,
+    ),
+    table(
+      ['MEMBER', 'STATE', 'VOTES', 'VERSION'],
+      set.members.map(({ host, state, votes, version = '-' }) => [host, state, String(votes), version]),
+    ),
+    '',
+  ];
 }
 
 function nextSteps(

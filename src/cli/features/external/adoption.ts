@@ -6,7 +6,7 @@ import { getObject } from '../../core/connection/client.ts';
 import { type Context, inform, structured } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { inLine, table } from '../../core/output.ts';
-import { type OperationOptions, requestOperation } from '../operations/commands.ts';
+import { type OperationOptions, planOperation, requestOperation } from '../operations/commands.ts';
 import { remove } from '../resources/delete.ts';
 
 type Options = OperationOptions & { readonly yes?: boolean };
@@ -17,9 +17,7 @@ export async function finish(context: Context, name: string, options: Options): 
   const { adoption, connectionString } = object.status ?? {};
   if (adoption?.stage === 'AwaitingFinish') {
     // A refusal comes before the question.
-    const body = { spec: { type: 'FinishAdoption', mongodbResourceRef: { name } } };
-    const request = { params: { ns: context.namespace }, body, query: { dryRun: 'plan' } } as const;
-    const plan = options.plan ? null : await context.client.call('POST namespaces/{ns}/operations', request);
+    const plan = options.plan ? null : await planOperation(context, name, { type: 'FinishAdoption' });
     const warnings = plan?.warnings.map(({ message }) => inLine(`warning: ${message}`)) ?? [];
     inform(context, [clientsText(adoption), ...warnings].join('\n'));
     const consequence = `cannot be undone, and applications then need ${connectionString} to restart`;

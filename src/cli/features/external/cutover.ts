@@ -5,7 +5,12 @@ import { getObject } from '../../core/connection/client.ts';
 import { type Context, databaseName, inform } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { inLine, table } from '../../core/output.ts';
-import { type OperationOptions, requestOperation } from '../operations/commands.ts';
+import {
+  type OperationOptions,
+  type OperationSpec,
+  planOperation,
+  requestOperation,
+} from '../operations/commands.ts';
 import { planText } from '../preview/display.ts';
 
 interface CutoverOptions extends Omit<OperationOptions, 'timeout'> {
@@ -19,12 +24,8 @@ interface CutoverOptions extends Omit<OperationOptions, 'timeout'> {
 const WAIT_LIMIT: Millis = 2 * DAY;
 
 /** Shows the plan. If the control plane refuses the operation, that comes before any question. */
-async function review(context: Context, name: string, spec: object): Promise<void> {
-  const body = { spec: { ...spec, mongodbResourceRef: { name } } };
-  const request = { params: { ns: context.namespace }, body, query: { dryRun: 'plan' } } as const;
-  const plan = await context.client.call('POST namespaces/{ns}/operations', request);
-  inform(context, `${planText(plan)}\n`);
-}
+const review = async (context: Context, name: string, spec: OperationSpec): Promise<void> =>
+  inform(context, `${planText(await planOperation(context, name, spec))}\n`);
 
 export async function cutover(context: Context, word: string, options: CutoverOptions): Promise<void> {
   const name = databaseName(word);

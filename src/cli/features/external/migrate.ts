@@ -6,9 +6,8 @@ import { feedText, SOURCE_TOPOLOGIES } from '../../../model/display/migration.ts
 import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import type { Context } from '../../core/context.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
-import { asText, inLine, table } from '../../core/output.ts';
-import { countBlockers, findingLines } from './findings.ts';
+import { asText, asYamlStream, inLine, table } from '../../core/output.ts';
+import { reportFindings } from './findings.ts';
 import { readFile, readUri } from './input.ts';
 
 const URI_VARIABLE = 'BELAY_MIGRATE_URI';
@@ -43,16 +42,11 @@ export async function migrate(context: Context, name: string, options: MigrateOp
     saveSecrets: !options.dryRun,
   };
   const report = await client.call('POST namespaces/{ns}/inspections', { params: { ns: namespace }, body });
-  const isBlocked = countBlockers(report.findings) > 0;
   if (output === 'json') terminal.out(await asText(report, 'json'));
-  else {
-    const documents = await Promise.all(report.documents.map((document) => asText(document, 'yaml')));
-    if (documents.length > 0) terminal.out(documents.join('\n---\n'));
-    const next = (): string => nextSteps(report, namespace, name, options);
-    if (!context.quiet || isBlocked)
-      terminal.err([...summaryLines(report), ...findingLines(report.findings, next)].join('\n'));
-  }
-  if (isBlocked) throw new Exit(EXIT.refused);
+  else if (report.documents.length > 0) terminal.out(await asYamlStream(report.documents));
+  reportFindings(context, summaryLines(report), report.findings, () =>
+    nextSteps(report, namespace, name, options),
+  );
 }
 
 function summaryLines({ source, estimate, notCopied }: InspectionReport): readonly string[] {

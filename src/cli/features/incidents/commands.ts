@@ -14,7 +14,7 @@ import {
   structured,
 } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
-import { inLine, table } from '../../core/output.ts';
+import { section, table } from '../../core/output.ts';
 import { periodOf } from '../../core/time.ts';
 
 const durationOf = ({ startedAt, endedAt }: Incident, now: number): string =>
@@ -77,10 +77,6 @@ export async function incidentFields(context: Context, database: string): Promis
   }
   return fields;
 }
-
-/** A heading with indented lines, or nothing. */
-const section = (heading: string, lines: readonly string[] = []): readonly string[] =>
-  lines.length === 0 ? [] : [[heading, ...lines.map((line) => `  ${inLine(line)}`)].join('\n')];
 
 const rowText = ({ message, count, lastAt }: TimelineRow): string =>
   count === 1 ? message : `${message} (${count} times, last at ${lastAt})`;

@@ -6,7 +6,7 @@ import { catalogAgeWarning } from '../../../model/mongodb/advisories.ts';
 import type { BuildCatalog } from '../../../model/mongodb/buildCatalog.ts';
 import { alertedFaults, endOfSupport, type Fault, faultsOf } from '../../../model/mongodb/faults.ts';
 import { loadCatalog } from '../../../server/core/catalogFile.ts';
-import { type Context, inform, printData, structured } from '../../core/context.ts';
+import { type Context, inform, printData, structured, warn } from '../../core/context.ts';
 import { table } from '../../core/output.ts';
 
 const KINDS: Readonly<Record<Fault['kind'], string>> = {
@@ -30,7 +30,7 @@ export async function catalog(
   const location = options.catalog ?? context.io.env['BELAY_CATALOG'];
   const known = await loadCatalog(location);
   const old = catalogAgeWarning(known, Date.now());
-  if (old !== null) inform(context, `warning: ${old}`);
+  if (old !== null) warn(context, old);
   if (version === undefined) return listBuilds(context, known);
   await listAdvisories(context, known, version);
   if (!location && !structured(context))

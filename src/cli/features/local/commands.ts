@@ -13,7 +13,7 @@ import {
   validate,
 } from '../../../model/index.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
-import { type Context, inform, kindOf, printResult } from '../../core/context.ts';
+import { type Context, inform, kindOf, printData, printResult } from '../../core/context.ts';
 import {
   noteText,
   type Report,
@@ -24,7 +24,7 @@ import {
 } from '../../core/display/reports.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { readSources } from '../../core/input/documents.ts';
-import { asText, table } from '../../core/output.ts';
+import { asYamlStream, table } from '../../core/output.ts';
 
 /** `belay explain [KIND[.path]]`. */
 export async function explainKind(context: Context, what: string | undefined): Promise<void> {
@@ -72,8 +72,9 @@ export async function convert(context: Context, files: readonly string[]): Promi
   }
   await report(context, reports);
   if (context.output === 'name') context.terminal.out((await Promise.all(converted.map(nameOf))).join('\n'));
-  else if (converted.length > 0)
-    context.terminal.out(await documentsText(converted, context.output === 'json'));
+  else if (converted.length > 0 && context.output === 'json')
+    await printData(context, converted.length === 1 ? converted[0] : converted);
+  else if (converted.length > 0) context.terminal.out(await asYamlStream(converted));
   if (reports.length > 0) throw new Exit(EXIT.refused);
 }
 
@@ -100,11 +101,6 @@ function conversionNotes({ report, warnings, secret }: Validation): readonly (Pr
   const reported = new Set(report.map(id));
   const others = warnings.filter((warning) => !reported.has(id(warning)));
   return [...report, ...others.map((warning) => ({ ...warning, kind: 'warning' }))];
-}
-
-async function documentsText(documents: readonly unknown[], json: boolean): Promise<string> {
-  if (json) return asText(documents.length === 1 ? documents[0] : documents, 'json');
-  return (await Promise.all(documents.map((document) => asText(document, 'yaml')))).join('\n---\n');
 }
 
 /** Such as `mongodb/orders`. */

@@ -280,9 +280,8 @@ async function otherOwner(context: Context, name: string): Promise<string | null
 export async function nodes(context: Context, cluster: string | undefined, byHost: boolean): Promise<void> {
   if (byHost) return hosts(context);
   const items = await nodesOf(context, cluster);
-  if (structured(context)) return printData(context, items);
-  if (context.output === 'name') return items.forEach((n) => void context.terminal.out(n.name));
-  context.terminal.out(nodesTable(items));
+  const names = items.map(({ name }) => name);
+  await printResult(context, items, nodesTable(items), names);
 }
 
 /** Throws `NotFound` for an unknown cluster. An unqualified name is also tried in the current namespace. */

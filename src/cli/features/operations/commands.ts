@@ -1,18 +1,18 @@
 /** Requests, follows, lists and cancels operations. */
 
+import type { Input, Rest } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
 import type { PlanAnswer } from '../../../api/preview.ts';
 import { belay } from '../../../base/commandLine.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isOperationOver } from '../../../model/index.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
-import { type Context, inform } from '../../core/context.ts';
+import { type Context, inform, warn } from '../../core/context.ts';
 import { follow, named } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { resultOf, show, showResult } from '../../core/jobs.ts';
 import type { WaitOptions } from '../../core/options.ts';
-import { inLine } from '../../core/output.ts';
 import { showPlans } from '../preview/commands.ts';
 import { type GetOptions, get } from '../resources/get.ts';
 
@@ -29,6 +29,21 @@ export const hasEnded = (object: ApiObject | null): boolean =>
 
 const withoutKind = (database: string): string => database.replace(/^(mongodbs?|mdb)\//i, '');
 
+const CREATE = 'POST namespaces/{ns}/operations';
+
+const requestFor = (
+  { namespace }: Context,
+  name: string,
+  spec: OperationSpec,
+): Input<Rest[typeof CREATE]> => ({
+  params: { ns: namespace },
+  body: { spec: { ...spec, mongodbResourceRef: { name: withoutKind(name) } } },
+});
+
+/** Throws if the control plane would refuse the operation. */
+export const planOperation = (context: Context, name: string, spec: OperationSpec): Promise<PlanAnswer> =>
+  context.client.call(CREATE, { ...requestFor(context, name, spec), query: { dryRun: 'plan' } });
+
 /** Requests an operation, as `belay restart NAME` does, and follows it. Exits with 1 unless it succeeds. */
 export async function requestOperation(
   context: Context,
@@ -36,15 +51,10 @@ export async function requestOperation(
   spec: OperationSpec,
   options: OperationOptions,
 ): Promise<void> {
-  const body = { spec: { ...spec, mongodbResourceRef: { name: withoutKind(name) } } };
-  const route = 'POST namespaces/{ns}/operations';
-  const request = { params: { ns: context.namespace }, body };
-  const plan = (): Promise<PlanAnswer> =>
-    context.client.call(route, { ...request, query: { dryRun: 'plan' } });
-  if (options.plan) return showPlans(context, [await plan()]);
+  if (options.plan) return showPlans(context, [await planOperation(context, name, spec)]);
   if (spec.type === 'RaiseFCV' && !context.quiet)
-    for (const { message } of (await plan()).warnings) context.terminal.err(inLine(`warning: ${message}`));
-  const requested = await context.client.call(route, request);
+    for (const { message } of (await planOperation(context, name, spec)).warnings) warn(context, message);
+  const requested = await context.client.call(CREATE, requestFor(context, name, spec));
   if (!options.wait) {
     await show(context, requested, 'requested');
     return inform(context, hint(requested));

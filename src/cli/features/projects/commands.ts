@@ -1,6 +1,6 @@
 /** `belay api-key`: keys for the Ops Manager API. */
 
-import { type Context, printData, structured } from '../../core/context.ts';
+import { type Context, printData, printResult, structured } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { age, table } from '../../core/output.ts';
 
@@ -17,7 +17,6 @@ export async function createApiKey(context: Context, description: string, option
 
 export async function listApiKeys(context: Context): Promise<void> {
   const { items } = await context.client.call('GET api-keys');
-  if (structured(context)) return printData(context, items);
   const rows = items.map((key) => [
     key.publicKey,
     key.description,
@@ -26,9 +25,8 @@ export async function listApiKeys(context: Context): Promise<void> {
     key.readOnly ? 'read-only' : 'read-write',
     age(key.createdAt, context.now()),
   ]);
-  context.terminal.out(
-    table(['PUBLIC KEY', 'DESCRIPTION', 'ORGANISATION', 'NAMESPACES', 'ACCESS', 'AGE'], rows),
-  );
+  const headings = ['PUBLIC KEY', 'DESCRIPTION', 'ORGANISATION', 'NAMESPACES', 'ACCESS', 'AGE'];
+  await printResult(context, items, table(headings, rows));
 }
 
 export async function revokeApiKey(context: Context, publicKey: string): Promise<void> {

@@ -15,8 +15,8 @@ import {
   type UnusedIndexReport,
 } from '../../../protocol/queries.ts';
 import { getObject } from '../../core/connection/client.ts';
-import { type Context, databaseName, printData, structured } from '../../core/context.ts';
-import { age, inLine, table } from '../../core/output.ts';
+import { type Context, databaseName, printData, structured, warn } from '../../core/context.ts';
+import { age, inLine, section, table } from '../../core/output.ts';
 
 const SHORT_SHAPE = 100;
 const BARS = '▁▂▃▄▅▆▇█';
@@ -35,10 +35,9 @@ interface QueryOptions {
 const shortened = (shape: string, wide: boolean): string =>
   wide || shape.length <= SHORT_SHAPE ? shape : `${shape.slice(0, SHORT_SHAPE)}…`;
 
-function warn({ terminal, quiet }: Context, missing: readonly MissingMember[], what: string): void {
-  if (quiet) return;
+function warnOfMissing(context: Context, missing: readonly MissingMember[], what: string): void {
   for (const { member, reason } of missing)
-    terminal.err(inLine(`warning: the ${what} of ${member} are missing or incomplete: ${reason}`));
+    warn(context, `the ${what} of ${member} are missing or incomplete: ${reason}`);
 }
 
 export async function queries(context: Context, name: string, options: QueryOptions): Promise<void> {
@@ -55,8 +54,8 @@ export async function queries(context: Context, name: string, options: QueryOpti
       query: { collection, periodSeconds: unusedFor },
     }),
   ]);
-  warn(context, slow.missing, 'slow queries');
-  warn(context, unused.missing, 'index statistics');
+  warnOfMissing(context, slow.missing, 'slow queries');
+  warnOfMissing(context, unused.missing, 'index statistics');
   if (structured(context)) return printData(context, { ...slow, unusedIndexes: unused });
   const shell = belay(context.namespace, 'connect', databaseName(name), '--user', 'databaseAdmin');
   const mayRehearse =
@@ -163,8 +162,6 @@ function adviceText(
   const rehearsals = [...Map.groupBy(numbered, verify)].flatMap(([command, users]) =>
     command === undefined ? [] : `${command}  ${numbers(users)}`,
   );
-  const section = (heading: string, lines: readonly string[]): string[] =>
-    lines.length === 0 ? [] : [[heading, ...lines.map((line) => `  ${inLine(line)}`)].join('\n')];
   const plans = numbered.flatMap((query) => planHistory(query).map((line) => `${query.number} ${line}`));
   return [
     ...section('Changed plans:', plans),
@@ -212,7 +209,7 @@ export async function currentOps(context: Context, name: string, all: boolean): 
     params,
     query: { all },
   });
-  warn(context, report.missing, 'operations');
+  warnOfMissing(context, report.missing, 'operations');
   if (structured(context)) return printData(context, report);
   if (report.operations.length === 0)
     return terminal.err(

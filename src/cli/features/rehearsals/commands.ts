@@ -6,7 +6,7 @@ import type { Millis } from '../../../base/units.ts';
 import { isIncomplete, withQuotedFields } from '../../../model/display/rehearsalText.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { type Loose, textAt, valueAt } from '../../../model/schema/paths.ts';
-import { type Context, databaseName, inform, structured } from '../../core/context.ts';
+import { type Context, databaseName, inform, structured, warn } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { create, followJob, jobDocument, show, showResult } from '../../core/jobs.ts';
@@ -84,7 +84,7 @@ export async function rehearse(context: Context, word: string, options: Options)
   });
   const plan = await planOf(context, document);
   if (flag(options, 'plan')) return showPlans(context, [plan]);
-  for (const { path, message } of plan.warnings) inform(context, `warning: ${path} ${message}`);
+  for (const { path, message } of plan.warnings) warn(context, `${path} ${message}`);
   const created = await create(context, document);
   if (!flag(options, 'wait')) return show(context, created, 'created');
   const ended = (await followJob(context, created, options['timeout'] as Millis)) as ApiObject<'Rehearsal'>;

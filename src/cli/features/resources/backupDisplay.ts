@@ -16,11 +16,9 @@ import { rangeNote } from '../../../mongodb/plan/protection/backup/catalog/selec
 import { hasKind } from '../../core/connection/client.ts';
 import { age } from '../../core/output.ts';
 import { AGE, type Column, type ColumnsByKind, column, NAME, wide } from './columns.ts';
+import { type Field, repeated } from './fields.ts';
 
 type Job = 'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal';
-
-type Pair = readonly [label: string, value: string];
-type Field = readonly [label: string, value: string | undefined];
 
 const moment = (time: string): string => formatMoment(Date.parse(time));
 const ago = (time: string, now: Millis): string => `${moment(time)} (${age(time, now)} ago)`;
@@ -107,10 +105,7 @@ export const BACKUP_COLUMNS: ColumnsByKind = {
   ],
 };
 
-export const backupFields = (object: ApiObject, now: Millis): readonly Pair[] =>
-  fieldsOf(object, now).filter((pair): pair is Pair => Boolean(pair[1]));
-
-function fieldsOf(object: ApiObject, now: Millis): readonly Field[] {
+export function backupFields(object: ApiObject, now: Millis): readonly Field[] {
   if (hasKind(object, 'MongoDB')) return databaseFields(object.status ?? {}, now);
   if (hasKind(object, 'BackupStorage')) return storageFields(object, now);
   if (hasKind(object, 'Backup')) return [...progressFields(object, now), ...contentFields(object, now)];
@@ -146,7 +141,7 @@ function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field
     ['Range ended', status.rangeEndReason],
     ['Size', shown(status.sizeBytes, formatBytes)],
     ['Full size', shown(snapshot?.restoredBytes, formatBytes)],
-    ['Member', parts.map((part) => part.member).join(', ') || undefined],
+    ['Member', parts.map((part) => part.member).join(', ')],
     [
       'Method',
       shown(snapshot?.method, (method) => [method, snapshot?.methodReason].filter(Boolean).join(': ')),
@@ -163,7 +158,7 @@ function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field
     ['Replica sets', status.replicaSets?.join(', ')],
     ['Location', status.destination],
     ['PBM name', spec.type === 'snapshot' ? undefined : status.pbmName],
-    ['restic ID', parts.map((part) => part.id).join(', ') || undefined],
+    ['restic ID', parts.map((part) => part.id).join(', ')],
   ];
 }
 
@@ -193,11 +188,10 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
     ['Last backup', last ? `${last.name}, data as of ${ago(last.restoreTo, now)}` : 'none'],
     ['Backing up', backup.running],
     ...schedules.map(
-      ({ name, next, skipped }) =>
-        [
-          'Next backup',
-          next && `${moment(next)} (${name}${skipped > 0 ? `, ${formatCount(skipped, 'run')} skipped` : ''})`,
-        ] as const,
+      ({ name, next, skipped }): Field => [
+        'Next backup',
+        next && `${moment(next)} (${name}${skipped > 0 ? `, ${formatCount(skipped, 'run')} skipped` : ''})`,
+      ],
     ),
     ['PITR', backup.pitr],
     [
@@ -211,11 +205,9 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
       'Write stall',
       shown(backup.maxWriteStall, (limit) => `up to ${limit}, if writes need a snapshot's member`),
     ],
-    ...restorable.map(
-      (each): Pair => [
-        'Restorable',
-        `${range(each.from, each.to)} (${age(each.to, now)} ago)${rangeNote(each)}`,
-      ],
+    ...repeated(
+      'Restorable',
+      restorable.map((each) => `${range(each.from, each.to)} (${age(each.to, now)} ago)${rangeNote(each)}`),
     ),
     [
       'Last proven',

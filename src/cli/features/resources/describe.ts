@@ -31,6 +31,7 @@ import { incidentFields } from '../incidents/commands.ts';
 import { inMaintenance } from '../maintenance/display.ts';
 import { rehearsalLines } from '../rehearsals/display.ts';
 import { backupFields } from './backupDisplay.ts';
+import { type Field, fieldLine, fieldLines, repeated } from './fields.ts';
 import { rowsOf } from './rows.ts';
 
 /** Events shown with a description. */
@@ -84,7 +85,7 @@ async function hostLockOf(context: Context, kind: string, { metadata }: ApiObjec
 interface DescribeOptions {
   readonly memberLocks?: ReadonlyMap<string, string>;
   readonly hostLock?: string | null;
-  readonly incidents?: readonly (readonly [string, string])[];
+  readonly incidents?: readonly Field[];
   readonly paint?: (label: string) => string;
 }
 
@@ -102,32 +103,32 @@ export async function describeText(
   const advice = adviceLines(kind, object, status, events, hostLock !== null);
   const urgent = summary !== null && needsAttention(summary.label);
   const rest = [
-    ...phaseLines(kind, object, summary, now),
+    ...fieldLines(phaseFields(kind, object, summary, now)),
     ...(urgent ? advice : []),
-    ...detailLines(status, summary),
-    ...backupFields(object, now).map(([label, value]) => pair(label, value)),
+    ...fieldLines([...detailFields(status, summary), ...backupFields(object, now)]),
     ...(hasKind(object, 'Rehearsal') ? [...rehearsalLines(object), ''] : []),
     ...(await specLines(kind, object)),
     ...(summary === null ? [] : problemLines(status, summary, now)),
     ...conditionLines(status, summary),
     ...(summary === null ? [] : [...setLines(status), ...memberLines(object, summary, now, memberLocks)]),
     ...hostLines(object),
-    ...(kind === 'Host'
-      ? [...memberLocks].map(([member, text]) => pair('Maintenance', `${member}: ${text}`))
-      : []),
-    ...(hostLock === null ? [] : [pair('Maintenance', hostLock)]),
-    ...incidents.map(([label, value]) => pair(label, value)),
+    ...fieldLines([
+      ...repeated('Maintenance', kind === 'Host' ? [...memberLocks].map((lock) => lock.join(': ')) : []),
+      ['Maintenance', hostLock],
+      ...incidents,
+    ]),
     ...(urgent ? [] : advice),
     ...section('Events', rowsOf('Event', events, false, false, now).rows),
   ];
   return [
-    ...headLines(kind, object, status, now),
+    ...fieldLines(headFields(kind, object, status, now)),
     ...(summary === null ? [] : [statusLine(object, summary, paint)]),
     ...rest.map(inBlock),
   ].join('\n');
 }
 
-const pair = (name: string, value: string): string => `${name.padEnd(12)} ${inLine(value)}`;
+const withAge = (time: string | undefined, now: number): string | undefined =>
+  time && `${time} (${age(time, now)} ago)`;
 
 /** A heading with an indented table, or nothing without rows. */
 function section(heading: string, rows: readonly (readonly string[])[]): readonly string[] {
@@ -135,25 +136,29 @@ function section(heading: string, rows: readonly (readonly string[])[]): readonl
   return rows.length === 0 ? [] : [heading, table(null, indented)];
 }
 
-function headLines(kind: string, object: ApiObject, status: AnyStatus, now: number): readonly string[] {
-  const { metadata } = object;
-  const lines = [pair('Name', metadata.name), pair('Namespace', metadata.namespace), pair('Kind', kind)];
-  if (metadata.creationTimestamp === undefined) return lines;
-  const labels = Object.entries(metadata.labels ?? {});
-  if (labels.length > 0) lines.push(pair('Labels', labels.map(([k, v]) => `${k}=${v}`).join(', ')));
-  lines.push(pair('Created', `${metadata.creationTimestamp} (${age(metadata.creationTimestamp, now)} ago)`));
-  const { observedGeneration } = status;
-  const observed =
-    observedGeneration === metadata.generation || kind === 'Host' || kind === 'Restore'
-      ? ''
-      : ` (observed ${observedGeneration ?? 'none'})`;
-  lines.push(pair('Generation', `${metadata.generation}${observed}`));
-  if (metadata.deletionTimestamp !== undefined)
-    lines.push(
-      pair('Deleting', `since ${metadata.deletionTimestamp} (${age(metadata.deletionTimestamp, now)} ago)`),
-    );
-  if (hasKind(object, 'MongoDB')) lines.push(pair('Type', typeText(object)));
-  return lines;
+function headFields(kind: string, object: ApiObject, status: AnyStatus, now: number): readonly Field[] {
+  const { name, namespace, labels = {}, generation, creationTimestamp, deletionTimestamp } = object.metadata;
+  const identity: readonly Field[] = [
+    ['Name', name],
+    ['Namespace', namespace],
+    ['Kind', kind],
+  ];
+  if (creationTimestamp === undefined) return identity;
+  const { observedGeneration = 'none' } = status;
+  const isObserved = observedGeneration === generation || kind === 'Host' || kind === 'Restore';
+  return [
+    ...identity,
+    [
+      'Labels',
+      Object.entries(labels)
+        .map((label) => label.join('='))
+        .join(', '),
+    ],
+    ['Created', withAge(creationTimestamp, now)],
+    ['Generation', `${generation}${isObserved ? '' : ` (observed ${observedGeneration})`}`],
+    ['Deleting', deletionTimestamp && `since ${withAge(deletionTimestamp, now)}`],
+    ['Type', hasKind(object, 'MongoDB') && typeText(object)],
+  ];
 }
 
 function statusLine({ status }: ApiObject, summary: Summary, paint: (label: string) => string): string {
@@ -162,24 +167,23 @@ function statusLine({ status }: ApiObject, summary: Summary, paint: (label: stri
     health === undefined || health.state === 'Inactive' || summary.label === 'Ready'
       ? ''
       : inLine(`; reads ${health.reads}, writes ${health.writes}`.toLowerCase());
-  return `${pair('Status', '')}${paint(inLine(labelText(summary)))}${service}`;
+  return `${fieldLine('Status', '')}${paint(inLine(labelText(summary)))}${service}`;
 }
 
-function phaseLines(
+function phaseFields(
   kind: string,
   object: ApiObject,
   summary: Summary | null,
   now: number,
-): readonly string[] {
+): readonly Field[] {
   const status = statusOf(object);
   if (object.metadata.creationTimestamp === undefined) return [];
-  if (kind === 'Operation') return operationLines(object, status, now);
+  if (kind === 'Operation') return operationFields(object, status, now);
   const message = summary?.message ?? status.message;
-  const activity = activityOf(object);
   return [
-    pair('Phase', `${status.phase ?? 'Pending'}${message ? `: ${message}` : ''}`),
-    ...(summary?.details ?? []).map((detail) => pair('Problem', detail)),
-    ...(activity === undefined ? [] : [pair('Now', activity)]),
+    ['Phase', `${status.phase ?? 'Pending'}${message ? `: ${message}` : ''}`],
+    ...repeated('Problem', summary?.details),
+    ['Now', activityOf(object)],
   ];
 }
 
@@ -188,68 +192,63 @@ function adoptionText({ stage, externalMembers }: NonNullable<AnyStatus['adoptio
   return externalMembers.length === 0 ? stage : `${stage}; ${label}: ${externalMembers.join(', ')}`;
 }
 
-function migrationLines({ migration }: AnyStatus): readonly string[] {
+function migrationFields({ migration }: AnyStatus): readonly Field[] {
   if (migration === undefined) return [];
-  const { writers = [], lateWrites, cutoverAt } = migration;
+  const { writers, lateWrites, cutoverAt } = migration;
   return [
-    pair(
-      'Migration',
-      cutoverAt === undefined ? migrationText(migration) : `${migration.stage} at ${cutoverAt}`,
-    ),
-    ...writers.map((writer) => pair('Writer', writerText(writer))),
-    ...(lateWrites?.samples ?? []).map(({ namespace, id }) => pair('Late write', `${namespace} ${id}`)),
+    ['Migration', cutoverAt === undefined ? migrationText(migration) : `${migration.stage} at ${cutoverAt}`],
+    ...repeated('Writer', writers?.map(writerText)),
+    ...(lateWrites?.samples ?? []).map(({ namespace, id }): Field => ['Late write', `${namespace} ${id}`]),
   ];
 }
 
-const detailLines = (status: AnyStatus, summary: Summary | null): readonly string[] => [
-  ...(status.adoption ? [pair('Adoption', adoptionText(status.adoption))] : []),
-  ...migrationLines(status),
-  ...(status.connectionString ? [pair('Connect', status.connectionString)] : []),
-  ...(status.publicConnectionString ? [pair('Public', status.publicConnectionString)] : []),
-  ...(manualUpdate(status)
-    ? [pair('Update', `MongoDB ${status.newerVersion} can be installed; set spec.version to upgrade`)]
-    : []),
-  ...(status.advisories ? [pair('Advisories', advisoriesText(status.advisories))] : []),
-  ...(status.endOfSupport ? [pair('Support', `until ${status.endOfSupport}`)] : []),
-  ...(status.patch ? [pair('Patch', status.patch.message)] : []),
-  ...runningLines(status),
-  ...overrideLines(status),
-  ...(summary?.warnings ?? status.warnings ?? []).map((warning) => pair('Warning', warning)),
+const detailFields = (status: AnyStatus, summary: Summary | null): readonly Field[] => [
+  ['Adoption', status.adoption && adoptionText(status.adoption)],
+  ...migrationFields(status),
+  ['Connect', status.connectionString],
+  ['Public', status.publicConnectionString],
+  [
+    'Update',
+    manualUpdate(status) && `MongoDB ${status.newerVersion} can be installed; set spec.version to upgrade`,
+  ],
+  ['Advisories', status.advisories && advisoriesText(status.advisories)],
+  ['Support', status.endOfSupport && `until ${status.endOfSupport}`],
+  ['Patch', status.patch?.message],
+  ...repeated('Operation', runningOperations(status)),
+  ['Override', status.windowOverride && overrideText(status.windowOverride)],
+  ...repeated('Warning', summary?.warnings ?? status.warnings),
 ];
 
-function runningLines({ operations = [] }: AnyStatus): readonly string[] {
-  return operations
+const runningOperations = ({ operations = [] }: AnyStatus): readonly string[] =>
+  operations
     .filter(({ state }) => state === 'Running')
-    .map(({ name, type, requestedBy }) => {
-      const who = requestedBy === undefined ? '' : `, requested by ${requestedBy}`;
-      return pair('Operation', `${type} ${name}${who}`);
-    });
-}
+    .map(
+      ({ name, type, requestedBy }) => `${type} ${name}${requestedBy ? `, requested by ${requestedBy}` : ''}`,
+    );
 
-function overrideLines({ windowOverride }: AnyStatus): readonly string[] {
-  if (windowOverride === undefined) return [];
-  const { until, operation, reason, requestedBy } = windowOverride;
+function overrideText({
+  until,
+  operation,
+  reason,
+  requestedBy,
+}: NonNullable<AnyStatus['windowOverride']>): string {
   const who = requestedBy === undefined ? operation : `${requestedBy}, ${operation}`;
   const why = reason === undefined ? '' : `: ${reason}`;
-  return [pair('Override', `maintenance windows are overridden until ${until} (${who})${why}`)];
+  return `maintenance windows are overridden until ${until} (${who})${why}`;
 }
 
-function operationLines(object: ApiObject, status: AnyStatus, now: number): readonly string[] {
-  const { state = 'Waiting', message, progressPercent, currentMember, completedMembers = [] } = status;
-  const { requestedBy, startedAt, finishedAt, attempts, nextTryAt, cancelRequested } = status;
-  const at = (time: string): string => `${time} (${age(time, now)} ago)`;
+function operationFields(object: ApiObject, status: AnyStatus, now: number): readonly Field[] {
+  const { state = 'Waiting', message, progressPercent, attempts = 1, nextTryAt } = status;
   const percent = progressPercent === undefined ? '' : `, ${Math.round(progressPercent)} %`;
   return [
-    pair('State', `${state}${percent}${message ? `: ${message}` : ''}`),
-    ...(currentMember === undefined ? [] : [pair('Current', currentMember)]),
-    ...(completedMembers.length === 0 ? [] : [pair('Completed', completedMembers.join(', '))]),
-    ...(nextTryAt === undefined
-      ? []
-      : [pair('Next retry', `${nextTryAt} (failed attempts: ${attempts ?? 1})`)]),
-    ...(cancelRequested === true ? [pair('Cancel', `requested by ${canceller(object)}`)] : []),
-    ...(requestedBy === undefined ? [] : [pair('Requester', requestedBy)]),
-    ...(startedAt === undefined ? [] : [pair('Started', at(startedAt))]),
-    ...(finishedAt === undefined ? [] : [pair('Finished', at(finishedAt))]),
+    ['State', `${state}${percent}${message ? `: ${message}` : ''}`],
+    ['Current', status.currentMember],
+    ['Completed', status.completedMembers?.join(', ')],
+    ['Next retry', nextTryAt && `${nextTryAt} (failed attempts: ${attempts})`],
+    ['Cancel', status.cancelRequested && `requested by ${canceller(object)}`],
+    ['Requester', status.requestedBy],
+    ['Started', withAge(status.startedAt, now)],
+    ['Finished', withAge(status.finishedAt, now)],
   ];
 }
 
@@ -304,23 +303,24 @@ function setLines(status: AnyStatus): readonly string[] {
   const healthy = routers.filter((m) => m.health === 'healthy').length;
   return [
     ...section('Sets', rows),
-    pair('Routers', `${healthy} of ${routers.length} can reach the config servers`),
-    pair('Balancer', balancerText(status)),
-    ...rolloutLines(status),
-    ...(status.shardRemoval ? [pair('Removal', status.shardRemoval.message)] : []),
+    ...fieldLines([
+      ['Routers', `${healthy} of ${routers.length} can reach the config servers`],
+      ['Balancer', balancerText(status)],
+      ['Rollout', rolloutText(status)],
+      ['Removal', status.shardRemoval?.message],
+    ]),
   ];
 }
 
-function rolloutLines({ parallelRollout }: AnyStatus): readonly string[] {
-  if (parallelRollout === undefined) return [];
+function rolloutText({ parallelRollout }: AnyStatus): string | undefined {
+  if (parallelRollout === undefined) return undefined;
   const { maxShards, canary, currentShards, remainingShards, waitingFor } = parallelRollout;
   const current = currentShards.includes(canary) ? `the canary ${canary}` : formatList(currentShards);
-  const parts = [
+  return [
     `${formatCount(remainingShards, 'shard')} left, up to ${maxShards} at a time`,
     ...(currentShards.length === 0 ? [] : [`now ${current}`]),
     ...(waitingFor.length === 0 ? [] : [`waiting for ${formatList(waitingFor)} to be healthy`]),
-  ];
-  return [pair('Rollout', parts.join('; '))];
+  ].join('; ');
 }
 
 /** Distinguishes a balancer that Belay stopped from one that a user stopped. */
@@ -376,15 +376,15 @@ function hostLines(object: ApiObject): readonly string[] {
   );
   return [
     'Machine',
-    pair('  Address', s.address ?? '–'),
-    pair(
+    fieldLine('  Address', s.address ?? '–'),
+    fieldLine(
       '  Agent',
       `${s.connected ? 'connected' : 'not connected'}${s.agentVersion ? `, version ${s.agentVersion}` : ''}${s.lastSeen ? `, last seen ${s.lastSeen}` : ''}`,
     ),
-    pair('  System', `${s.os ?? '–'}, ${s.cpus ?? '–'} CPUs, memory ${size(s.memoryBytes)}`),
-    pair('  Disk', `${size(s.diskFreeBytes)} of ${size(s.diskTotalBytes)} free`),
-    pair('  Binaries', executables.join('; ') || 'none'),
-    pair('  Members', s.members?.join(', ') || 'none'),
+    fieldLine('  System', `${s.os ?? '–'}, ${s.cpus ?? '–'} CPUs, memory ${size(s.memoryBytes)}`),
+    fieldLine('  Disk', `${size(s.diskFreeBytes)} of ${size(s.diskTotalBytes)} free`),
+    fieldLine('  Binaries', executables.join('; ') || 'none'),
+    fieldLine('  Members', s.members?.join(', ') || 'none'),
   ];
 }
 

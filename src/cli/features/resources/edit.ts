@@ -12,11 +12,11 @@ import { parseDocuments } from '../../../model/input/yaml.ts';
 import { editable, sameDocument } from '../../../model/schema/editable.ts';
 import { isMap, type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { locate } from '../../core/connection/client.ts';
-import { type Context, inform, namespaceFor, printResult, targetOf } from '../../core/context.ts';
+import { type Context, inform, namespaceFor, printResult, targetOf, warn } from '../../core/context.ts';
 import { isDocumentRefusal, noteText, report, reportOn, syntaxReports } from '../../core/display/reports.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { confirm } from '../../core/input/confirm.ts';
-import { asText, inLine } from '../../core/output.ts';
+import { asText } from '../../core/output.ts';
 import { planText } from '../preview/display.ts';
 
 const HEADER =
@@ -164,7 +164,7 @@ export async function patch(
     throw usage('the patch is not one JSON or YAML object', `for example: -p '{"spec":{"members":5}}'`);
   const { object, params } = locate(kind.plural, namespaceFor(context, kind), name);
   const plan = await client.call(`PATCH ${object}`, { params, body, query: { dryRun: 'plan' } });
-  for (const { path, message } of plan.warnings) inform(context, inLine(`warning: ${path} ${message}`));
+  for (const { path, message } of plan.warnings) warn(context, `${path} ${message}`);
   if (plan.deletes !== undefined && !yes)
     await confirm(context, `change permanently deletes ${plan.deletes}`, 'add --yes');
   const what = `${kind.plural}/${name}`;

@@ -1,15 +1,21 @@
 /** Runs checks one after the other, each within a time limit, and records their results. */
 import { BelayError } from '../../../base/error.ts';
+import {
+  blocker,
+  type Finding,
+  type Level,
+  passed,
+  RESULTS,
+  skipped,
+  withLevel,
+} from '../../../base/findings.ts';
 import { formatLimit, type Millis, SECOND } from '../../../base/units.ts';
 import { abortable } from '../../../system/clock.ts';
 import { sleep } from '../../core/io.ts';
 
 const POLL: Millis = SECOND / 2;
 
-export interface CheckResult {
-  readonly name: string;
-  readonly result: 'passed' | 'failed' | 'skipped';
-  readonly detail: string;
+export interface TimedFinding extends Finding {
   readonly seconds: number;
 }
 
@@ -51,29 +57,39 @@ function failureText(error: unknown): string {
 }
 
 export class Checklist {
-  readonly results: CheckResult[] = [];
+  readonly #findings: TimedFinding[] = [];
   readonly #limit: Millis;
   readonly #interrupted: AbortSignal;
-  readonly #show: (result: CheckResult) => void;
+  readonly #show: (finding: TimedFinding) => void;
   /** Its work may still be running, so no later result would be reliable. */
   #timedOut: string | undefined;
 
-  constructor(limit: Millis, interrupted: AbortSignal, show: (result: CheckResult) => void) {
+  constructor(limit: Millis, interrupted: AbortSignal, show: (finding: TimedFinding) => void) {
     this.#limit = limit;
     this.#interrupted = interrupted;
     this.#show = show;
   }
 
-  named(result: CheckResult['result']): readonly string[] {
-    return this.results.filter((one) => one.result === result).map(({ name }) => name);
+  /** As in the JSON report. */
+  get results(): readonly { name: string; result: string; detail: string; seconds: number }[] {
+    return this.#findings.map(({ code, level, message, seconds }) => ({
+      name: code,
+      result: RESULTS[level],
+      detail: message,
+      seconds,
+    }));
+  }
+
+  named(level: Level): readonly string[] {
+    return withLevel(this.#findings, level).map(({ code }) => code);
   }
 
   passed(name: string): boolean {
-    return this.named('passed').includes(name);
+    return this.named('ok').includes(name);
   }
 
   skip(name: string, detail: string): void {
-    this.#record({ name, result: 'skipped', detail, seconds: 0 });
+    this.#record({ ...skipped(name, detail), seconds: 0 });
   }
 
   /** Skips the check unless those in `needs` have passed. */
@@ -96,28 +112,22 @@ export class Checklist {
     const timer = setTimeout(() => ended.abort(), this.#limit);
     const attempt = new Attempt(AbortSignal.any([ended.signal, ...interruptions]));
     const outcome = await abortable(check(attempt), attempt.signal).then(
-      (shown) =>
-        typeof shown === 'string'
-          ? ({ result: 'passed', detail: shown } as const)
-          : ({ result: 'skipped', detail: shown.skipped } as const),
+      (shown) => (typeof shown === 'string' ? passed(name, shown) : skipped(name, shown.skipped)),
       (error: unknown) => {
-        if (interruptions.some(({ aborted }) => aborted))
-          return { result: 'skipped', detail: 'interrupted' } as const;
-        if (!ended.signal.aborted) return { result: 'failed', detail: failureText(error) } as const;
+        if (interruptions.some(({ aborted }) => aborted)) return skipped(name, 'interrupted');
+        if (!ended.signal.aborted) return blocker(name, failureText(error));
         this.#timedOut = name;
-        const detail = `timed out after ${formatLimit(this.#limit)} while ${attempt.activity}`;
-        return { result: 'failed', detail } as const;
+        return blocker(name, `timed out after ${formatLimit(this.#limit)} while ${attempt.activity}`);
       },
     );
     clearTimeout(timer);
     ended.abort();
-    const detail = attempt.note === undefined ? outcome.detail : `${outcome.detail}; ${attempt.note}`;
-    const seconds = Math.round((performance.now() - began) / SECOND);
-    this.#record({ name, result: outcome.result, detail, seconds });
+    const message = attempt.note === undefined ? outcome.message : `${outcome.message}; ${attempt.note}`;
+    this.#record({ ...outcome, message, seconds: Math.round((performance.now() - began) / SECOND) });
   }
 
-  #record(result: CheckResult): void {
-    this.results.push(result);
-    this.#show(result);
+  #record(finding: TimedFinding): void {
+    this.#findings.push(finding);
+    this.#show(finding);
   }
 }

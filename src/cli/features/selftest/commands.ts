@@ -3,15 +3,16 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { belay } from '../../../base/commandLine.ts';
 import { refused, usage } from '../../../base/error.ts';
+import { RESULTS } from '../../../base/findings.ts';
 import type { Millis } from '../../../base/units.ts';
 import { noPasswordText } from '../../../model/kinds/snapshotRules.ts';
 import { listAll } from '../../core/connection/client.ts';
-import { type Context, inform, printData, structured } from '../../core/context.ts';
+import { type Context, printData, structured, warn } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { ownCommit, ownVersion } from '../../core/version.ts';
 import { failover, rollingRestart } from './availability.ts';
-import { Checklist, type CheckResult } from './checklist.ts';
+import { Checklist, type TimedFinding } from './checklist.ts';
 import { onHosts, type Platform, type Request } from './platform.ts';
 import { checkRecovery, storageIsShared } from './recovery.ts';
 import { removeAll } from './removal.ts';
@@ -39,12 +40,12 @@ function parametersOf(assignments: readonly string[] | undefined): Request['para
   return pairs && Object.fromEntries(pairs);
 }
 
-const lineOf = ({ name, result, detail, seconds }: CheckResult): string =>
+const lineOf = ({ code, level, message, seconds }: TimedFinding): string =>
   [
-    (result === 'failed' ? 'FAILED' : result).padEnd(7),
-    name.padEnd(16),
-    (result === 'skipped' ? '' : `${seconds} s`).padStart(5),
-    detail.replace(/\s*\n\s*/g, ' '),
+    (level === 'blocker' ? 'FAILED' : RESULTS[level]).padEnd(7),
+    code.padEnd(16),
+    (level === 'skipped' ? '' : `${seconds} s`).padStart(5),
+    message.replace(/\s*\n\s*/g, ' '),
   ].join('  ');
 
 function writeReport(file: string, content: string): void {
@@ -100,7 +101,7 @@ export async function selftest(context: Context, options: Options): Promise<void
   const { client, namespace, terminal, io } = context;
   const format = structured(context);
   const platform = await platformOf(context, options);
-  const show = (result: CheckResult): void => (format ? terminal.err : terminal.out)(lineOf(result));
+  const show = (finding: TimedFinding): void => (format ? terminal.err : terminal.out)(lineOf(finding));
   const limit = options['timeout'] as Millis;
   const pods = ['kubernetes', 'kubeconfig'].flatMap((name) => {
     const value = text(options, name);
@@ -114,7 +115,7 @@ export async function selftest(context: Context, options: Options): Promise<void
     const scope = { api: client, namespace };
     await checks.runAlways('delete', (attempt) => removeAll(scope, platform, undefined, attempt));
     if (format !== null) await printData(context, { checks: checks.results });
-    throw new Exit(checks.named('failed').length > 0 ? EXIT.failed : EXIT.done);
+    throw new Exit(checks.named('blocker').length > 0 ? EXIT.failed : EXIT.done);
   }
 
   const [storage, version, file] = ['storage', 'version', 'report'].map((name) => text(options, name));
@@ -132,10 +133,7 @@ export async function selftest(context: Context, options: Options): Promise<void
   const controlPlane = (await client.call('GET /openapi.json')).info.version;
   if (file !== undefined) writeReport(file, '');
   for (const { metadata } of others)
-    inform(
-      context,
-      `warning: ${metadata.name} belongs to another self-test; if that has ended, run: ${cleanUp}`,
-    );
+    warn(context, `${metadata.name} belongs to another self-test; if that has ended, run: ${cleanUp}`);
 
   const scratch = new Scratch(context, platform, randomBytes(3).toString('hex'));
   // Ctrl-C also ends the reader of a pipe, and the database must still be deleted.
@@ -162,7 +160,7 @@ export async function selftest(context: Context, options: Options): Promise<void
   };
   await runChecks(checks, scratch, platform, request);
 
-  const failed = checks.named('failed');
+  const failed = checks.named('blocker');
   const result = failed.length > 0 ? 'failed' : interrupted.aborted ? 'interrupted' : 'passed';
   const report = {
     result,
@@ -181,7 +179,7 @@ export async function selftest(context: Context, options: Options): Promise<void
   if (format !== null) await printData(context, report);
   else
     terminal.out(
-      `Self-test ${result}${failed.length > 0 ? `: ${failed.join(', ')}` : ''} (${checks.named('passed').length} passed, ${failed.length} failed, ${checks.named('skipped').length} skipped)`,
+      `Self-test ${result}${failed.length > 0 ? `: ${failed.join(', ')}` : ''} (${checks.named('ok').length} passed, ${failed.length} failed, ${checks.named('skipped').length} skipped)`,
     );
   if (failed.includes('delete')) terminal.err(`objects may be left; correct the cause, and run: ${cleanUp}`);
   if (file !== undefined) writeReport(file, `${JSON.stringify(report, null, 2)}\n`);

@@ -4,6 +4,7 @@ import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../../api/ex
 import { hostPort } from '../../../base/address.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { type BelayError, invalidInput } from '../../../base/error.ts';
+import { blocker, hasBlocker } from '../../../base/findings.ts';
 import { Secret } from '../../../base/secret.ts';
 import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
 import { parseAccess } from '../../../driver/connectionString.ts';
@@ -18,11 +19,7 @@ import { certificateBlocks, covers, verifyChain } from '../../../mongodb/effects
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { secretNames } from '../../../mongodb/plan/external/discovery/document.ts';
 import { discoveryReport, forKubernetes } from '../../../mongodb/plan/external/discovery/report.ts';
-import {
-  blocker,
-  type DiscoveryInput,
-  type ExistingDatabase,
-} from '../../../mongodb/plan/external/discovery/types.ts';
+import type { DiscoveryInput, ExistingDatabase } from '../../../mongodb/plan/external/discovery/types.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { applySecret } from '../../objects/secretDocuments.ts';
@@ -81,8 +78,7 @@ export async function discover(
     ...report.findings,
   ];
   if (kubernetes) return forKubernetes({ ...report, findings, secrets: [] });
-  if (!request.saveSecrets || findings.some(({ level }) => level === 'blocker'))
-    return { ...report, findings, secrets: [] };
+  if (!request.saveSecrets || hasBlocker(findings)) return { ...report, findings, secrets: [] };
   const refersToKey = valueAt(report.document, ['spec', 'adoption', 'keyFileSecretRef']) !== undefined;
   const secrets: Readonly<Record<string, Values>> = {
     ...(watch && {

@@ -1,11 +1,12 @@
 /** Checks the storage for a replica set that Belay is to back up. */
 import type { DiscoveryRequest, Finding } from '../../../api/external.ts';
 import { belay } from '../../../base/commandLine.ts';
+import { blocker } from '../../../base/findings.ts';
 import { formatList } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
-import { blocker, type ExistingDatabase } from '../../../mongodb/plan/external/discovery/types.ts';
+import type { ExistingDatabase } from '../../../mongodb/plan/external/discovery/types.ts';
 import type { ApiDeps } from '../../deps.ts';
 
 const NEW_STORAGE = 'for a new one, pass --backup-dir, or --bucket and --credentials-file';

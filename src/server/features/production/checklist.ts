@@ -1,6 +1,7 @@
 /** The production checklist. */
 
 import type { ProductionCheck, ProductionFinding, ProductionReport } from '../../../api/production.ts';
+import { blocker, resultOf, warning } from '../../../base/findings.ts';
 import { batches } from '../metrics/exposition.ts';
 import * as builds from './buildChecks.ts';
 import * as database from './databaseChecks.ts';
@@ -106,9 +107,12 @@ export async function productionReport(
     const all = (await Promise.all(parts.map((check) => check(installation)))).flat();
     if (all.length === 0 && installation.hosts.length === 0 && NEED_HOSTS.includes(id)) continue;
     const findings = all.slice(0, MAX_FINDINGS);
-    const isFailure = id !== 'advice' && all.some(({ command }) => command !== undefined);
-    const otherwise = isFailure ? 'failed' : 'warning';
-    const result = all.length === 0 ? 'passed' : otherwise;
+    // A finding without a command only states a risk.
+    const result = resultOf(
+      all.map(({ message, command }) =>
+        (id === 'advice' || command === undefined ? warning : blocker)(id, message),
+      ),
+    );
     checks.push({ id, requirement, result, findings, omitted: all.length - findings.length });
   }
   return {

@@ -3,6 +3,7 @@
 import type { Finding } from '../../../../api/external.ts';
 import { splitHostPort } from '../../../../base/address.ts';
 import { equalValues } from '../../../../base/equal.ts';
+import { blocker, warning } from '../../../../base/findings.ts';
 import { formatBytes, formatDuration, SECOND } from '../../../../base/units.ts';
 import { resolveVersion } from '../../../../model/mongodb/catalog.ts';
 import { SUPPORTED_SERIES, seriesOf } from '../../../../model/mongodb/series.ts';
@@ -10,7 +11,7 @@ import { textAt } from '../../../../model/schema/paths.ts';
 import type { ConnectionFailure } from '../../../../protocol/external.ts';
 import { majority } from '../../core/availability/check.ts';
 import { certifiedHosts, memberCount, secretNames, tlsModeOf, usesX509 } from './document.ts';
-import { blocker, type DiscoveryInput, type Survey, type SurveyedServer, warning } from './types.ts';
+import type { DiscoveryInput, Survey, SurveyedServer } from './types.ts';
 
 const UPGRADE = `upgrade the replica set to one of ${SUPPORTED_SERIES.join(', ')} first, or copy it with belay migrate`;
 const COPY = 'copy it into a new database with belay migrate';

@@ -1,10 +1,11 @@
 /** What a takeover means for applications: clients that may not follow the new members, and a shorter oplog. */
 
 import type { Finding } from '../../../../api/external.ts';
+import { warning } from '../../../../base/findings.ts';
 import { formatLimit, formatList, HOUR, MINUTE } from '../../../../base/units.ts';
 import { type DirectClient, directClients, isVisible } from '../../../../protocol/clients.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
-import { type Survey, warning } from './types.ts';
+import type { Survey } from './types.ts';
 
 export const FOLLOW_THE_SET =
   'give applications a connection string with replicaSet and without directConnection';

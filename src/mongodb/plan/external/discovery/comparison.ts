@@ -1,6 +1,7 @@
 /** Compares an adopted database with the record of its old primary: its spec until the votes have moved, then its members. */
 
 import type { Finding } from '../../../../api/external.ts';
+import { warning } from '../../../../base/findings.ts';
 import { formatBytes, formatList } from '../../../../base/units.ts';
 import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
 import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
@@ -92,7 +93,7 @@ function pbmFindings({ state, desired }: Cluster): readonly Finding[] {
     ? ['saves no oplog', 'spec.backup.pitr.enabled']
     : ['takes no backups', 'spec.backup'];
   const message = `Belay has replaced the replica set's own PBM, and ${lost}`;
-  return [{ level: 'warning', code: 'ExistingPbm', message, fix: `set ${field}` }];
+  return [warning('ExistingPbm', message, `set ${field}`)];
 }
 
 const NOT_RECORDED: Finding = {

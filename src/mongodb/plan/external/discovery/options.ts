@@ -2,6 +2,7 @@
 
 import type { Finding } from '../../../../api/external.ts';
 import { equalValues } from '../../../../base/equal.ts';
+import { warning } from '../../../../base/findings.ts';
 import { formatBytes } from '../../../../base/units.ts';
 import { API_VERSION, validate } from '../../../../model/index.ts';
 import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
@@ -18,7 +19,7 @@ import {
   pbmFinding,
   settingsFindings,
 } from './settings.ts';
-import { type MemberDetails, type Survey, warning } from './types.ts';
+import type { MemberDetails, Survey } from './types.ts';
 
 /** Managed options whose loss changes who can connect, or where data is. The others are paths and ports. */
 const NOTABLE = /^(net\.(tls|ssl)\.(CRLFile|allowInvalid|clusterCAFile)|storage\.inMemory)/;

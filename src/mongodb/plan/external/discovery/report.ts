@@ -1,6 +1,7 @@
 /** From a survey to the report of `belay adopt NAME`. */
 
 import type { DiscoveryReport, Finding } from '../../../../api/external.ts';
+import { blocker } from '../../../../base/findings.ts';
 import { MONGODB_COM } from '../../../../model/convert/mongodbCom.ts';
 import { API_VERSION, validate } from '../../../../model/index.ts';
 import { nestConfig } from '../../../../model/mongodb/managedKeys.ts';
@@ -8,13 +9,7 @@ import { type Loose, listAt, mapAt, textAt } from '../../../../model/schema/path
 import { backupsOnlySpec, continuedSpec, withBackupsOnlyFix, withoutOwnMembers } from './backupsOnly.ts';
 import { connectionFindings, joinBlockers, setFindings } from './blockers.ts';
 import { type Proposal, takeoverSpec, tlsModeOf, watchSpec } from './document.ts';
-import {
-  blocker,
-  type DiscoveryInput,
-  type MemberDetails,
-  type Survey,
-  type SurveyedServer,
-} from './types.ts';
+import type { DiscoveryInput, MemberDetails, Survey, SurveyedServer } from './types.ts';
 
 /** The primary's details, or else those with the newest configuration. */
 export const referenceOf = (servers: readonly SurveyedServer[]): MemberDetails | undefined =>

@@ -1,6 +1,7 @@
 /** The settings in effect on the old primary that a spec does not give the new members, each with its effect. */
 
 import type { Finding } from '../../../../api/external.ts';
+import { warning } from '../../../../base/findings.ts';
 import { formatBytes, formatList, GIB } from '../../../../base/units.ts';
 import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
 import { managedKey } from '../../../../model/mongodb/managedKeys.ts';
@@ -9,7 +10,7 @@ import { ENGINE_CONFIG, OPLOG_SIZE, UNUSABLE_OPTIONS } from '../../../../model/m
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 
 import { REPLACE_FIELD } from '../../core/activity/adoption.ts';
-import { warning, warnings } from './types.ts';
+import { warnings } from './types.ts';
 
 export const OPTIONS_FIELD = 'spec.additionalMongodConfig';
 export const ALLOWLIST = /^security\.clusterIpSource/;

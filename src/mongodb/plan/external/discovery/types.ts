@@ -1,6 +1,7 @@
 /** What discovery has read from an external deployment. It contains server options, which can be secret. */
 
 import type { Finding } from '../../../../api/external.ts';
+import { warning } from '../../../../base/findings.ts';
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { Loose } from '../../../../model/schema/paths.ts';
 import type { Client } from '../../../../protocol/clients.ts';
@@ -91,17 +92,6 @@ export interface DiscoveryInput {
 export interface Survey extends DiscoveryInput {
   readonly reference: MemberDetails;
 }
-
-export const blocker = (code: string, message: string, fix: string): Finding => ({
-  level: 'blocker',
-  code,
-  message,
-  fix,
-});
-export const warning = (code: string, message: string, fix: string): Finding => ({
-  ...blocker(code, message, fix),
-  level: 'warning',
-});
 
 type Check = readonly [applies: boolean, code: string, message: string, fix: string];
 

@@ -1,15 +1,11 @@
 /** The blockers and the warnings of a source's inspection. */
 import type { Finding } from '../../../../api/external.ts';
+import { blocker, warning } from '../../../../base/findings.ts';
 import { formatBytes, formatCount, formatDuration, formatList, HOUR } from '../../../../base/units.ts';
 import { grantCommand, type Role } from '../../../../migration/source/privileges.ts';
 import type { SourceSurvey } from '../../../../migration/source/survey.ts';
 import { compareSeries } from '../../../../model/mongodb/series.ts';
-import {
-  blocker,
-  type DiscoveryInput,
-  warning,
-  warnings,
-} from '../../../../mongodb/plan/external/discovery/types.ts';
+import { type DiscoveryInput, warnings } from '../../../../mongodb/plan/external/discovery/types.ts';
 import { memberShare, shardsOf, type Target, versionOf } from './documents.ts';
 import { type Estimate, hasFeed, recopiedAtCutover } from './estimate.ts';
 

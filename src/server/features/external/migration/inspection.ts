@@ -2,6 +2,7 @@
 import type { InspectionReport, InspectionRequest } from '../../../../api/external.ts';
 import { belay } from '../../../../base/commandLine.ts';
 import { BelayError } from '../../../../base/error.ts';
+import { blocker, hasBlocker } from '../../../../base/findings.ts';
 import { Secret } from '../../../../base/secret.ts';
 import { SECOND } from '../../../../base/units.ts';
 import type { AccessSecrets } from '../../../../driver/connectionString.ts';
@@ -9,12 +10,11 @@ import { describeFailure } from '../../../../driver/failures.ts';
 import { connectSource } from '../../../../migration/source/connect.ts';
 import { type SourceSurvey, surveySource } from '../../../../migration/source/survey.ts';
 import { WATCH_KEYS } from '../../../../model/kinds/watch.ts';
-import { blocker } from '../../../../mongodb/plan/external/discovery/types.ts';
 import type { ApiDeps } from '../../../deps.ts';
 import { applySecret } from '../../../objects/secretDocuments.ts';
 import { hidden, hostsOf, invalidField } from '../discovery.ts';
 import { secretNameOf } from './documents.ts';
-import { inspectionReport, isBlocked, refusal } from './report.ts';
+import { inspectionReport, refusal } from './report.ts';
 
 const CLIENT_OPTIONS = { serverSelectionTimeoutMS: 10 * SECOND, maxPoolSize: 20 };
 
@@ -46,7 +46,7 @@ export async function inspect(
   if (survey instanceof BelayError)
     return refusal([blocker(survey.code, survey.message, survey.fix ?? 'correct it, and try again')]);
   const report = inspectionReport({ ...request, namespace }, survey, kubernetes ? null : hostsOf(deps));
-  if (kubernetes || !request.saveSecrets || isBlocked(report)) return report;
+  if (kubernetes || !request.saveSecrets || hasBlocker(report.findings)) return report;
 
   const values = {
     [WATCH_KEYS.uri]: secrets.uri,

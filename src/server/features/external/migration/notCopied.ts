@@ -1,10 +1,11 @@
 /** Lists the data and settings of a source that a migration does not copy. */
 import type { Finding, InspectionReport } from '../../../../api/external.ts';
+import { warning } from '../../../../base/findings.ts';
 import { formatCount, formatList } from '../../../../base/units.ts';
 import { isApplicationDatabase } from '../../../../collections/namespace.ts';
 import type { Role } from '../../../../migration/source/privileges.ts';
 import { MAX_ACCOUNTS, type SourceSurvey } from '../../../../migration/source/survey.ts';
-import { warning, warnings } from '../../../../mongodb/plan/external/discovery/types.ts';
+import { warnings } from '../../../../mongodb/plan/external/discovery/types.ts';
 import { type Documents, shardsOf, type Target } from './documents.ts';
 import { grant } from './findings.ts';
 

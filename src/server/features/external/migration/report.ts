@@ -1,17 +1,15 @@
 /** Turns a survey into the report of `belay migrate NAME`. */
 import type { Finding, InspectionReport } from '../../../../api/external.ts';
+import { blocker, hasBlocker } from '../../../../base/findings.ts';
 import type { SourceSurvey } from '../../../../migration/source/survey.ts';
 import { validate } from '../../../../model/index.ts';
-import { blocker, type DiscoveryInput } from '../../../../mongodb/plan/external/discovery/types.ts';
+import type { DiscoveryInput } from '../../../../mongodb/plan/external/discovery/types.ts';
 import { documentsOf, resourcesOf, type Target } from './documents.ts';
 import { estimateOf, totalOf } from './estimate.ts';
 import { accessBlockers, contentFindings, feedFindings, targetFindings } from './findings.ts';
 import { notCopied } from './notCopied.ts';
 
 const LISTED_DATABASES = 20;
-
-export const isBlocked = ({ findings }: Pick<InspectionReport, 'findings'>): boolean =>
-  findings.some(({ level }) => level === 'blocker');
 
 export const refusal = (findings: readonly Finding[]): InspectionReport => ({
   source: null,
@@ -46,7 +44,7 @@ export function inspectionReport(
     notCopied: notCopied(target, survey, documents),
     findings,
     // A pipe into belay apply must not start what a blocker has stopped.
-    documents: isBlocked({ findings }) ? [] : printed,
+    documents: hasBlocker(findings) ? [] : printed,
     secrets: [],
   };
 }
