@@ -6,7 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { trackedFiles } from '../../support/markdown.ts';
-import { MONGODB_8 } from '../../support/mongodb.ts';
+import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { ROOT } from '../../support/stack.ts';
 import { startVendorSite, type VendorSite } from '../../support/vendorSite.ts';
 
@@ -19,7 +19,7 @@ let site: VendorSite;
 beforeAll(async () => {
   for (const file of trackedFiles(ROOT)) cpSync(path.join(ROOT, file), path.join(cwd, file));
   symlinkSync(path.join(ROOT, 'node_modules'), path.join(cwd, 'node_modules'));
-  site = await startVendorSite(directory, [MONGODB_8]);
+  site = await startVendorSite(directory, [MONGODB_7, MONGODB_8]);
 });
 afterAll(() => {
   site?.close();
@@ -37,7 +37,7 @@ function npm(args: readonly string[], { env: vendor } = site) {
   };
   return new Promise<{ code: number | null; output: string; builds: string[] }>((resolve) => {
     const child = execFile('npm', args, { cwd, env }, (_, out, err) => {
-      const builds = globSync('*', { cwd: path.join(HOME, '.cache/belay/mongodb') });
+      const builds = globSync('*', { cwd: path.join(HOME, '.cache/belay/mongodb') }).sort();
       resolve({ code: child.exitCode, output: out + err, builds });
     });
   });
@@ -52,9 +52,9 @@ test('a unit file installs nothing', async () => {
   expect(result, result.output).toMatchObject({ code: 0, builds: [] });
 });
 
-test('a file with a server gets its one build from the vendor', async () => {
+test('a file with a server gets its builds from the vendor', async () => {
   const result = await npm(['test', '--', WITH_SERVER]);
-  expect(result, result.output).toMatchObject({ code: 0, builds: [MONGODB_8] });
+  expect(result, result.output).toMatchObject({ code: 0, builds: [MONGODB_7, MONGODB_8] });
 });
 
 test('if no source has the build, the unit tests run and one message says what to do', async () => {
