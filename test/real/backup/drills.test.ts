@@ -14,6 +14,7 @@ import {
   range,
   startWithStorage,
   timeBetweenMarks,
+  untilBaseBackup,
   WITH_PITR,
 } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
@@ -44,6 +45,7 @@ beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
   await insert(db, 'shop.orders', range(50));
+  await untilBaseBackup(db);
   expect(await run('backup create orders --name first')).toMatch(/^backups\/first Succeeded/);
   pointInTime = await timeBetweenMarks(db, 'first');
   files = await s3.keys('default/');

@@ -16,6 +16,7 @@ import {
   restoreUnderWriter,
   startWithStorage,
   timeBetweenMarks,
+  untilBaseBackup,
   WITH_PITR,
 } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
@@ -44,6 +45,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'orders', { ...SHARDED, ...WITH_PITR });
   await shard('shop.orders');
   for (const [namespace, ids] of Object.entries(BACKED_UP)) await insert(db, namespace, ids);
+  await untilBaseBackup(db);
   await backUp(db, 'first');
   pointInTime = await timeBetweenMarks(db, 'first');
   await db.change({ backup: { storage: 's3' } });

@@ -18,6 +18,7 @@ import {
   restoreDocument,
   startWithStorage,
   timeBetweenMarks,
+  untilBaseBackup,
   untilRestore,
   WITH_PITR,
 } from '../../support/restores.ts';
@@ -34,6 +35,7 @@ beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
   for (const [namespace, ids] of Object.entries(BACKED_UP)) await insert(db, namespace, ids);
+  await untilBaseBackup(db);
   await backUp(db, 'first');
   // The backup now has outdated passwords, and its oplog changes the password of PBM's own user.
   await db.operate({ type: 'RotateUsers' });
