@@ -11,7 +11,7 @@ import {
 } from './support/interfaces.ts';
 import { RELEASES, type Release } from './support/release.ts';
 import { released } from './support/releaseFixtures.ts';
-import { BELAY } from './support/stack.ts';
+import { ROOT } from './support/stack.ts';
 
 /** Differences that break no program, each with its reason. */
 const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
@@ -30,7 +30,7 @@ const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
 
 let current: Interfaces;
 beforeAll(async () => {
-  current = await interfacesOf(BELAY);
+  current = await interfacesOf(`${ROOT}bin/belay`);
 });
 
 describe.each(RELEASES)('a program written for %s', (release) => {
