@@ -11,6 +11,7 @@ import {
   restore,
   startWithDisk,
   timeBetweenMarks,
+  untilBaseBackup,
 } from '../../support/restores.ts';
 import type { Stack } from '../../support/stack.ts';
 
@@ -46,6 +47,7 @@ async function hideIndexes(client: MongoClient): Promise<void> {
 beforeAll(async () => {
   stack = await startWithDisk();
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...PITR_ON_DISK });
+  await untilBaseBackup(db);
   await db.withClient(async (client) => {
     await client.db('shop').createCollection('metrics', { timeseries: { timeField: 'at' } });
     await hideIndexes(client);
