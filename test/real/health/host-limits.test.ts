@@ -108,7 +108,7 @@ test.skipIf(!existsSync(`${PIDS}/tasks`) || process.getuid?.() !== 0)(
   async () => {
     const member = await shop.member({ state: 'PRIMARY' });
     const pid = `${shop.pidOf(member)}`;
-    const group = `${PIDS}/belay-tasks-${process.pid}`;
+    const group = `${PIDS}/belay-tasks-${crypto.randomUUID()}`;
     mkdirSync(group);
     const importer = new ConnectionLeak(member.port, false, 0);
     onTestFinished(() => {

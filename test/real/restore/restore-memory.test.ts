@@ -19,7 +19,7 @@ import { kill } from '../../support/stack.ts';
 
 const OWN = /^\d+:memory:(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
 /** A child of the current cgroup, whose limits therefore still apply. */
-const GROUP = `/sys/fs/cgroup/memory${OWN}/belay-pbm-${process.pid}`;
+const GROUP = `/sys/fs/cgroup/memory${OWN}/belay-pbm-${crypto.randomUUID()}`;
 
 const read = (file: string, name: string): number =>
   Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(readFileSync(`${GROUP}/${file}`, 'utf8'))?.[1]);

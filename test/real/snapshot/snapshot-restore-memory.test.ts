@@ -1,5 +1,6 @@
 // @module-tag restore
-/** Snapshot restores by an agent whose cgroup has little memory. The tests build on each other. */
+// @builds 8.0
+/** Snapshot restores by an agent whose cgroup has little memory. The tests build on each other, and their sizes fit MongoDB 8.0. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import type { MongoClient } from 'mongodb';
@@ -16,7 +17,7 @@ import { kill, type Stack } from '../../support/stack.ts';
 
 const OWN = /^\d+:memory:(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
 /** A child of the current cgroup, whose limits therefore still apply. */
-const GROUP = `/sys/fs/cgroup/memory${OWN}/belay-memory-${process.pid}`;
+const GROUP = `/sys/fs/cgroup/memory${OWN}/belay-memory-${crypto.randomUUID()}`;
 const DOCUMENTS = 150_000;
 
 let stack: Stack;
@@ -90,7 +91,8 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
   afterAll(async () => {
     await client?.close();
     await stack?.stop();
-    if (existsSync(GROUP)) rmdirSync(GROUP);
+    // The agent's file worker ends a moment after it.
+    if (existsSync(GROUP)) await vi.waitFor(() => rmdirSync(GROUP), { timeout: 20_000 });
   });
 
   test('the agent ends its job before the kernel would kill the member', async () => {
