@@ -4,6 +4,9 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { buildsNamedIn, installMongodb, isInstalled } from '../support/installMongodb.ts';
 
 const isUnit = ({ project }: TestSpecification): boolean => project.name === 'unit';
+/** These take a minute or more. One that started last would leave the other core idle. */
+const isLong = ({ moduleId }: TestSpecification): boolean =>
+  /\/test\/(simulation|rewording)\//.test(moduleId);
 const buildsOf = (file: TestSpecification): readonly string[] =>
   isUnit(file) ? [] : buildsNamedIn(readFileSync(file.moduleId, 'utf8'));
 
@@ -14,7 +17,9 @@ export class Sequencer extends BaseSequencer {
     const runnable = files.filter((file) => buildsOf(file).every(isInstalled));
     if (failure) this.#failAtEnd(files.length - runnable.length, failure);
     // Unit files stay together, so that they share a worker's modules.
-    return runnable.sort((a, b) => Number(isUnit(a)) - Number(isUnit(b)));
+    return runnable.sort(
+      (a, b) => Number(isUnit(a)) - Number(isUnit(b)) || Number(isLong(b)) - Number(isLong(a)),
+    );
   }
 
   #failAtEnd(count: number, { message }: Error): void {
