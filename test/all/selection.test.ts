@@ -4,7 +4,7 @@ import { buildOf } from '../support/mongodb.ts';
 import { newRecord } from './costs.ts';
 import { ROOT, TAGS, testFiles } from './files.ts';
 import { seriesIn } from './header.ts';
-import { ciFiles, partOf, SHARES, validResults } from './selection.ts';
+import { ciFiles, cpuSecondsOf, partOf, SHARES, validResults } from './selection.ts';
 
 const read = (name: string) => readFileSync(`${ROOT}/${name}`, 'utf8');
 const FILES = testFiles();
@@ -20,6 +20,11 @@ test('every real and Kubernetes file, also a new one, is in the core or in exact
   };
   expect(SLOW.length).toBeGreaterThan(150);
   for (const file of files) expect(runs.filter((run) => run.has(file)).length, file.id).toBe(expected(file));
+});
+
+test('by the recorded costs, the slow files of any run of CI take two cores at most 20 minutes', () => {
+  for (let share = 1; share <= SHARES; share++)
+    expect(cpuSecondsOf(ciFiles(SLOW, share)) / 2).toBeLessThan(20 * 60);
 });
 
 test('the core has a recovery window', () => {

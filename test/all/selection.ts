@@ -3,7 +3,8 @@ import { costOf } from './costs.ts';
 import type { Suite, TestFile } from './files.ts';
 import type { FileResult } from './record.ts';
 
-export const SHARES = 8;
+/** As few as keep a run of CI under 40 minutes on two cores; a test checks that against the costs. */
+export const SHARES = 40;
 /** They need QEMU or buildah, and build a Debian system first. */
 const OUTSIDE_CI: readonly Suite[] = ['systemd', 'image'];
 
