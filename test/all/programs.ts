@@ -36,6 +36,9 @@ const PROGRAMS: readonly (readonly [RegExp, () => unknown])[] = [
   ),
 ];
 
+/** An indented import belongs to a script in a string. */
+const RELATIVE_IMPORT = /(?<=^(import |\S.* from )')\.[^']*\.ts/gm;
+
 /** The text of these files and of the files of test/ that they import. */
 function sourcesOf(files: readonly TestFile[]): string {
   const paths = new Set(files.map((file) => path.join(ROOT, file.path)));
@@ -43,7 +46,7 @@ function sourcesOf(files: readonly TestFile[]): string {
   for (const file of paths) {
     const source = readFileSync(file, 'utf8');
     sources.push(source);
-    for (const relative of source.match(/(?<=(from|import) ')\.[^']*\.ts/g) ?? []) {
+    for (const relative of source.match(RELATIVE_IMPORT) ?? []) {
       const imported = path.resolve(file, '..', relative);
       if (imported.startsWith(path.join(ROOT, 'test/'))) paths.add(imported);
     }
