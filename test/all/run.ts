@@ -41,6 +41,10 @@ class Run {
 
   async all(): Promise<void> {
     if (!this.#isolates) console.log('This user cannot create namespaces, so the files share the network.');
+    process.once('SIGINT', () => {
+      console.log('The running files may finish. Press Ctrl-C again to end them.');
+      this.#waiting = [];
+    });
     try {
       await this.#startCluster();
       for (let spareCores = 0; this.#waiting.length + this.#jobs.size > 0; ) {
