@@ -33,6 +33,8 @@ export interface RecoveryContext {
   /** Shows an error of the storage that is being retried. Null removes it. */
   readonly retrying: (error: string | null) => void;
   readonly warn: (message: string) => void;
+  /** Gets the last log lines of a temporary mongod that has exited by itself. */
+  readonly logExit?: (lines: readonly string[]) => void;
   /** Adds to the download that a collection restore reports. */
   readonly downloaded?: (addition: Partial<SnapshotDownload>) => void;
 }

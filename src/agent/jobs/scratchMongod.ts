@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import { MIB, type Millis } from '../../base/units.ts';
-import { causeOfOutput } from '../../model/kinds/restoreCause.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { processEnvironment } from '../../system/environment.ts';
 import { PRIVATE, readTail } from '../../system/files.ts';
@@ -17,17 +16,13 @@ import { findByConfig } from '../../system/procfs.ts';
 import { processActivity } from '../../system/progress.ts';
 import { dropClient } from '../core/database/mongo.ts';
 import { signal as sendSignal } from '../core/process/launch.ts';
-import { MemoryShortage, type MongodContext, RecoveryFailure } from './context.ts';
+import type { MongodContext } from './context.ts';
 import { KILL_LIMIT } from './limits.ts';
-import { configOf, LOG_FILE, type Mode, OWN_ADDRESS } from './scratchConfig.ts';
+import { configOf, LOG_FILE, type Mode, noteMissingParameter, OWN_ADDRESS } from './scratchConfig.ts';
+import { exitFailure, lastLogLines, refusedParameter } from './scratchLog.ts';
 
 const SETPRIV = '/usr/bin/setpriv';
 const MAX_SOCKET_PATH = 100;
-/** The mode that leaves out a parameter which the build does not know. */
-const FALLBACKS = [
-  ['altersTables', /(Unknown|Illegal) --setParameter.{1,20}(wiredTigerSkip|allowUnsafe)/],
-  ['lacksTelemetry', /(Unknown|Illegal) --setParameter.{1,20}perconaTelemetry/],
-] as const;
 const POLL: Millis = 25;
 
 export const dataPathOf = ({ directory }: Pick<MongodContext, 'directory'>): string =>
@@ -49,44 +44,10 @@ const accepts = (path: string): Promise<boolean> =>
     }).once('error', () => resolve(false));
   });
 
-/** Other attributes can hold documents. Only `msg` is a fixed text. */
-function describeLogLine(line: string, confidential: boolean): string {
-  try {
-    const { msg, attr: { error = '', message = '' } = {} } = JSON.parse(line);
-    return [msg, ...(confidential ? [] : [error.errmsg ?? error, message])]
-      .filter((part) => part && typeof part === 'string')
-      .join(': ');
-  } catch {
-    return confidential ? '' : line;
-  }
-}
-
-/** mongod has ended by itself, for another reason than a lack of memory or disk space. */
-export class MongodExit extends RecoveryFailure {}
-
-/** `text` is the end of its log. `oomKill`: the kernel has killed a process for lack of memory since its start. */
-export function exitFailure(
-  text: string,
-  status: number | string | null,
-  confidential: boolean,
-  oomKill = false,
-): RecoveryFailure {
-  if (oomKill && status === 'SIGKILL')
-    return new MemoryShortage('the temporary mongod ran out of memory and was killed');
-  const lines = text.split('\n').filter((line) => /^[^{]|"s":"[EF]"/.test(line));
-  if (text.includes('No space left on device')) return new RecoveryFailure('member', 'the disk is full');
-  const cause = lines
-    .flatMap((line) => describeLogLine(line, confidential) || [])
-    .slice(0, 2)
-    .join('; ');
-  return new MongodExit(
-    cause === '' ? 'transient' : 'member',
-    `mongod exited on the restored files (${status})${cause && `: ${cause}`}`,
-    causeOfOutput(cause),
-  );
-}
-
-/** Runs `work` once startup has finished, and shuts down cleanly. Any other outcome kills the process. */
+/**
+ * Runs `work` once startup has finished, and shuts down cleanly. Any other outcome kills the process. If the build refuses a
+ * server parameter, which it does before it opens a file, it is started again without that one.
+ */
 export async function withMongod<T>(
   context: MongodContext,
   mode: Mode,
@@ -95,7 +56,8 @@ export async function withMongod<T>(
   const { directory, signal } = context;
   signal.throwIfAborted();
   const log = logPathOf(context);
-  writeFileSync(configPathOf(directory), JSON.stringify(configOf(context, mode)), { mode: PRIVATE });
+  const config = configOf(context, mode);
+  writeFileSync(configPathOf(directory), JSON.stringify(config), { mode: PRIVATE });
   const wrapper = existsSync(SETPRIV) ? [SETPRIV, '--pdeathsig=KILL', '--'] : [];
   const [program = '', ...args] = [...wrapper, context.mongod, '--config', configPathOf(directory)];
   const kills = oomKills('cgroup');
@@ -130,7 +92,7 @@ export async function withMongod<T>(
     retryReads: false,
     retryWrites: false,
   });
-  let confidential = false;
+  let hasStarted = false;
   const activity = processActivity(child.pid ?? 0);
   context.measures.add(activity);
   try {
@@ -140,7 +102,7 @@ export async function withMongod<T>(
     const ended = AbortSignal.any([signal, gone.signal]);
     ended.throwIfAborted();
     await abortable(client.db('admin').command({ ping: 1 }), ended);
-    confidential = mode.confidential === true;
+    hasStarted = true;
     const result = await abortable(work(client), ended);
     dropClient(client);
     child.kill('SIGTERM');
@@ -154,8 +116,13 @@ export async function withMongod<T>(
       await Promise.race([exited, sleep(100 * POLL)]);
     if (running) throw error;
     const text = readTail(log, MIB);
-    const [fallback] = FALLBACKS.find(([name, error]) => !mode[name] && error.test(text)) ?? [];
-    if (fallback) return await withMongod(context, { ...mode, [fallback]: true }, work);
+    const refused = hasStarted ? undefined : refusedParameter(text, Object.keys(config.setParameter));
+    if (refused !== undefined) {
+      noteMissingParameter(context, refused);
+      return await withMongod(context, mode, work);
+    }
+    const confidential = hasStarted && mode.confidential === true;
+    context.logExit?.(lastLogLines(text, confidential));
     throw exitFailure(text, await exited, confidential, oomKills('cgroup') > kills);
   } finally {
     context.measures.delete(activity);

@@ -346,6 +346,13 @@ export class Recoveries {
         const warnings = [...new Set([...(entry.report.warnings ?? []), message])].slice(0, MAX_WARNINGS);
         entry.report = { ...entry.report, warnings };
       },
+      logExit: (lines) => {
+        const redactor = new Redactor().add(job).add(config());
+        this.#options.log.warn('a temporary mongod exited', {
+          request: entry.report.requestId,
+          lastLines: lines.map((line) => redactor.message(line)),
+        });
+      },
       downloaded: ({ bytes = 0, fallbacks = [] }) => {
         const before = entry.report.download ?? { bytes: 0, fallbacks: [] };
         const all = [...new Set([...before.fallbacks, ...fallbacks])].slice(0, MAX_WARNINGS);

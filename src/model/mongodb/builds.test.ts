@@ -36,3 +36,25 @@ test('an installed pin with faults waits for the sources', () => {
   expect(chooseBuild({ series: '8.0' }, hosts).kind).toBe('chosen');
   expect(chooseBuild({ series: '8.0' }, hosts, SHIPPED_CATALOG).kind).toBe('probing');
 });
+
+test.each<[string, BuildRequest, string]>([
+  ['stays with Community', { series: '7.0', backupVersion: '7.0.40' }, '7.0.48'],
+  ['stays with Percona Server', { series: '8.0', backupVersion: '8.0.32-14' }, '8.0.38-16'],
+  ['even in an untested series', { series: '8.3', backupVersion: '8.3.8-1' }, '8.3.8-1'],
+  ['gets no older release, although one is installed', { series: '8.0', backupVersion: '8.0.23' }, '8.0.39'],
+  [
+    'gets Percona Server for its options',
+    { series: '7.0', backupVersion: '7.0.48', needsPercona: true },
+    '7.0.48-25',
+  ],
+])('a clone %s', (_, request, version) => {
+  const hosts = [
+    { installed: ['8.0.9', '8.3.7'], installable: ['7.0.48', '7.0.48-25', '8.0.38-16', '8.0.39', '8.3.8-1'] },
+  ];
+  expect(chooseBuild(request, hosts)).toEqual({ kind: 'chosen', version });
+});
+
+test("a clone waits for the sources if the installed pin is not of its backup's distribution", () => {
+  const hosts = [{ installed: ['8.0.38-16'], installable: null }];
+  expect(chooseBuild({ series: '8.0', backupVersion: '8.0.23' }, hosts).kind).toBe('probing');
+});

@@ -25,6 +25,8 @@ export interface BuildRequest {
   readonly current?: string | undefined;
   /** The ICU of the data that a new database gets. */
   readonly icu?: number | undefined;
+  /** The build that wrote the backup which a new database gets. */
+  readonly backupVersion?: string | undefined;
   readonly sharded?: boolean;
   /** The database may use a feature that only Percona Server has, so a Community build with fewer faults is no substitute. */
   readonly needsPercona?: boolean;
@@ -36,8 +38,8 @@ export type BuildChoice =
 
 /**
  * Ranks the builds of a series: not known to fail on a host, offered by the most hosts, preferred, same ICU as the data,
- * the distribution that the database runs or needs, not withdrawn, fewest faults that raise an alert, the Percona pin,
- * any Percona build, not conda-forge's, already installed, newest.
+ * the distribution that the database runs or needs, the backup's distribution, not withdrawn, not older than the backup,
+ * fewest faults that raise an alert, the Percona pin, any Percona build, not conda-forge's, already installed, newest.
  * Waits for hosts that are probing their sources, unless that cannot change the result.
  */
 export function chooseBuild(
@@ -49,6 +51,11 @@ export function chooseBuild(
   const offers = hosts.map(({ installed, installable }) => [...installed, ...(installable ?? [])]);
   const sameDistribution = (version: string): boolean =>
     distributionOf(version) === distributionOf(request.current ?? '');
+  const { backupVersion } = request;
+  const hasBackupDistribution = (version: string): boolean =>
+    backupVersion !== undefined && distributionOf(version) === distributionOf(backupVersion);
+  const isOlderThanBackup = (version: string): boolean =>
+    backupVersion !== undefined && compareVersions(version, backupVersion) < 0;
   const wanted =
     request.icu || hosts.map(({ icu }) => icu?.[request.current ?? '']).find(Boolean) || BUNDLED_ICU;
   const fits = (version: string): boolean =>
@@ -66,7 +73,9 @@ export function chooseBuild(
       fits(version),
       sameDistribution(version),
       request.needsPercona === true && distributionOf(version) === 'percona',
+      hasBackupDistribution(version),
       withdrawalOf(catalog, version) === undefined,
+      !isOlderThanBackup(version),
       -faultCount(version),
       version === pin,
       distributionOf(version) === 'percona',
@@ -75,14 +84,24 @@ export function chooseBuild(
     ].map(Number);
   const [best] = [...new Set(offers.flat())]
     .filter((version) => seriesOf(version) === request.series && distributionOf(version) !== undefined)
-    // A supported series resolves to an untested distribution only for a database that runs it already.
-    .filter((version) => isSupported(version) || !isSupported(request.series) || sameDistribution(version))
+    // A supported series resolves to an untested distribution only for a database that runs it already, or its clone.
+    .filter(
+      (version) =>
+        isSupported(version) ||
+        !isSupported(request.series) ||
+        sameDistribution(version) ||
+        hasBackupDistribution(version),
+    )
     .map((version) => ({ version, rank: rank(version) }))
     .sort((a, b) => compareRanks(b.rank, a.rank) || compareVersions(b.version, a.version));
+  const isIdeal = (version: string): boolean =>
+    fits(version) &&
+    faultCount(version) === 0 &&
+    (backupVersion === undefined || (hasBackupDistribution(version) && !isOlderThanBackup(version)));
   const isFinal =
     best?.version === (request.preferred ?? pin) &&
     best?.rank[1] === hosts.length &&
-    (request.preferred !== undefined || (fits(best.version) && faultCount(best.version) === 0));
+    (request.preferred !== undefined || isIdeal(best.version));
   if (!isFinal && hosts.some(({ installable }) => installable === null)) return { kind: 'probing' };
   return best === undefined ? { kind: 'none' } : { kind: 'chosen', version: best.version };
 }

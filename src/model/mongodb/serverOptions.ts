@@ -174,9 +174,6 @@ export const KEY_OPTIONS: readonly string[] = [
   'security.kmip',
 ];
 
-/** Begins the options that turn on features of a later release, which can change the files and the oplog. */
-export const FEATURE_FLAGS = 'setParameter.featureFlag';
-
 export const JOURNAL_COMPRESSOR = `${ENGINE_CONFIG}.journalCompressor`;
 
 /** Options that determine the format of the data files, with their defaults. mongod exits when one differs from its files. */

@@ -4,8 +4,11 @@ import type { StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, findKind } from '../../model/index.ts';
 import { isHarmlessOption } from '../../model/mongodb/harmlessOptions.ts';
 import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
-import { formatPath, isMap, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import { formatPath, isMap, type Loose, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import { sourceBackupKey } from '../../mongodb/effects/core/collation.ts';
+import { withInheritedOptions } from '../../mongodb/plan/protection/backup/fileLayout.ts';
 import { allows, type Identity, type Role, requireRole } from '../../security/grants.ts';
+import type { ApiDeps } from '../deps.ts';
 
 type Path = readonly (string | number)[];
 
@@ -77,15 +80,24 @@ function* serverOptions(value: unknown, field: string): Generator<readonly [stri
         if (!isMap(option)) yield [`${field}.${name}`, key, option];
 }
 
-/** Throws `Forbidden` for a new or changed option that is not known to be harmless. Takes a validated spec. */
+/** The part of a new database's spec that it inherits from a source in its namespace. An admin has allowed those options there. */
+export function inheritedSpec({ informer }: ApiDeps, namespace: string, spec: Loose): Loose | undefined {
+  const backupKey = sourceBackupKey(namespace, spec['dataSource']);
+  const name = backupKey && informer.get(backupKey)?.status?.source?.name;
+  const source = name === undefined ? null : informer.get({ kind: 'MongoDB', namespace, name });
+  if (source === null) return undefined;
+  return withInheritedOptions({ version: spec['version'], shardCount: spec['shardCount'] }, source.spec);
+}
+
+/** Throws `Forbidden` for an option that is neither known to be harmless nor in `allowedSpec`. Takes a validated spec. */
 export function authorizeOptions(
   { by, dryRun }: { readonly by: Identity | null; readonly dryRun: boolean },
   spec: unknown,
-  current: StoredObject | null,
+  allowedSpec: unknown,
 ): void {
   const role = dryRun ? 'viewer' : 'operator';
   if (by === null || allows(by, role, null)) return;
-  const stored = new Set([...serverOptions(current?.spec, 'spec')].map((option) => JSON.stringify(option)));
+  const stored = new Set([...serverOptions(allowedSpec, 'spec')].map((option) => JSON.stringify(option)));
   for (const option of serverOptions(spec, 'spec')) {
     const [field, key] = option;
     if (!isHarmlessOption(key) && !stored.has(JSON.stringify(option)))

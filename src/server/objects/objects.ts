@@ -21,7 +21,7 @@ import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
 import { checkManagedDeletion, checkManager, platformProblems } from './managed.ts';
 import { authorizeMigrationSecrets, migrationSecretProblems } from './migrationSecrets.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
-import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
+import { authorizeDocument, authorizeOptions, inheritedSpec } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
 import { storageTypeProblems } from './pbm/storageTypes.ts';
 import { pbmProblems } from './pbm/versions.ts';
@@ -203,7 +203,11 @@ async function applyOver(
   const converted = { kind: key.kind, metadata: key, spec: object.spec };
   authorizeDocument(conditions, converted, current);
   authorizeZerops(deps, conditions, converted);
-  authorizeOptions(conditions, object.spec, current);
+  authorizeOptions(
+    conditions,
+    object.spec,
+    current?.spec ?? inheritedSpec(deps, key.namespace, mapAt(object.spec)),
+  );
   checkConditions(
     conditions.replace ? withGivenVersion(admitted, given, current) : admitted,
     current,

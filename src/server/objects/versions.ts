@@ -28,7 +28,7 @@ import { kubernetesSchema } from '../../model/kinds/kubernetes.ts';
 import { hasPerconaOptions } from '../../model/kinds/mongodbOptions.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
-import { cloneIcu } from '../../mongodb/effects/core/collation.ts';
+import { backupIcu, sourceBackupKey } from '../../mongodb/effects/core/collation.ts';
 import type { KnownReleases } from '../../mongodb/effects/core/releases.ts';
 import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import { podHosts } from '../../platforms/kubernetes/platform.ts';
@@ -46,6 +46,7 @@ const PATH = 'spec.version';
 interface Deps {
   readonly agents: Pick<Agents, 'hosts' | 'onChange'>;
   readonly informer: Pick<Informer, 'get'>;
+  readonly store: Pick<Store, 'get'>;
   readonly clock: Clock;
   readonly releases?: KnownReleases;
 }
@@ -74,11 +75,13 @@ export async function withExactVersion(
   if (request === null) return { document };
   const { series, preferred } = request;
   const namespace = textAt(document, 'metadata', 'namespace') ?? 'default';
-  const icu =
-    request.current === undefined ? cloneIcu(deps.informer, namespace, spec['dataSource']) : undefined;
+  const backupKey =
+    request.current === undefined ? sourceBackupKey(namespace, spec['dataSource']) : undefined;
+  // The informer may not have a backup yet that a recovery has just imported.
+  const backup = backupKey && (await deps.store.get(backupKey));
   const choice = keepsBuild(request, current)
     ? null
-    : await choose(deps, { ...request, ...needsOf(spec), icu }, spec, current);
+    : await choose(deps, { ...request, ...needsOf(spec, backup) }, spec, current);
   const chosen = choice?.kind === 'chosen' ? choice.version : undefined;
   const sameSeries = seriesOf(request.current ?? '') === series;
   // A substitute never replaces a running build of the same series.
@@ -121,13 +124,16 @@ function requestOf(document: Loose, stored: StoredObject<'MongoDB'> | null): Bui
   return { series: parsed.series, preferred, current };
 }
 
-/** The backup of a clone may be a physical one, which only Percona Server restores. */
-const needsOf = (spec: Loose): Pick<BuildRequest, 'sharded' | 'needsPercona'> => ({
+/** `backup` is the one that fills a new database. */
+const needsOf = (
+  spec: Loose,
+  backup: StoredObject<'Backup'> | null | undefined,
+): Omit<BuildRequest, 'series'> => ({
   sharded: spec['type'] === 'ShardedCluster',
   needsPercona:
     hasPerconaOptions(spec) ||
-    spec['dataSource'] !== undefined ||
     listAt(spec, 'backup', 'schedules').some((schedule) => textAt(schedule, 'type') === 'physical'),
+  ...(backup && { icu: backupIcu(backup), backupVersion: backup.status?.mongodbVersion }),
 });
 
 const preferenceOf = (version: string): string | undefined =>
@@ -263,11 +269,11 @@ async function record(
   const { version } = spec;
   const isExact = resolveVersion(version).kind === 'exact';
   if (isExact && !failed.has(version)) return true;
+  const backupKey = sourceBackupKey(object.metadata.namespace, spec.dataSource);
   const request = {
     series: seriesOf(version) ?? version,
     preferred: annotations[REQUESTED_VERSION],
-    ...needsOf(spec),
-    icu: cloneIcu(deps.informer, object.metadata.namespace, spec.dataSource),
+    ...needsOf(spec, backupKey && deps.informer.get(backupKey)),
   };
   const { type, platform, placement, kubernetes } = spec;
   // A choice scans every host, so databases with the same constraints share one. An untried build depends on the members' hosts.

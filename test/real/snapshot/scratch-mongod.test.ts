@@ -1,8 +1,8 @@
 /** The temporary mongod of a recovery job: its size, its result on each series, and that every wait for it ends. */
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
-import { BSON, type MongoClient, type Timestamp } from 'mongodb';
+import { BSON, type MongoClient, Timestamp } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
 import { withCopy } from '../../../src/agent/features/rehearsal/copy.ts';
 import { prepareDirectory } from '../../../src/agent/features/snapshotRestore/dataDirectory.ts';
@@ -15,7 +15,15 @@ import { secret } from '../../../src/base/secret.ts';
 import { GIB, MIB, SECOND } from '../../../src/base/units.ts';
 import { insertRaw } from '../../../src/collections/oplog/insert.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
-import { MONGODB, MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../../support/mongodb.ts';
+import {
+  MONGODB,
+  MONGODB_6,
+  MONGODB_6_EARLIER,
+  MONGODB_7,
+  MONGODB_8,
+  MONGODB_8_3,
+  MONGODB_DIR,
+} from '../../support/mongodb.ts';
 import { resticBuild } from '../../support/restic.ts';
 
 const NEVER = new Promise<never>(() => {});
@@ -101,6 +109,57 @@ test('raw documents keep their bytes and order, also those that exceed a batch',
     const found = await db.collection('raw').find<Uint8Array>({}, { raw: true }).toArray();
     expect(Buffer.concat(found).equals(Buffer.concat(documents))).toBe(true);
   });
+});
+
+test.each([MONGODB_6_EARLIER, MONGODB_7])(
+  'MongoDB %s appends an oplog entry over 16 MiB',
+  async (version) => {
+    const context = {
+      ...contextOf(),
+      version,
+      mongod: `${MONGODB_DIR}/${version}/bin/mongod`,
+      memory: () => GIB,
+    };
+    const data = Buffer.alloc(16 * MIB, 1);
+    const entry = Buffer.from(BSON.serialize({ ts: new Timestamp({ t: 1, i: 1 }), data }));
+    await withMongod(context, { appendsOplog: true }, async (client) => {
+      const local = client.db('local');
+      await local.createCollection('oplog.rs', { capped: true, size: GIB });
+      await insertRaw(local, { insert: 'oplog.rs' }, Readable.from([entry]));
+      const found = await local.collection('oplog.rs').findOne({}, { sort: { $natural: -1 } });
+      expect(data.equals(found?.['data'].buffer)).toBe(true);
+    });
+  },
+);
+
+test("it has the member's options, except those that its build lacks or that would break its work", async () => {
+  const parameters = {
+    maxBSONDepth: 225,
+    internalInsertMaxBatchSize: 7,
+    notablescan: true,
+    ofAnotherBuild: 1,
+  };
+  const options = {
+    setParameter: parameters,
+    'storage.wiredTiger.engineConfig.configString': 'cache_size=9G',
+  };
+  await withMongod({ ...contextOf(), options, memory: () => GIB }, {}, async (client) => {
+    const admin = client.db('admin');
+    const expected = { maxBSONDepth: 245, internalInsertMaxBatchSize: 7, notablescan: false };
+    expect(await admin.command({ getParameter: '*' })).toMatchObject(expected);
+    expect((await admin.command({ serverStatus: 1 }))['wiredTiger'].cache['maximum bytes configured']).toBe(
+      GIB / 2,
+    );
+  });
+});
+
+test("a fatal assertion is named in the error and in the agent's log", async () => {
+  const logged: string[] = [];
+  const context = { ...contextOf(), logExit: (lines: readonly string[]) => logged.push(...lines) };
+  await withMongod(context, {}, async () => {});
+  writeFileSync(`${context.directory}/data/WiredTiger.wt`, 'damaged');
+  await expect(withMongod(context, {}, async () => {})).rejects.toThrow(/WiredTiger\.wt.*\(assertion \d+\)/);
+  expect(logged.join('\n')).toMatch(/Opening WiredTiger.*\(assertion \d+\)/s);
 });
 
 /** Saves the whole oplog as one chunk, and returns a time after its last entry. */

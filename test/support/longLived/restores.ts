@@ -54,15 +54,10 @@ const lacking = (option: string, keys?: RegExp, become = ''): Announced[] => {
   ];
 };
 
-/** `belay restore clone` copies the storage options that name no file, and the oplog's values in effect. */
+/** `belay restore clone` copies the options of the spec that do not depend on the host, and the oplog's values in effect. */
 const NOT_COPIED: readonly Announced[] = [
-  ...Object.entries({
-    logicalSessionRefreshMillis: 300_000,
-    orphanCleanupDelaySecs: 900,
-    transactionLifetimeLimitSeconds: 60,
-    ttlMonitorSleepSecs: 60,
-  }).flatMap(([name, value]) => lacking(name, new RegExp(` parameter ${name}$`), String(value))),
-  { keys: /^cluster new session$/, become: {}, namedAs: /logicalSessionRefreshMillis/ },
+  ...lacking('transactionLifetimeLimitSeconds', / parameter transactionLifetimeLimitSeconds$/, '60'),
+  ...lacking('engineConfig.configString'),
   { keys: / replSetConfig priority$/, become: '1', namedAs: /priority/ },
   { keys: / replSetConfig hidden$/, become: 'false', namedAs: /hidden/ },
 ];
@@ -291,16 +286,7 @@ export async function cloneWithCommand(
   const copiesTags = topology === 'ReplicaSet' && members === MEMBERS.length;
   // The command decides how many members and routers there are.
   const others = new RegExp(`^(rs-[${members}-9]|mongos-[1-9]) `);
-  const announced = [
-    ...NOT_COPIED,
-    // The tables of a snapshot keep their options, so only those that the clone creates differ.
-    ...lacking(
-      'configString',
-      method === 'logical' ? / split_pct$/ : / (local\.oplog\.rs|index cents_1) split_pct$/,
-      '90',
-    ),
-    ...(copiesTags ? [] : WITHOUT_TAGS),
-  ];
+  const announced = [...NOT_COPIED, ...(copiesTags ? [] : WITHOUT_TAGS)];
   return unexplained(without(withEffectiveOplog(atTime), others), without(actual, others), {
     kinds: [method, 'clone', 'derived'],
     announced,

@@ -21,10 +21,6 @@ const SET_NAME = 'rehearsal';
 const ELECTION_LIMIT: Millis = 5 * MINUTE;
 const POLL: Millis = 50;
 
-/** The member's options that affect the result or the plan of a query. */
-const QUERY_OPTIONS =
-  /^(security\.javascriptEnabled|processManagement\.timeZoneInfo|setParameter\.(notablescan|allowDiskUseByDefault|internal(Query|DocumentSource|Lookup)\w*))$/;
-
 /** The saved oplog is read only if the members no longer have the snapshot's last entry. */
 async function* entriesUntilNow(
   context: RecoveryContext,
@@ -90,7 +86,9 @@ async function becomePrimary(client: MongoClient, signal: AbortSignal): Promise<
 
 /** Runs `work` on the copy, with the binary of `context`. A standalone would have no transactions. */
 export function withCopy<T>(context: RecoveryContext, work: (client: MongoClient) => Promise<T>): Promise<T> {
-  const mode = { replicaSet: SET_NAME, inherits: QUERY_OPTIONS, confidential: true };
+  // Other copies do not inherit this parameter, but it decides whether a sampled query runs.
+  const parameters = { notablescan: String(context.options['setParameter.notablescan'] ?? false) };
+  const mode = { replicaSet: SET_NAME, parameters, confidential: true };
   return withMongod(context, mode, async (client) => {
     await becomePrimary(client, context.signal);
     return work(client);

@@ -11,7 +11,7 @@ import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { withSpace } from '../../jobs/space.ts';
 import { removeRecordFile } from '../databaseSettings/record.ts';
 import { flushAll } from '../snapshotRestore/flush.ts';
-import { type History, LARGE_ENTRIES, readLastWrite, rebuildOplog } from '../snapshotRestore/oplogHistory.ts';
+import { type History, readLastWrite, rebuildOplog } from '../snapshotRestore/oplogHistory.ts';
 import { blameMissingFiles, requireAllViews, skippingOplogFile } from '../snapshotRestore/skipOplogFile.ts';
 import { inspect, missingBytes, restoreFiles } from '../snapshotRestore/snapshotFiles.ts';
 import { Primary } from './primary.ts';
@@ -116,7 +116,7 @@ export async function openWithNewOplog(
   size: Bytes,
   work: (files: MongoClient) => Promise<void>,
 ): Promise<void> {
-  await withMongod(context, { restore: true, parameters: LARGE_ENTRIES }, async (files) => {
+  await withMongod(context, { restore: true, appendsOplog: true }, async (files) => {
     await requireAllViews(context);
     await rebuildOplog(context, source, history, files, { size });
     await files

@@ -54,12 +54,15 @@ async function correctCounts(
     const [db, name] = splitNamespace(ns);
     const { size, count } = await client.db(db).command({ collStats: name });
     if (!capped && size > RECOUNTED_BYTES) estimated.push(ns);
-    else if (capped || count !== (await client.db(db).collection(name).countDocuments()))
-      await client.db(db).command({ validate: name });
+    else if (capped || count !== (await client.db(db).collection(name).countDocuments())) {
+      // Early patch releases call a collection invalid if a document fails its validator, and then correct nothing.
+      const { valid } = await client.db(db).command({ validate: name });
+      if (!valid) estimated.push(ns);
+    }
   }
   if (estimated.length > 0)
     context.warn(
-      `the estimated document counts of ${estimated.slice(0, 5).join(', ')}${estimated.length > 5 ? ' and others' : ''} omit the replayed writes until validate runs`,
+      `the estimated document counts of ${estimated.slice(0, 5).join(', ')}${estimated.length > 5 ? ' and others' : ''} omit the replayed writes until validate succeeds`,
     );
 }
 

@@ -19,9 +19,6 @@ import { recordTimestampIn } from '../databaseSettings/record.ts';
 import { saved } from './savedOplog.ts';
 import { NeedsMoreFiles } from './snapshotFiles.ts';
 
-/** The parameters of a mongod into whose oplog entries are inserted. */
-export const LARGE_ENTRIES = { allowDocumentsGreaterThanMaxUserSize: true } as const;
-
 /** The compressions in which damage is noticed, as restic would notice it in the oplog's file. */
 const CHECKSUMMED: readonly string[] = ['.zst', '.s2', '.snappy', '.gz'];
 

@@ -30,7 +30,7 @@ import { truncatesOplog } from '../../jobs/scratchConfig.ts';
 import { logPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { withSpace } from '../../jobs/space.ts';
 import { clusterEntries } from './clusterOplog.ts';
-import { type History, historyEntries, LARGE_ENTRIES, rebuildOplog } from './oplogHistory.ts';
+import { type History, historyEntries, rebuildOplog } from './oplogHistory.ts';
 import { saved } from './savedOplog.ts';
 import { blameMissingFiles, requireAllViews, skippingOplogFile } from './skipOplogFile.ts';
 import {
@@ -293,7 +293,7 @@ async function recover(
     context.progress('oplog', 0, 0, 'opening the restored files');
     const recovered = await withMongod(
       context,
-      { parameters: LARGE_ENTRIES, restore: selection !== null },
+      { appendsOplog: true, restore: selection !== null },
       (client) => appendOplog(context, target, selection, client, sample),
     );
     context.progress('replay');

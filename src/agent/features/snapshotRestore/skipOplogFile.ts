@@ -4,7 +4,7 @@ import { Redactor } from '../../../base/redact.ts';
 import type { OplogFileUse } from '../../../model/kinds/oplogFile.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
-import { MongodExit } from '../../jobs/scratchMongod.ts';
+import { MongodExit } from '../../jobs/scratchLog.ts';
 import { readCheckpoint, requireRestoreMode } from './checkpoint.ts';
 import { findHistory, type History } from './oplogHistory.ts';
 import { linesOfLog, removedViewsIn } from './partial/catalog.ts';

@@ -6,7 +6,7 @@ import { BelayError, refused, usage } from '../../../base/error.ts';
 import { parsePosition, pointOf } from '../../../base/oplogPosition.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
 import { DELETED_SOURCE_ANNOTATION, unsavedWritesText } from '../../../model/kinds/deletion.ts';
-import { seriesOf } from '../../../model/mongodb/series.ts';
+import { compareVersions, seriesOf } from '../../../model/mongodb/series.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import {
@@ -389,9 +389,14 @@ async function deletedSource(
     Object.entries(mapAt(record, 'spec')).filter(([field]) => !NOT_CLONED.includes(field)),
   );
   const version = cloneSeries({ type, status });
+  const recorded = String(spec['version']);
+  // After an automatic patch, the spec names an older release than the one that wrote the backup.
+  const isOlder =
+    seriesOf(status.mongodbVersion ?? '') === version &&
+    compareVersions(recorded, status.mongodbVersion ?? '') < 0;
   return {
     labels: mapAt(record, 'labels'),
-    spec: seriesOf(String(spec['version'])) === version ? spec : { ...spec, version },
+    spec: seriesOf(recorded) === version && !isOlder ? spec : { ...spec, version },
   };
 }
 

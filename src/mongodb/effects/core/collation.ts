@@ -4,6 +4,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import type { Informer } from '../../../engine/informer.ts';
+import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { UNKNOWN_ICU } from '../../../model/mongodb/collation.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { monitorResults } from '../../../protocol/monitor.ts';
@@ -72,18 +73,22 @@ async function read({ agents, clock }: Deps, view: MemberView): Promise<Collatio
   }
 }
 
+/** The key of the backup that a `spec.dataSource` names. Undefined without one. */
+export function sourceBackupKey(namespace: string, dataSource: unknown): ObjectKey<'Backup'> | undefined {
+  const name = textAt(dataSource, 'backup');
+  if (name === undefined) return undefined;
+  return { kind: 'Backup', namespace: textAt(dataSource, 'namespace') ?? namespace, name };
+}
+
+export const backupIcu = (backup: StoredObject<'Backup'> | null): number =>
+  backup?.status?.settings?.collation?.icu ?? UNKNOWN_ICU;
+
 /** The ICU of the backup that a `spec.dataSource` names. Undefined without one. */
 export function cloneIcu(
   informer: Pick<Informer, 'get'>,
   namespace: string,
   dataSource: unknown,
 ): number | undefined {
-  const name = textAt(dataSource, 'backup');
-  if (name === undefined) return undefined;
-  const backup = informer.get({
-    kind: 'Backup',
-    namespace: textAt(dataSource, 'namespace') ?? namespace,
-    name,
-  });
-  return backup?.status?.settings?.collation?.icu ?? UNKNOWN_ICU;
+  const key = sourceBackupKey(namespace, dataSource);
+  return key && backupIcu(informer.get(key));
 }

@@ -1,9 +1,9 @@
 import type { Backup } from '../../../../model/kinds/backup.ts';
+import { inheritedOptions } from '../../../../model/mongodb/inheritedOptions.ts';
 import { flattenConfig, nestConfig } from '../../../../model/mongodb/managedKeys.ts';
 import { seriesOf } from '../../../../model/mongodb/series.ts';
 import {
   ENCRYPTION,
-  FEATURE_FLAGS,
   JOURNAL_COMPRESSOR,
   KEY_OPTIONS,
   LAYOUT_OPTIONS,
@@ -16,6 +16,9 @@ const SHARED_ENCRYPTION = [
   'security.encryptionCipherMode',
   ...KEY_OPTIONS.filter((name) => name !== 'security.vault'),
 ];
+
+/** Another release series may not know the source's other options, so its clone gets only these. */
+const IN_EVERY_SERIES = [JOURNAL_COMPRESSOR, 'security.relaxPermChecks', 'setParameter.maxBSONDepth'];
 
 type Layout = Readonly<Record<string, string>>;
 type Provenance = NonNullable<Backup['status']>['source'];
@@ -46,8 +49,6 @@ export function withFileLayout(clone: Loose, source: unknown, recorded?: Provena
   const apply = (to: Loose, components: readonly unknown[], layout: Layout = {}): Loose =>
     withOptions(to, {
       ...Object.fromEntries(Object.entries(layout).map(([key, value]) => [key, value === 'true' || value])),
-      // A snapshot without a settings record does not say how its journal is compressed.
-      ...optionsOf(source, [JOURNAL_COMPRESSOR]),
       ...(ENCRYPTION in layout &&
         Object.assign({}, ...components.map((each) => optionsOf(each, KEY_OPTIONS)))),
     });
@@ -86,12 +87,17 @@ export const withOptions = (component: Loose, options: Loose): Loose =>
 const overrideOf = (spec: unknown, shardIndex: number | undefined): unknown =>
   listAt(spec, 'shardOverrides').find((each) => listAt(each, 'shardIndexes').includes(shardIndex));
 
-function withOptionsOfSpec(clone: Loose, source: unknown, keys: readonly string[]): Loose {
-  const copy = (to: Loose, from: unknown): Loose => withOptions(to, optionsOf(from, keys));
+/** Adds options of each part of the source's spec to the same part of the clone's. `select` gets the two parts. */
+function withSelectedOptions(
+  clone: Loose,
+  source: unknown,
+  select: (from: unknown, to: Loose) => Loose,
+): Loose {
+  const copy = (to: Loose, from: unknown): Loose => withOptions(to, select(from, to));
   const shardOverrides = Array.from({ length: Number(clone['shardCount'] ?? 0) }, (_, index) =>
-    copy({ shardIndexes: [index] }, overrideOf(source, index)),
+    copy({ ...mapAt(overrideOf(clone, index)), shardIndexes: [index] }, overrideOf(source, index)),
   ).filter((override) => 'additionalMongodConfig' in override);
-  const components = ['shard', 'configSrv']
+  const components = ['shard', 'configSrv', 'mongos']
     .map((name) => [name, copy(mapAt(clone, name), mapAt(source, name))] as const)
     .filter(([, component]) => Object.keys(component).length > 0);
   return {
@@ -101,20 +107,26 @@ function withOptionsOfSpec(clone: Loose, source: unknown, keys: readonly string[
   };
 }
 
-/** Another release series may not know the source's feature flags, so its clone gets none. */
-export function withFeatureFlags(clone: Loose, source: unknown): Loose {
-  if (seriesOf(textAt(source, 'version') ?? '') !== seriesOf(textAt(clone, 'version') ?? '')) return clone;
-  const flagsOf = (component: unknown): Loose =>
-    Object.fromEntries(
-      flattenConfig(mapAt(component, 'additionalMongodConfig')).filter(([key]) =>
-        key.startsWith(FEATURE_FLAGS),
-      ),
+const withOptionsOfSpec = (clone: Loose, source: unknown, keys: readonly string[]): Loose =>
+  withSelectedOptions(clone, source, (from) => optionsOf(from, keys));
+
+/** The layout and the key follow from the backup. */
+const followsBackup = (name: string): boolean =>
+  name in LAYOUT_OPTIONS || KEY_OPTIONS.some((key) => name.startsWith(key));
+
+export const isSameSeries = (clone: unknown, source: unknown): boolean =>
+  seriesOf(textAt(source, 'version') ?? '') === seriesOf(textAt(clone, 'version') ?? '');
+
+/** Adds the options that a clone inherits from its source's spec, unless it has them already. */
+export function withInheritedOptions(clone: Loose, source: unknown): Loose {
+  const fitsSeries = (name: string): boolean => isSameSeries(clone, source) || IN_EVERY_SERIES.includes(name);
+  return withSelectedOptions(clone, source, (from, to) => {
+    const own = new Map(flattenConfig(mapAt(to, 'additionalMongodConfig')));
+    const inherited = Object.entries(inheritedOptions(mapAt(from, 'additionalMongodConfig')));
+    return Object.fromEntries(
+      inherited.filter(([name]) => fitsSeries(name) && !followsBackup(name) && !own.has(name)),
     );
-  const components = ['shard', 'configSrv', 'mongos'].flatMap((name) => {
-    const flags = flagsOf(mapAt(source, name));
-    return Object.keys(flags).length === 0 ? [] : [[name, withOptions(mapAt(clone, name), flags)]];
   });
-  return { ...withOptions(clone, flagsOf(source)), ...Object.fromEntries(components) };
 }
 
 /** For a logical backup, which any member could load without encryption. */

@@ -25,18 +25,38 @@ test.each([
 });
 
 test.each([
-  ['8.0.23', { setParameter: { featureFlagNew: true } }],
-  ['8.3.7', undefined],
-])('the clone of a backup of 8.0 from a source on %s has the options %j', (version, expected) => {
-  const additionalMongodConfig = { setParameter: { featureFlagNew: true, notablescan: true } };
-  const clone = specForBackup(backup, 1, { version, additionalMongodConfig }, {});
-  expect(clone['additionalMongodConfig']).toEqual(expected);
+  ['8.0.23', { featureFlagNew: true, maxBSONDepth: 250 }],
+  ['8.3.7', { maxBSONDepth: 250 }],
+])('the clone of a backup of 8.0 from a source on %s has the parameters %j', (version, expected) => {
+  const additionalMongodConfig = {
+    setParameter: { featureFlagNew: true, maxBSONDepth: 250, notablescan: true },
+  };
+  const parts = (part: object) => ({
+    ...part,
+    mongos: part,
+    shardOverrides: [{ shardIndexes: [0], ...part }],
+  });
+  const clone = specForBackup(backup, 1, { version, ...parts({ additionalMongodConfig }) }, {});
+  expect(clone).toEqual({ ...clone, ...parts({ additionalMongodConfig: { setParameter: expected } }) });
+});
+
+test('without its source, a clone gets the recorded parameters that no command can have set', () => {
+  const options = { 'setParameter.maxBSONDepth': 250, 'setParameter.ttlMonitorEnabled': false };
+  const status = {
+    mongodbVersion: '8.0.23',
+    source: { ...source, type: 'ReplicaSet', replicaSets: SET },
+    settings: { replicaSets: [{ name: 'orders', options, members: [] }] },
+  };
+  const clone = specForBackup({ type: 'snapshot', status: status as never }, 1, undefined, {});
+  expect(clone['additionalMongodConfig']).toEqual({ setParameter: { maxBSONDepth: 250 } });
 });
 
 const encrypted = (key: object) => ({
   additionalMongodConfig: { security: { enableEncryption: true, ...key } },
 });
-const [KEY, OTHER_KEY] = ['/key', '/other'].map((encryptionKeyFile) => encrypted({ encryptionKeyFile }));
+const [KEY, OTHER_KEY] = ['/key', '/other'].map((encryptionKeyFile) =>
+  encrypted({ encryptionKeyFile, relaxPermChecks: true }),
+);
 const SET = [{ name: 'orders', role: 'replicaSet' }];
 
 /** Of a backup that recorded encryption at rest. */

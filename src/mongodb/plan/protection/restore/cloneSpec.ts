@@ -1,15 +1,19 @@
 import { equalValues } from '../../../../base/equal.ts';
 import type { Backup, BackupStorage } from '../../../../model/kinds/backup.ts';
+import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
 import { isHarmlessOption } from '../../../../model/mongodb/harmlessOptions.ts';
+import { isInherited } from '../../../../model/mongodb/inheritedOptions.ts';
+import { RUNTIME_PARAMETERS } from '../../../../model/mongodb/runtimeSettings.ts';
 import { seriesOf } from '../../../../model/mongodb/series.ts';
 import { ENCRYPTION } from '../../../../model/mongodb/serverOptions.ts';
 import { type Loose, listAt, mapAt, valueAt } from '../../../../model/schema/paths.ts';
 import { cloneShape } from '../backup/catalog/selection.ts';
 import {
+  isSameSeries,
   lostEncryption,
   withEncryption,
-  withFeatureFlags,
   withFileLayout,
+  withInheritedOptions,
   withOptions,
 } from '../backup/fileLayout.ts';
 import type { RestoreProblem } from './types.ts';
@@ -37,17 +41,26 @@ function defaultShape(status: Source['status'], sourceSpec: unknown): Loose {
   return { ...shape, ...Object.fromEntries(smaller), ...single };
 }
 
-/** Other options are left out, because they can depend on the size of the source's hosts. */
-function withStorageOptions(clone: Loose, { source, settings }: Source['status']): Loose {
+/** A command cannot have set such a parameter, so its recorded value was in the source's configuration. */
+function isStartupParameter(option: string): boolean {
+  const name = /^setParameter\.(.+)/.exec(option)?.[1];
+  return name !== undefined && !RUNTIME_PARAMETERS.has(name) && isInherited(option);
+}
+
+/** Adds the storage options that the backup has recorded, and its server parameters if the source's spec cannot supply them. */
+function withRecordedOptions(clone: Loose, status: Source['status'], sourceSpec: unknown): Loose {
+  const { source, settings, mongodbVersion } = status;
+  const needsParameters =
+    !isSameSeries(clone, sourceSpec) && isSameSeries(clone, { version: mongodbVersion });
+  const isWanted = ([name, value]: readonly [string, unknown]): boolean => {
+    // If the source's spec supplies no key for the encryption, the clone is refused.
+    if (name === ENCRYPTION) return value === true;
+    if (isStartupParameter(name)) return needsParameters && value !== VALUE_NOT_RECORDED;
+    return isHarmlessOption(name) && /^(storage|replication)\./.test(name);
+  };
   const optionsOf = (set: string | undefined): Loose =>
     Object.fromEntries(
-      Object.entries(settings?.replicaSets.find(({ name }) => name === set)?.options ?? {}).filter(
-        // If the source's spec supplies no key for the encryption, the clone is refused.
-        ([name, value]) =>
-          name === ENCRYPTION
-            ? value === true
-            : isHarmlessOption(name) && /^(storage|replication)\./.test(name),
-      ),
+      Object.entries(settings?.replicaSets.find(({ name }) => name === set)?.options ?? {}).filter(isWanted),
     );
   const sets = source?.replicaSets ?? [];
   const config = sets.find(({ role }) => role === 'configServer');
@@ -103,16 +116,16 @@ export function specForBackup(
 ): Loose {
   const shape =
     members === undefined ? defaultShape(backup.status, sourceSpec) : cloneShape(backup.status, members);
-  const spec = withFeatureFlags({ ...shape, version: cloneSeries(backup), ...fields }, sourceSpec);
+  const spec = { ...shape, version: cloneSeries(backup), ...fields };
   const readable =
     backup.type === 'physical' || backup.type === 'snapshot'
       ? withFileLayout(spec, sourceSpec, backup.status.source)
       : withEncryption(spec, sourceSpec);
-  return withMechanisms(
-    withTags(withStorageOptions(readable, backup.status), backup.status),
-    backup.status,
+  const configured = withInheritedOptions(
+    withRecordedOptions(readable, backup.status, sourceSpec),
     sourceSpec,
   );
+  return withMechanisms(withTags(configured, backup.status), backup.status, sourceSpec);
 }
 
 export function encryptionProblems(
