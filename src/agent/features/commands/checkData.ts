@@ -100,10 +100,16 @@ async function validateAll(client: MongoClient, result: DataCheck): Promise<void
   }
 }
 
+/** Early patch releases report a document that fails its collection's validator as an error, with this log id. */
+const FAILS_VALIDATOR = /\b5363500\b/;
+
+const isIntact = ({ valid, errors = [] }: Document): boolean =>
+  valid === true || (errors.length > 0 && errors.every((error: string) => FAILS_VALIDATOR.test(error)));
+
 /** Throws unless the collection is valid. A router returns each shard's reply under `raw`. */
 export function validRecords(reply: Document): number {
   const parts: readonly Document[] = Object.values(reply['raw'] ?? { reply });
-  if ([reply, ...parts].some((part) => part['valid'] !== true))
+  if (!parts.every(isIntact))
     throw new Error(
       parts.flatMap((part) => part['errors'] ?? []).join('; ') || 'the collection is not valid',
     );
