@@ -199,6 +199,7 @@ export const PLANNER_LAYERS: Layers = [
   ['protection/restore/', 'restores, clones and undo'],
   ['protection/collectionRestore/', 'restoring collections into a running database'],
   ['protection/rehearsal/', 'rehearsals of upgrades and index changes on a copy'],
+  ['protection/proof/', 'restoring a part of each snapshot'],
   ['protection/drill/', 'restore drills'],
   ['seeding/', 'filling a new member from a snapshot'],
   ['repair/', 'lost hosts, damaged members, resyncs and replacements'],

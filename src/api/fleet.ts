@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { HEALTH_LEVELS } from '../model/display/fleet.ts';
+import { PROTECTION_LABELS } from '../model/display/protection.ts';
 import type { StatusLabel } from '../model/display/summary.ts';
 import { MONGODB_TYPES } from '../model/kinds/mongodb.ts';
 import { PHASES } from '../model/schema/meta.ts';
@@ -53,6 +54,11 @@ const row = named('FleetRow', {
   readyMembers: integer,
   totalMembers: integer,
   lastBackup: timestamp.nullable(),
+  protection: object({
+    label: z.enum(PROTECTION_LABELS),
+    until: timestamp.nullable().describe('The latest restorable time. Null while the backups fail.'),
+    message: text,
+  }).optional(),
 });
 export type FleetRow = z.output<typeof row>;
 

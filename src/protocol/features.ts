@@ -67,6 +67,7 @@ const LIMITATIONS = {
   migration: 'run a migration',
   severalCollections: ['restore several collections at once', 'name one collection and its new name'],
   partialSnapshots: 'measure or select the files of collections',
+  proofs: 'prove snapshots',
   expectReleases: 'look for the Percona releases that the control plane names',
   /** Archives the oplog as a replica set's only uploader, and samples a rehearsal without the profiler. */
   backupsOnly: 'work under spec.adoption.backupsOnly',

@@ -1,7 +1,8 @@
 /** The contract for jobs that recover data from a snapshot and the saved oplog. They run beside the member, also while it is down. */
 
 import { z } from 'zod';
-import { type Bytes, MIB } from '../base/units.ts';
+import { type Bytes, GIB, MIB } from '../base/units.ts';
+import { type ProofVerdict, proofVerdictSchema } from '../model/kinds/proof.ts';
 import { type IndexChange, type RehearsalResult, rehearsalResult } from '../model/kinds/rehearsal.ts';
 import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { login } from './login.ts';
@@ -28,6 +29,9 @@ export const JOB_MEMORY: Readonly<Record<'normal' | 'small' | 'withoutReplay', B
   small: 280 * MIB,
   withoutReplay: 192 * MIB,
 };
+
+/** Nobody waits for a proof, so it gives up much earlier than other jobs. */
+export const PROOF_RESERVE: Readonly<Record<'memory' | 'space', Bytes>> = { memory: 128 * MIB, space: GIB };
 
 const recoverySource = object({
   /** The source database's directory, which holds the repository and the oplog. */
@@ -115,6 +119,8 @@ const recoveryJob = union('kind', {
   },
   /** Reads the whole snapshot and the oplog, and needs no disk space. */
   check: jobFields,
+  /** Restores a part of the snapshot, and reads it back. It downloads at most `maxBytes` of files and oplog. */
+  proof: { ...jobFields, maxBytes: number },
   /** Copies `db.collection` into the running database under a name that does not exist there. */
   collection: { ...collectionFields, from: text, to: text },
   /**
@@ -137,6 +143,7 @@ const recoveryJob = union('kind', {
 });
 export type RecoveryJob = z.output<typeof recoveryJob>;
 export type RehearsalJob = Extract<RecoveryJob, { kind: 'rehearsal' }>;
+export type ProofJob = Extract<RecoveryJob, { kind: 'proof' }>;
 export type CollectionJob = Extract<RecoveryJob, { kind: 'collection' | 'collections' }>;
 
 export const recoveryCommands = {
@@ -181,7 +188,7 @@ export type SnapshotDownload = z.output<typeof snapshotDownload>;
 /** An entry of `MemberFacts.recoveries`. A job is reported until it is cancelled, or the member switches to its directory. */
 export const recoveryReport = object({
   requestId: text,
-  kind: z.enum(['directory', 'seed', 'check', 'collection', 'rehearsal']),
+  kind: z.enum(['directory', 'seed', 'check', 'collection', 'rehearsal', 'proof']),
   directory: number.exactOptional(),
   /** A job that was running when its agent stopped has failed with the fault `transient`. */
   state: z.enum(['running', 'succeeded', 'failed']),
@@ -209,6 +216,7 @@ export const recoveryReport = object({
   unfinishedIndexes: list(indexName).exactOptional(),
   /** It holds no value from a query or a document. */
   rehearsal: (rehearsalResult as z.ZodType<RehearsalResult>).exactOptional(),
+  proof: (proofVerdictSchema as z.ZodType<ProofVerdict>).exactOptional(),
 });
 export type RecoveryReport = z.output<typeof recoveryReport>;
 

@@ -50,13 +50,13 @@ function describeShortage({ availableBytes, limitBytes }: MemoryFacts): string {
  * Calls `stopJob` once, possibly before it returns, when memory is nearly used up. The kernel would kill the largest process,
  * which is the member's mongod, or the whole container. Returns the function that stops watching.
  */
-export function watchMemory(stopJob: (reason: string) => void): () => void {
+export function watchMemory(stopJob: (reason: string) => void, reserve: Bytes = MEMORY_RESERVE): () => void {
   let timer: NodeJS.Timeout | undefined;
   const check = (): void => {
     const facts = readMemory();
     if (facts === null) return;
     if (facts.availableBytes < JOB_MEMORY.small) collectBuffers();
-    const spare = facts.availableBytes - MEMORY_RESERVE;
+    const spare = facts.availableBytes - reserve;
     const delay = Math.min(Math.max(spare / ALLOCATION_RATE, MIN_INTERVAL), MAX_INTERVAL);
     if (spare < 0) stopJob(describeShortage(facts));
     else timer = setTimeout(check, delay).unref();

@@ -35,6 +35,8 @@ export interface RecoveryContext {
   readonly warn: (message: string) => void;
   /** Gets the last log lines of a temporary mongod that has exited by itself. */
   readonly logExit?: (lines: readonly string[]) => void;
+  /** Gets the size of each download, and throws if the job may not make it. */
+  readonly beforeDownload?: (bytes: Bytes) => void;
   /** Adds to the download that a collection restore reports. */
   readonly downloaded?: (addition: Partial<SnapshotDownload>) => void;
 }

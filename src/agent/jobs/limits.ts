@@ -18,6 +18,8 @@ export const WATCH_INTERVAL: Millis = SECOND;
 export const SPACE_RESERVE: Bytes = 128 * MIB;
 /** A temporary mongod needs this much for its journal files. */
 export const WORKING_SPACE: Bytes = 200 * MIB;
+/** The next proof begins after this time, even if the previous one is still running. */
+export const LONGEST_TURN: Millis = 2 * MINUTE;
 export const CLEANUP_TIMEOUT: Millis = 10 * SECOND;
 /** A copy starts again after an election, without restoring the snapshot again. */
 export const COPY_ATTEMPTS = 10;

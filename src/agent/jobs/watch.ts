@@ -1,6 +1,6 @@
 /** Ends a job before it harms the running member, and when it makes no progress. */
 import { formatBytes } from '../../base/units.ts';
-import type { RecoveryReport } from '../../protocol/recovery.ts';
+import { MEMORY_RESERVE, PROOF_RESERVE, type RecoveryReport } from '../../protocol/recovery.ts';
 import { watchMemory } from '../../system/memoryBudget.ts';
 import { whileProgressing } from '../../system/progress.ts';
 import { readSpace } from '../core/host/space.ts';
@@ -24,17 +24,22 @@ export const runningJobs = (): number => watched.size;
 export function watchJob(job: Watched): () => void {
   watched.add(job);
   let reported = job.report();
+  const reserve =
+    reported.kind === 'proof' ? PROOF_RESERVE : { memory: MEMORY_RESERVE, space: SPACE_RESERVE };
   const interval = setInterval(() => {
     if (job.report() !== reported) job.changed();
     reported = job.report();
     const directory = job.directory();
     const free = directory === undefined ? undefined : readSpace(directory)?.freeBytes;
-    if ((free ?? SPACE_RESERVE) < SPACE_RESERVE)
+    if (free !== undefined && free < reserve.space)
       job.abort.abort(
-        new RecoveryFailure('member', `less than ${formatBytes(SPACE_RESERVE)} of disk space is left`),
+        new RecoveryFailure('member', `less than ${formatBytes(reserve.space)} of disk space is left`),
       );
   }, WATCH_INTERVAL).unref();
-  const stopMemoryWatch = watchMemory((reason) => job.abort.abort(new MemoryShortage(reason)));
+  const stopMemoryWatch = watchMemory(
+    (reason) => job.abort.abort(new MemoryShortage(reason)),
+    reserve.memory,
+  );
   return () => {
     watched.delete(job);
     clearInterval(interval);

@@ -36,6 +36,7 @@ import {
 } from '../features/snapshotRestore/collections/job.ts';
 import { liveDatabase } from '../features/snapshotRestore/collections/live.ts';
 import { prepareDirectory } from '../features/snapshotRestore/dataDirectory.ts';
+import { proveSnapshot } from '../features/snapshotRestore/proof/job.ts';
 import { checkSource } from '../features/snapshotRestore/replay.ts';
 import {
   faultOf,
@@ -50,6 +51,7 @@ import { JobRunner } from '../jobs/runner.ts';
 import { dataPathOf, killOrphans } from '../jobs/scratchMongod.ts';
 import { SpaceShortage } from '../jobs/space.ts';
 import { digestOf, type JobFormat, type JobStore, jobStore } from '../jobs/store.ts';
+import { takeTurn } from '../jobs/turns.ts';
 import { runningJobs, untilStalled, watchJob } from '../jobs/watch.ts';
 import type { MemberContext } from './context.ts';
 import type { MemberData } from './data.ts';
@@ -248,6 +250,8 @@ export class Recoveries {
   async #execute(key: string, entry: Entry, job: RecoveryJob, abort: AbortController): Promise<Entry | null> {
     const { changed, log, config, data } = this.#options;
     let directory: string | undefined;
+    const ended = new AbortController();
+    if (job.kind === 'proof') await takeTurn(ended.signal, abort.signal);
     const stopWatching = watchJob({
       report: () => entry.report,
       directory: () => (job.kind === 'check' ? undefined : directory),
@@ -297,6 +301,7 @@ export class Recoveries {
         await endAttempt(liveDatabase(config, job.cluster?.router), entry.copy, { keepCommitted: true });
     }
     stopWatching();
+    ended.abort();
     if (directory !== undefined) await remove(directory).catch(() => {});
     entry.report = report;
     return report.state === 'failed' && !this.#closed ? entry : null;
@@ -368,7 +373,7 @@ export class Recoveries {
   ): Promise<
     Pick<
       RecoveryReport,
-      'message' | 'position' | 'oplogFile' | 'unfinishedIndexes' | 'rehearsal' | 'replayBytes'
+      'message' | 'position' | 'oplogFile' | 'unfinishedIndexes' | 'rehearsal' | 'replayBytes' | 'proof'
     >
   > {
     if (job.kind === 'directory')
@@ -380,6 +385,11 @@ export class Recoveries {
       };
     if (job.kind === 'check')
       return { replayBytes: await checkSource(context, job), message: 'the snapshot is readable' };
+    if (job.kind === 'proof') {
+      const verdict = await proveSnapshot(context, job);
+      const message = new Redactor().add(job).add(this.#options.config()).message(verdict.message);
+      return { message, proof: { ...verdict, message } };
+    }
     if (job.kind === 'rehearsal') {
       const { config, installMongod: install } = this.#options;
       const rehearsal = await runRehearsal(context, job, { config, install });
@@ -401,7 +411,7 @@ export class Recoveries {
   switching(directory: number | undefined): void {
     for (const [key, { report }] of this.#store.entries) {
       const prepared = directory !== undefined && report.directory === directory;
-      if (prepared || report.kind === 'collection' || report.kind === 'rehearsal')
+      if (prepared || ['collection', 'rehearsal', 'proof'].includes(report.kind))
         void this.#runner.abort(key, 'the member switched its data directory');
       if (prepared) this.#store.forget(key);
     }

@@ -14,6 +14,9 @@ export const METADATA_FILES: readonly string[] = [
   'storage.bson',
 ];
 
+/** Percona Server keeps the keys of files that are encrypted at rest in this directory. */
+export const isKeyDatabase = (file: string): boolean => file.startsWith('key.db/');
+
 export const OPLOG_NAMESPACE = 'local.oplog.rs';
 
 /** These can be large, and a replay only needs them to exist. */

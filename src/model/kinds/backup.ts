@@ -21,6 +21,7 @@ import {
   pauseExpiryField,
 } from './mongodbParts.ts';
 import { oplogFileSchema } from './oplogFile.ts';
+import { proofSchema } from './proof.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
 
@@ -433,6 +434,7 @@ const backupStatus = z.strictObject({
     .describe(
       "Its database was deleted, and `latest` may lack the members' last upload until the next storage check.",
     ),
+  proof: proofSchema.optional().describe('The result of the last proof of a snapshot.'),
   suspect: z
     .strictObject({
       member: z.string().describe('Member whose files the snapshot holds.'),

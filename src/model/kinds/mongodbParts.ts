@@ -18,6 +18,7 @@ import {
 import { isTimeOfDay, WEEKDAYS } from '../schema/schedule.ts';
 import { drillPolicySchema } from './drill.ts';
 import { maxParallelShardsSchema } from './parallelShards.ts';
+import { proofPolicySchema } from './proof.ts';
 
 /** Kinds of backup that can be scheduled. */
 export const BACKUP_TYPES = ['logical', 'physical', 'snapshot'] as const;
@@ -179,6 +180,11 @@ export const backupSchema = z.strictObject({
     })
     .prefault({})
     .describe('Point-in-time recovery with PBM. recoveryWindow takes its place.'),
+  proof: proofPolicySchema
+    .optional()
+    .describe(
+      'After each snapshot, Belay restores a small part of it on a temporary mongod. This is on by default.',
+    ),
   drill: drillPolicySchema
     .optional()
     .describe('Scheduled restore drills, and the defaults of belay backup drill.'),

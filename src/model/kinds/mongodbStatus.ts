@@ -7,6 +7,7 @@ import { blockSchema, healthSchema, lockSchema } from './health.ts';
 import { migrationStatusSchema } from './migration.ts';
 import { oplogFileSchema } from './oplogFile.ts';
 import { patchStatusSchema } from './patches.ts';
+import { proofSummarySchema } from './proof.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { remedySchema, statusProblemSchema } from './statusProblem.ts';
 
@@ -190,6 +191,7 @@ const backupSummarySchema = z.strictObject({
     })
     .optional()
     .describe('The newest snapshot that can be restored.'),
+  proof: proofSummarySchema.optional().describe('Whether Belay has restored from the newest snapshot.'),
   maxWriteStall: z
     .string()
     .optional()
@@ -213,7 +215,7 @@ const backupSummarySchema = z.strictObject({
           .boolean()
           .optional()
           .describe(
-            'Only a clone can restore it, because the feature compatibility version or the number of shards has changed since.',
+            'Only a clone can restore it, because the feature compatibility version, the number of shards or the ICU version of the build has changed since.',
           ),
       }),
     )

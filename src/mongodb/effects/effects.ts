@@ -22,6 +22,7 @@ import { LIFECYCLE_EFFECTS } from './lifecycle/steps.ts';
 import type { Observation } from './observe.ts';
 import { BACKUP_EFFECTS } from './protection/backup/steps.ts';
 import { COLLECTION_RESTORE_EFFECTS } from './protection/collectionRestore/steps.ts';
+import { PROOF_EFFECTS } from './protection/proof/steps.ts';
 import { REHEARSAL_EFFECTS } from './protection/rehearsal/steps.ts';
 import { RESTORE_EFFECTS } from './protection/restore/effects.ts';
 import { REPAIR_EFFECTS } from './repair/steps.ts';
@@ -40,6 +41,7 @@ const EFFECTS: EffectTable<Step> = {
   ...SHARD_REMOVAL_EFFECTS,
   ...RESTORE_EFFECTS,
   ...COLLECTION_RESTORE_EFFECTS,
+  ...PROOF_EFFECTS,
   ...REHEARSAL_EFFECTS,
   ...REMOVAL_EFFECTS,
   ...REPAIR_EFFECTS,

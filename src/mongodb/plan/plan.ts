@@ -50,6 +50,7 @@ import { planShards } from './lifecycle/sharding/sharding.ts';
 import { planBackupCleanup, planLastUpload } from './protection/backup/cleanup.ts';
 import { planBackups } from './protection/backup/plan.ts';
 import { planCollectionRestores } from './protection/collectionRestore/progress.ts';
+import { planProofs } from './protection/proof/progress.ts';
 import { planRehearsals } from './protection/rehearsal/progress.ts';
 import { planDataDirectories, planExpiry } from './protection/restore/dataSteps.ts';
 import { planActiveRestore, planClone, planQueuedRestore } from './protection/restore/planner.ts';
@@ -192,6 +193,7 @@ const CONCURRENT: readonly ((input: PlannerInput, others: Plan) => Plan)[] = [
   planExpiry,
   planCollectionRestores,
   planRehearsals,
+  planProofs,
   planMigrationJob,
 ];
 

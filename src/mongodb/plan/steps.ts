@@ -23,6 +23,7 @@ import { REMOVAL_STEPS } from './lifecycle/removal/steps.ts';
 import { SHARDING_STEPS } from './lifecycle/sharding/sharding.ts';
 import { BACKUP_STEPS } from './protection/backup/steps.ts';
 import { COLLECTION_RESTORE_STEPS } from './protection/collectionRestore/progress.ts';
+import { PROOF_STEPS } from './protection/proof/progress.ts';
 import { REHEARSAL_STEPS } from './protection/rehearsal/progress.ts';
 import { RESTORE_STEPS } from './protection/restore/steps.ts';
 import { REPAIR_STEPS } from './repair/steps.ts';
@@ -44,6 +45,7 @@ export const STEPS: StepTable<Step> = {
   ...SHARD_REMOVAL_STEPS,
   ...RESTORE_STEPS,
   ...COLLECTION_RESTORE_STEPS,
+  ...PROOF_STEPS,
   ...REHEARSAL_STEPS,
   ...REMOVAL_STEPS,
   ...REPAIR_STEPS,

@@ -32,6 +32,7 @@ import { updateOperations } from './operations.ts';
 import { updatePatch } from './patches/update.ts';
 import { updateBackups } from './protection/backup/update.ts';
 import { trackCollectionRestores } from './protection/collectionRestore/progress.ts';
+import { trackProofs } from './protection/proof/progress.ts';
 import { trackRehearsals } from './protection/rehearsal/progress.ts';
 import { trackRestores } from './protection/restore/progress.ts';
 import { trackStops } from './protection/restore/separation.ts';
@@ -93,6 +94,7 @@ const UPDATES: readonly StateUpdate[] = [
   updateBackups,
   updateSeeding,
   trackRehearsals,
+  trackProofs,
   updateScale,
   pruneRemoved,
   updatePatch,

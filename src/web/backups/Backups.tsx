@@ -93,6 +93,11 @@ function Summary({ database }: DatabaseProps): ReactNode {
             : 'Its data cannot be restored until a backup succeeds.'}
         </Notice>
       )}
+      {backup?.proof?.state === 'NotProven' && (
+        <Notice tone="warn" title="The newest snapshot is not proven">
+          {backup.proof.message}
+        </Notice>
+      )}
       <div className="stats">
         <Stat label="Last backup">
           <Ago time={backup?.lastSuccessful?.restoreTo} otherwise="None" />
@@ -107,8 +112,17 @@ function Summary({ database }: DatabaseProps): ReactNode {
         ) : (
           <Stat label="Oplog backup">{words(backup?.pitr ?? 'Unknown')}</Stat>
         )}
-        <Stat label="Restore proven" tone={drills?.lastFailed && 'bad'}>
-          <Ago time={drills?.lastProven?.at} otherwise="Never" />
+        <Stat
+          label="Restore proven"
+          tone={drills?.lastFailed || backup?.proof?.state === 'Failed' ? 'bad' : undefined}
+        >
+          <Ago
+            time={[drills?.lastProven?.at, backup?.proof?.lastProven?.at]
+              .flatMap((time) => time ?? [])
+              .sort()
+              .at(-1)}
+            otherwise="Never"
+          />
         </Stat>
         <Stat label="Recovery time">
           {drills?.lastProven ? formatDuration(drills.lastProven.recoveryMillis) : 'Unknown'}
@@ -189,6 +203,11 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
                 of={metadata.deletionTimestamp ? 'Deleting' : status?.problem ? 'Failed' : status?.state}
               />
               {status?.phase !== 'Ready' && <div className="muted small">{status?.message}</div>}
+              {status?.proof && (
+                <div className="muted small" title={status.proof.message}>
+                  Proof: {status.proof.state}
+                </div>
+              )}
             </>
           ),
           'Data as of (UTC)': ({ status }) =>

@@ -1,6 +1,8 @@
 /** The backups, saved oplog and drills of a database on a time axis. A click chooses a moment. */
+
 import type { ReactNode } from 'react';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { protectionOf } from '../../model/display/protection.ts';
 import { rangeNote } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { RestoreDrill } from '../api/types.ts';
 import type { DatabaseProps } from '../database/rights.ts';
@@ -120,6 +122,8 @@ export function RecoveryTimeline({ database, points, drills, writes, cursor, cho
         </div>
       </div>
       <div className="muted small">
+        {protectionOf(database.status).label === 'Not protected' &&
+          'The backups are failing, so a restore may fail too. '}
         {ranges.length === 0
           ? 'No oplog has been saved, so only backups can be restored.'
           : `Restorable to any second from ${ranges.map((range) => `${utc(range.from)} to ${utc(range.to)} UTC${rangeNote(range)}`).join(', and from ')}.`}

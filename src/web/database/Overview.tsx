@@ -1,13 +1,16 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { problemOverview } from '../../model/display/problems.ts';
+import { protectionOf } from '../../model/display/protection.ts';
 import { isProblem, summarize } from '../../model/display/summary.ts';
 import type { Condition } from '../../model/index.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { Adoption } from '../adopt/Adoption.tsx';
+import { ProtectionBadge } from '../backups/Protection.tsx';
 import { DatabaseIncidents } from '../incidents/DatabaseIncidents.tsx';
 import { Migration } from '../migrate/Migration.tsx';
 import { databaseUrl, labelTone, type Tone, words } from '../ui/format.ts';
-import { Ago, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
+import { Ago, Card, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
 import { Problems } from './Problems.tsx';
 import { NextSteps } from './Remedies.tsx';
 import type { DatabaseProps } from './rights.ts';
@@ -17,6 +20,19 @@ function toneOf(condition: Condition): Tone {
   if (isProblem(condition)) return condition.type === 'Blocked' ? 'blocked' : 'bad';
   if (condition.status === 'True') return condition.type === 'Progressing' ? 'info' : 'good';
   return condition.type === 'Ready' ? 'warn' : 'neutral';
+}
+
+function BackupProtection({ database }: DatabaseProps): ReactNode {
+  const protection = protectionOf(database.status);
+  return (
+    <Card
+      title="Protection"
+      actions={<Link href={databaseUrl(database.metadata, 'backups')}>See the backups</Link>}
+    >
+      <ProtectionBadge {...protection} />
+      <div className="muted small">{protection.message}</div>
+    </Card>
+  );
 }
 
 export function Overview({ database }: DatabaseProps): ReactNode {
@@ -41,6 +57,7 @@ export function Overview({ database }: DatabaseProps): ReactNode {
       <Adoption database={database} />
       <Migration database={database} />
       <Topology database={database} />
+      {!isWatched(database) && <BackupProtection database={database} />}
       <Problems title="Warnings" database={database} problems={warnings} />
       <DatabaseIncidents of={database.metadata} recent />
       <details className="card">

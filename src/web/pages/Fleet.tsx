@@ -9,9 +9,10 @@ import { advisoryCount } from '../../model/display/advisories.ts';
 import { HEALTH_LEVELS } from '../../model/display/fleet.ts';
 import { call, withoutEmpty } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
+import { ProtectionBadge } from '../backups/Protection.tsx';
 import { StatusBadge } from '../database/Status.tsx';
 import { capitalize, databaseUrl, HEALTH_TONES, TYPE_NAMES, TYPE_OPTIONS } from '../ui/format.ts';
-import { Ago, Empty, Loaded, PageHeader, Pages, Table } from '../ui/parts.tsx';
+import { Empty, Loaded, PageHeader, Pages, Table } from '../ui/parts.tsx';
 import { useUsageColumns } from './FleetUsage.tsx';
 
 const PAGE_SIZE = 25;
@@ -46,7 +47,7 @@ const COLUMNS: Readonly<Record<string, (row: FleetRow) => ReactNode>> = {
     </div>
   ),
   Members: (row) => `${row.readyMembers}/${row.totalMembers}`,
-  'Last backup': (row) => <Ago time={row.lastBackup} />,
+  Backups: ({ protection }) => (protection ? <ProtectionBadge {...protection} /> : '–'),
 };
 
 export function Fleet(): ReactNode {

@@ -5,14 +5,15 @@
 import type { MongoClient } from 'mongodb';
 import { WantedNamespaces } from '../../../backup/replay/neededData.ts';
 import { Redactor } from '../../../base/redact.ts';
+import { publicNamespace } from '../../../collections/collectionKind.ts';
 import { namesIn } from '../../../collections/liveCatalog.ts';
 import { partialSnapshotProblem } from '../../../model/kinds/snapshotRules.ts';
 import type { RecoveryContext } from '../../jobs/context.ts';
 import { readCheckpoint } from './checkpoint.ts';
 import { findHistory } from './oplogHistory.ts';
-import { type CatalogCheck, withSelectedFiles } from './partial/recover.ts';
+import { type Selector, type Work, withSelectedFiles } from './partial/recover.ts';
 import { type Target, withRecoveredFiles } from './replay.ts';
-import { inspect, NeedsMoreFiles } from './snapshotFiles.ts';
+import { type Contents, inspect, NeedsMoreFiles } from './snapshotFiles.ts';
 
 export interface RecoveredNamespaces {
   readonly client: MongoClient;
@@ -20,52 +21,65 @@ export interface RecoveredNamespaces {
   readonly namesIn: (db: string) => Promise<readonly string[]>;
 }
 
+function reportFallback(
+  context: RecoveryContext,
+  { source }: Target,
+  files: string,
+  { message }: Error,
+): void {
+  const reason = new Redactor().add(source).message(message);
+  context.downloaded?.({ fallbacks: [`fell back to ${files} of ${source.replicaSet}, because ${reason}`] });
+}
+
+/** Recovers the selected namespaces from their own files. Throws `NeedsMoreFiles` if only the whole snapshot would do. */
+export async function withPartOfFiles<T>(
+  context: RecoveryContext,
+  target: Target,
+  contents: Contents,
+  select: Selector,
+  work: Work<T>,
+): Promise<T> {
+  const checkpoint = await readCheckpoint(context, target.source, contents);
+  try {
+    const history = await findHistory(context, target.source, async () => checkpoint.timestamp);
+    return await withSelectedFiles(context, { target, contents, checkpoint, history }, select, work);
+  } catch (error) {
+    if (!(error instanceof NeedsMoreFiles && error.needs === 'oplogFile')) throw error;
+    reportFallback(context, target, "the oplog's file", error);
+  }
+  return withSelectedFiles(context, { target, contents, checkpoint, history: null }, select, work);
+}
+
 /**
  * Runs `work` on a standalone mongod with the data of `target.source`. It has `admin`, `config` and each of the `namespaces` that
  * existed, and may have others. A namespace is `db.*`, or the literal name of a collection, a time series collection or a view.
- * `check` is not called if the whole snapshot is needed from the start.
+ * `check` gets the collections at the target before any is downloaded, unless the whole snapshot is needed from the start.
  */
 export async function withNamespaces<T>(
   context: RecoveryContext,
   target: Target,
   namespaces: readonly string[],
   work: (recovered: RecoveredNamespaces) => Promise<T>,
-  check?: CatalogCheck,
+  check?: (namespaces: readonly string[]) => Promise<void>,
 ): Promise<T> {
-  const { source } = target;
   const run = (client: MongoClient, leftOut?: (db: string) => readonly string[]): Promise<T> => {
     const allNamesIn = async (db: string): Promise<readonly string[]> => [
       ...new Set([...(await namesIn(client.db(db))), ...(leftOut?.(db) ?? [])]),
     ];
     return work({ client, namesIn: allNamesIn });
   };
-  const reportFallback = (files: string, { message }: NeedsMoreFiles): void => {
-    const reason = new Redactor().add(source).message(message);
-    context.downloaded?.({ fallbacks: [`fell back to ${files} of ${source.replicaSet}, because ${reason}`] });
+  const select: Selector = async ({ changes }) => {
+    await check?.([...changes.names.values()].map(publicNamespace));
+    return new WantedNamespaces(namespaces);
   };
-  const contents = await inspect(context, source);
+  const contents = await inspect(context, target.source);
   try {
     const problem = partialSnapshotProblem(context.version, context.options);
     if (problem !== null) throw new NeedsMoreFiles(problem);
-    const wanted = new WantedNamespaces(namespaces);
-    const checkpoint = await readCheckpoint(context, source, contents);
-    try {
-      const history = await findHistory(context, source, async () => checkpoint.timestamp);
-      return await withSelectedFiles(context, { target, contents, checkpoint, history }, wanted, run, check);
-    } catch (error) {
-      if (!(error instanceof NeedsMoreFiles && error.needs === 'oplogFile')) throw error;
-      reportFallback("the oplog's file", error);
-    }
-    return await withSelectedFiles(
-      context,
-      { target, contents, checkpoint, history: null },
-      wanted,
-      run,
-      check,
-    );
+    return await withPartOfFiles(context, target, contents, select, run);
   } catch (error) {
     if (!(error instanceof NeedsMoreFiles)) throw error;
-    reportFallback('the whole snapshot', error);
+    reportFallback(context, target, 'the whole snapshot', error);
   }
   return withRecoveredFiles(context, target, contents, null, (client) => {
     context.downloaded?.({ bytes: contents.size });

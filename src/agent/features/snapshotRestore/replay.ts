@@ -289,6 +289,7 @@ async function recover(
     selection?.lacksCollections ? selection.files : undefined,
   );
   return withSpace(context.directory, { filesBytes, replayBytes }, async () => {
+    context.beforeDownload?.(contents.oplogSize);
     await restoreFiles(context, target.source, contents, selection?.files);
     context.progress('oplog', 0, 0, 'opening the restored files');
     const recovered = await withMongod(
@@ -350,7 +351,7 @@ export async function withRecoveredFiles<T>(
       error instanceof RecoveryFailure &&
       error.fault === 'source' &&
       (stage === 'checks' || error.restoreCause.code === REPLAY_FAILED.code);
-    if (isMismatch) throw new NeedsMoreFiles(error.message);
+    if (isMismatch) throw NeedsMoreFiles.after(error);
     throw stage === 'work' ? error : blameMissingFiles(error);
   }
 }
@@ -374,13 +375,8 @@ export async function withRecoveredData<T>(
   return skippingOplogFile(context, target.source, contents, restore);
 }
 
-/**
- * Reads all that a restore would, except that the snapshot's last entry is only known to the second. Returns the disk space
- * for the replay. The current data is deleted on that estimate, so it is no less than the uncompressed entries.
- */
-export async function checkSource(context: RecoveryContext, target: Target): Promise<Bytes> {
-  await checkFiles(context, target.source);
-  if (target.time === undefined) return 0;
+/** Reads the saved oplog until the target, and returns the size of its entries. The snapshot's last entry is only known to the second. */
+export async function readSavedOplog(context: RecoveryContext, target: Target): Promise<Bytes> {
   let size = 0;
   context.measures.add(() => size);
   const start = { ts: timestampAt(target.source.restoreTo), term: 0n };
@@ -388,5 +384,21 @@ export async function checkSource(context: RecoveryContext, target: Target): Pro
     context.signal.throwIfAborted();
     size += bytes.length;
   }
-  return Math.max(size, await spaceToReplay(context, target));
+  return size;
+}
+
+/**
+ * Reads all that a restore would, and returns the disk space for the replay. The current data is deleted on that estimate,
+ * so it is no less than the uncompressed entries.
+ */
+export async function checkSource(context: RecoveryContext, target: Target): Promise<Bytes> {
+  await checkFiles(context, target.source);
+  if (target.time === undefined) return 0;
+  return Math.max(await readSavedOplog(context, target), await spaceToReplay(context, target));
+}
+
+/** Starts and stops mongod in the two ways that a replay does, on whatever the directory holds. */
+export async function startInEachMode(context: RecoveryContext): Promise<void> {
+  for (const mode of [{ parameters: LARGE_ENTRIES }, RECOVERY])
+    await withMongod(context, mode, async () => {});
 }

@@ -36,7 +36,7 @@ const OPLOG_MISSING: RestoreCause = { code: 'OplogMissing' };
 /** After this time, the oplog's file is the faster way to the same entries. */
 const HISTORY_PATIENCE: Millis = MINUTE;
 
-type Reader = Pick<RecoveryContext, 'signal' | 'progress' | 'retrying'>;
+type Reader = Pick<RecoveryContext, 'signal' | 'progress' | 'retrying' | 'beforeDownload'>;
 
 /** Refused keys end the job, because only its next attempt gets new ones. */
 function mayPass(error: unknown): boolean {
@@ -115,6 +115,7 @@ export async function* savedEntries(
     if (start > covered) refuseDamage();
     if (start > covered)
       throw after(oplog.continuous ? RANGE_ENDS.SegmentLost : 'the saved oplog has a gap', OPLOG_MISSING);
+    reader.beforeDownload?.(size);
     reader.progress('oplog', Math.min(done, total), total);
     try {
       for await (const entry of entries(cursor)) {

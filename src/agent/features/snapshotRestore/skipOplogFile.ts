@@ -27,7 +27,7 @@ export async function requireAllViews(context: RecoveryContext): Promise<void> {
 /** mongod has failed on a part of the files, which says nothing about the snapshot. Other errors are returned as they are. */
 export function blameMissingFiles(error: unknown): unknown {
   const hasFailed = error instanceof MongodExit && error.fault === 'member';
-  return hasFailed || error instanceof MongoServerError ? new NeedsMoreFiles(error.message) : error;
+  return hasFailed || error instanceof MongoServerError ? NeedsMoreFiles.after(error as Error) : error;
 }
 
 /** Calls `restore` with the files other than the oplog's. After `NeedsMoreFiles`, calls it with null, which means all files. */

@@ -36,6 +36,11 @@ export class NeedsMoreFiles extends Error {
     super(reason);
     this.needs = needs;
   }
+
+  /** mongod or a check has failed on a part of the files. */
+  static after(failure: Error): NeedsMoreFiles {
+    return Object.assign(new NeedsMoreFiles(failure.message), { cause: failure });
+  }
 }
 
 function classified(error: unknown): unknown {
@@ -182,6 +187,7 @@ export async function restoreFiles(
   const target = dataPathOf(context);
   const wanted = names ?? [...contents.files.keys()];
   const size = sizeOf(contents, wanted);
+  context.beforeDownload?.(size);
   await mkdir(target, { recursive: true, mode: 0o700 });
   context.progress('files', 0, size);
   const filter = names === undefined ? '--delete' : await filterOption(context, contents, names);
@@ -207,12 +213,13 @@ export async function restoreFiles(
 export async function streamFile<T>(
   context: RecoveryContext,
   source: RecoverySource,
-  { tree }: Contents,
+  contents: Contents,
   name: string,
   consume: (stream: Readable) => Promise<T>,
 ): Promise<T> {
   let result: Promise<T> | undefined;
-  await read(context, source, ['dump', tree, `/${name}`], {
+  context.beforeDownload?.(sizeOf(contents, [name]));
+  await read(context, source, ['dump', contents.tree, `/${name}`], {
     output: async (stream) => {
       result = consume(stream);
       await result.catch(() => stream.resume());

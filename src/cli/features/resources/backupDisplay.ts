@@ -11,6 +11,7 @@ import {
 } from '../../../base/units.ts';
 import { changeText, regressionCount } from '../../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
+import type { ProofSummary } from '../../../model/kinds/proof.ts';
 import { storageAddress } from '../../../model/kinds/storageTypes.ts';
 import { rangeNote } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { hasKind } from '../../core/connection/client.ts';
@@ -139,6 +140,7 @@ function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field
     ...(status.uncertainTimes ?? []).map(({ from, to }): Field => ['Wrong clock', range(from, to)]),
     ['Latest position', state(backup) === 'Succeeded' ? status.latest?.position : undefined],
     ['Range ended', status.rangeEndReason],
+    ['Proof', shown(status.proof, ({ state, at, message }) => `${state}, ${ago(at, now)}: ${message}`)],
     ['Size', shown(status.sizeBytes, formatBytes)],
     ['Full size', shown(snapshot?.restoredBytes, formatBytes)],
     ['Member', parts.map((part) => part.member).join(', ')],
@@ -180,6 +182,15 @@ const drillFields = ({ spec, status = {} }: ApiObject<'RestoreDrill'>): readonly
   ['Failure', status.failure],
 ];
 
+const PROOF_WORDS: Readonly<Record<ProofSummary['state'], string>> = {
+  Proven: 'proven',
+  Partial: 'partly proven',
+  Failed: 'failed',
+  Pending: 'not proven yet',
+  NotProven: 'not proven',
+  Disabled: 'not proven',
+};
+
 function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Millis): readonly Field[] {
   if (backup === undefined) return [];
   const { lastSuccessful: last, restorable, schedules, archive } = backup;
@@ -210,10 +221,14 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
       restorable.map((each) => `${range(each.from, each.to)} (${age(each.to, now)} ago)${rangeNote(each)}`),
     ),
     [
+      'Proof',
+      shown(backup.proof, ({ state, backup, message }) => `${PROOF_WORDS[state]}: ${backup}: ${message}`),
+    ],
+    [
       'Last proven',
       proven
         ? `${ago(proven.at, now)}: a drill restored ${proven.backup} in ${formatDuration(proven.recoveryMillis)}`
-        : 'never: no restore drill has succeeded',
+        : `${backup.proof?.lastProven ? 'only in part' : 'never'}: no restore drill has succeeded`,
     ],
     ['Drill failed', failed && `${ago(failed.at, now)}: ${failed.message}`],
     ['Next drill', drills.next && moment(drills.next)],

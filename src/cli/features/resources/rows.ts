@@ -2,6 +2,7 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import type { SecretKeys } from '../../../api/secrets.ts';
+import { protectionOf } from '../../../model/display/protection.ts';
 import { labelText, summarize } from '../../../model/display/summary.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
 import { patchedVersion } from '../../../model/kinds/patches.ts';
@@ -40,6 +41,12 @@ function versions(o: Database): string {
   const others = [...new Set(running)].filter((version) => version !== wanted).sort();
   if (others.length === 0) return wanted;
   return isWatched(o) ? [...new Set(running)].sort().join(', ') : `${others.join(', ')} → ${wanted}`;
+}
+
+function protection(o: Database, now: number): string | undefined {
+  if (isWatched(o)) return undefined;
+  const { label, until } = protectionOf(o.status);
+  return until === null ? label : `${label}, until ${age(until, now)} ago`;
 }
 
 const desiredMembers = ({ spec }: Database): number | null =>
@@ -96,6 +103,7 @@ const COLUMNS: ColumnsByKind & { readonly Secret: readonly Column[] } = {
     AGE,
     // Last, so that scripts find the other columns at their positions.
     column('STATUS', (o) => `${labelText(summarize(o))}${isBackupsOnlySpec(o.spec) ? ', backups only' : ''}`),
+    column('PROTECTION', protection),
   ],
   MongoDBUser: [
     NAME,

@@ -19,6 +19,7 @@ import type { RemovalStep } from '../lifecycle/removal/types.ts';
 import type { ShardingStep } from '../lifecycle/sharding/types.ts';
 import type { BackupStep, RecoveryPoint, StorageSearch } from '../protection/backup/types.ts';
 import type { CollectionRestoreStep } from '../protection/collectionRestore/types.ts';
+import type { ProofStep } from '../protection/proof/types.ts';
 import type { RehearsalStep } from '../protection/rehearsal/types.ts';
 import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore/types.ts';
 import type { RepairStep } from '../repair/types.ts';
@@ -43,6 +44,7 @@ export type Step =
   | ShardRemovalStep
   | RestoreStep
   | CollectionRestoreStep
+  | ProofStep
   | RehearsalStep
   | RepairStep
   | SeedingStep
@@ -253,7 +255,14 @@ export interface StepResult {
 
 /** The part of a plan that concerns only backups. It does not affect the database's phase. */
 export interface BackupPlan {
-  readonly steps: readonly (BackupStep | DataStep | CollectionRestoreStep | RehearsalStep | MigrationStep)[];
+  readonly steps: readonly (
+    | BackupStep
+    | DataStep
+    | CollectionRestoreStep
+    | ProofStep
+    | RehearsalStep
+    | MigrationStep
+  )[];
   /** The other work that queued backups wait for. */
   readonly busy: string | null;
 }

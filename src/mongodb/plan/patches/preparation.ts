@@ -1,6 +1,7 @@
 /** What must hold before the first member is restarted for a patch release. */
+
 import { PROBLEMS } from '../../../model/kinds/problemTable.ts';
-import { manual, type Remedy } from '../../../model/remedies/remedy.ts';
+import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
 import { restartBlock } from '../changes/rollout/availability.ts';
 import { preflightsNeeded } from '../changes/rollout/preflight.ts';
 import { isAdopting } from '../core/activity/adoption.ts';
@@ -16,6 +17,7 @@ import { isProblem } from '../core/problems.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { goodBackups } from '../protection/backup/catalog/backups.ts';
 import { backupReports } from '../protection/backup/problems.ts';
+import { proofSummary } from '../protection/proof/status.ts';
 
 export interface Obstacle {
   readonly message: string;
@@ -26,7 +28,9 @@ export interface Obstacle {
 /** Why no patch can begin, apart from its delay and the maintenance windows. */
 export function patchObstacle(input: PlannerInput): Obstacle | null {
   const work = otherWork(input);
-  return work === null ? (interruption(input) ?? missingBackup(input)) : { message: work };
+  return work === null
+    ? (interruption(input) ?? missingBackup(input) ?? missingProof(input))
+    : { message: work };
 }
 
 function otherWork(input: PlannerInput): string | null {
@@ -66,6 +70,22 @@ function missingBackup(input: PlannerInput): Obstacle | null {
   return {
     message: `it needs a restorable backup${cause === undefined ? '' : `: ${cause.message}`}`,
     remedies: cause?.remedies ?? [],
+  };
+}
+
+/** A failed proof has already made BackupReady False. A drill of the snapshot serves as its proof. */
+function missingProof(input: PlannerInput): Obstacle | null {
+  const proof = proofSummary(input);
+  if (proof?.state !== 'Pending' && proof?.state !== 'NotProven') return null;
+  const { backup, message } = proof;
+  if (goodBackups(input).some(({ name, validated }) => name === backup && validated)) return null;
+  const remedies: readonly Remedy[] = [
+    { action: 'RunDrill', backup, description: 'prove the snapshot with a drill instead' },
+    editSpec('to patch without a proof, set spec.backup.proof.enabled to false', 'spec.backup.proof.enabled'),
+  ];
+  return {
+    message: `snapshot ${backup} is not proven: ${message}`,
+    ...(proof.state === 'NotProven' && { remedies }),
   };
 }
 

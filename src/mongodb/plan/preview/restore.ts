@@ -6,6 +6,7 @@ import type { StepOf } from '../core/decisions.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { NO_IMPACT } from '../core/stepDefinition.ts';
 import { backupsOf } from '../protection/backup/catalog/backups.ts';
+import { proofWarnings } from '../protection/backup/catalog/proofs.ts';
 import { suspectWarnings } from '../protection/backup/catalog/suspects.ts';
 import { unprotectedWarning } from '../protection/restore/contents.ts';
 import { undoObstacles } from '../protection/restore/kept.ts';
@@ -112,10 +113,10 @@ export function describeLoss(input: PlannerInput, request: AcceptedRestore): str
       ? '; no member reports the default read and write concerns, so they are reset'
       : '';
   const unsaved = shouldRun ? unsavedOplogWarning(input, newRestore(request, now)) : null;
-  const suspect = backupsOf(input)
+  const doubts = backupsOf(input)
     .filter(({ name }) => name === source?.name)
-    .flatMap(suspectWarnings);
-  const warnings = [unsaved, unprotectedWarning(input), ...suspect].map((warning) =>
+    .flatMap((backup) => [...suspectWarnings(backup), ...proofWarnings(backup)]);
+  const warnings = [unsaved, unprotectedWarning(input), ...doubts].map((warning) =>
     warning ? `; ${warning}` : '',
   );
   return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}${reset}${warnings.join('')}`;

@@ -15,6 +15,7 @@ import { componentOf } from '../core/topology.ts';
 import type { MemberState, State } from '../core/types.ts';
 import { fcvOf } from '../core/versions.ts';
 import { goodBackups, storageOf } from '../protection/backup/catalog/backups.ts';
+import { hasFailedProof } from '../protection/backup/catalog/proofs.ts';
 import { timeOf } from '../protection/backup/catalog/restorePoints.ts';
 import { fileLayoutOf, layoutChanges } from '../protection/backup/fileLayout.ts';
 import { mountObstacle } from '../protection/backup/mounts.ts';
@@ -53,6 +54,7 @@ function usableBytes(input: PlannerInput, view: MemberView, backup: BackupReques
     return unusable("is older than the primary's oplog; to seed members, take a snapshot first");
   const { snapshot, suspect: damage } = backup.status;
   if (damage !== undefined) return unusable(`may contain the damaged files of ${damage.member}`);
+  if (hasFailedProof(backup.status)) return unusable('has failed its proof');
   const suspect = desired.initialSync === 'Auto' && suspectOf(state, view.member);
   if ((snapshot?.parts ?? [snapshot]).some((part) => part?.member === suspect))
     return unusable(`has the files of ${suspect}, which may be damaged`);

@@ -36,6 +36,7 @@ import { workingRouter } from '../lifecycle/sharding/routers.ts';
 import { patchStatus } from '../patches/status.ts';
 import { backupReports } from '../protection/backup/problems.ts';
 import { backupSummary } from '../protection/backup/status.ts';
+import { proofSummary } from '../protection/proof/status.ts';
 import { advisoryStatus } from './advisories.ts';
 import { blockedCondition, blocksStatus, urgentProblems } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';
@@ -132,7 +133,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...adoptionStatus(input),
     ...migrationStatus(plannerInput),
     ...shardRemovalStatus(plannerInput),
-    ...backupSummary(plannerInput, plan),
+    ...backupSummary(plannerInput, plan, proofSummary(plannerInput)),
   };
 }
 

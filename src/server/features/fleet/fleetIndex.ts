@@ -1,12 +1,15 @@
 /** Answers fleet queries from the informer's cache. An event updates one entry, and a query reads no stored object. */
+
 import type { z } from 'zod';
 import { type FLEET_FILTER, type FleetPage, type FleetRow, RELATED_KINDS } from '../../../api/fleet.ts';
 import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { HEALTH_LEVELS, levelOf } from '../../../model/display/fleet.ts';
+import { protectionOf } from '../../../model/display/protection.ts';
 import { type Summary, summarize } from '../../../model/display/summary.ts';
 import type { MongoDB } from '../../../model/index.ts';
 import { warningText } from '../../../model/kinds/statusProblem.ts';
+import { isWatched } from '../../../model/kinds/watch.ts';
 import { ObjectIndex } from '../../../mongodb/effects/core/objectIndex.ts';
 import { knownStatus } from '../../../mongodb/plan/status/status.ts';
 
@@ -127,5 +130,6 @@ function fleetRow(database: MongoDB): FleetRow {
     readyMembers: status?.readyMembers ?? 0,
     totalMembers: status?.totalMembers ?? 0,
     lastBackup: status?.backup?.lastSuccessful?.restoreTo ?? null,
+    ...(!isWatched(database) && { protection: protectionOf(status) }),
   };
 }

@@ -2,7 +2,6 @@
 import type { MongoClient } from 'mongodb';
 import { replaySpace } from '../../../../backup/oplog/space.ts';
 import type { WantedNamespaces } from '../../../../backup/replay/neededData.ts';
-import { publicNamespace } from '../../../../collections/collectionKind.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
 import type { RecoveryContext } from '../../../jobs/context.ts';
 import { spaceToReplay, withRecoveredFiles } from '../replay.ts';
@@ -12,10 +11,10 @@ import { entryFilter } from './entryFilter.ts';
 import { baseFiles, keepOnly, type Snapshot, type Survey, survey } from './survey.ts';
 
 /** `leftOut` gives the collections and views that a database had at the target, as far as the client may lack them. */
-type Work<T> = (client: MongoClient, leftOut: (db: string) => readonly string[]) => Promise<T>;
+export type Work<T> = (client: MongoClient, leftOut: (db: string) => readonly string[]) => Promise<T>;
 
-/** Gets the collections at the target, without views, before any is downloaded. It can end the restore by throwing. */
-export type CatalogCheck = (namespaces: readonly string[]) => Promise<void>;
+/** Chooses the namespaces before any collection is downloaded. It can end the restore by throwing. */
+export type Selector = (surveyed: Survey) => WantedNamespaces | Promise<WantedNamespaces>;
 
 /** mongod has deleted wanted views, because their collections were not selected. */
 class ViewsRemoved extends NeedsMoreFiles {
@@ -110,12 +109,11 @@ async function recoverSelected<T>(
 export async function withSelectedFiles<T>(
   context: RecoveryContext,
   snapshot: Snapshot,
-  wanted: WantedNamespaces,
+  select: Selector,
   work: Work<T>,
-  check?: CatalogCheck,
 ): Promise<T> {
   const surveyed = await survey(context, snapshot);
-  await check?.([...surveyed.changes.names.values()].map(publicNamespace));
+  const wanted = await select(surveyed);
   try {
     return await recoverSelected(context, snapshot, surveyed, { wanted, underViews: [] }, work);
   } catch (error) {

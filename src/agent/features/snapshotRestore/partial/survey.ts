@@ -3,7 +3,7 @@ import { readdir, rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../../../backup/oplog/cursor.ts';
-import { METADATA_FILES } from '../../../../backup/replay/neededData.ts';
+import { isKeyDatabase, METADATA_FILES } from '../../../../backup/replay/neededData.ts';
 import { readEntries } from '../../../../collections/oplog/live.ts';
 import type { RawDocument } from '../../../../collections/rawDocument.ts';
 import { oplogEdge } from '../../../../driver/oplog.ts';
@@ -36,7 +36,7 @@ export interface Survey {
 /** The files that are needed besides the collections. The journal has only writes to `local`, so only the oplog's file needs it. */
 export function baseFiles({ contents, checkpoint, history }: Snapshot): readonly string[] {
   const names = [...contents.files.keys()];
-  const metadata = names.filter((name) => METADATA_FILES.includes(name));
+  const metadata = names.filter((name) => METADATA_FILES.includes(name) || isKeyDatabase(name));
   if (history !== null) return metadata;
   return [...metadata, checkpoint.oplogFile, ...names.filter((name) => name.startsWith('journal/'))];
 }
@@ -93,6 +93,7 @@ export async function survey(context: RecoveryContext, snapshot: Snapshot): Prom
     const last = await followFile(context, changes, client, checkpoint.timestamp);
     return { catalog, changes, later: entriesUntilTarget(context, target, last) };
   };
+  context.beforeDownload?.(contents.oplogSize);
   await keepOnly(context, files);
   const space = { filesBytes: await missingBytes(context, contents, files), replayBytes: 0 };
   const { catalog, changes, later } = await withSpace(context.directory, space, async () => {

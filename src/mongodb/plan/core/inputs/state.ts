@@ -15,6 +15,7 @@ import type { MigrationState } from '../../external/migration/types.ts';
 import type { PatchState } from '../../patches/types.ts';
 import type { BackupState, EarlierData } from '../../protection/backup/types.ts';
 import type { CollectionRestoreState } from '../../protection/collectionRestore/types.ts';
+import type { ProofState } from '../../protection/proof/types.ts';
 import type { RehearsalState } from '../../protection/rehearsal/types.ts';
 import type { RestoreState } from '../../protection/restore/types.ts';
 import type { MemberDamage } from '../../repair/types.ts';
@@ -286,6 +287,7 @@ export interface State extends ExposureState {
   readonly clients?: ClientState;
   readonly collectionRestore?: CollectionRestoreState;
   readonly rehearsal?: RehearsalState;
+  readonly proofs?: ProofState;
   /** Present if the replica set existed before the database. */
   readonly adoption?: AdoptionState;
   readonly migration?: MigrationState;

@@ -3,6 +3,7 @@
 import { equalValues } from '../../../../base/equal.ts';
 import { HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
+import type { ProofSummary } from '../../../../model/kinds/proof.ts';
 import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
 import { JOB_PHASES } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
@@ -20,6 +21,7 @@ import {
   lastGoodRun,
 } from './catalog/backups.ts';
 import { backupEncryptionWarnings } from './catalog/problems.ts';
+import { proofWarnings, unrestorable } from './catalog/proofs.ts';
 import { lostRanges, positionSummary, rangeEndOf, restorableRanges } from './catalog/ranges.ts';
 import { compareEnds, endPointOf, timeOf, timeText, withRange } from './catalog/restorePoints.ts';
 import { suspectWarnings } from './catalog/suspects.ts';
@@ -48,7 +50,11 @@ export const backupStatuses = (input: PlannerInput, plan: Plan): readonly Backup
     status: completeStatus(
       {
         ...statusOf(input, plan, backup),
-        warnings: [...backupEncryptionWarnings(input, backup), ...suspectWarnings(backup)],
+        warnings: [
+          ...backupEncryptionWarnings(input, backup),
+          ...suspectWarnings(backup),
+          ...proofWarnings(backup),
+        ],
       },
       backup.deleting,
     ),
@@ -117,11 +123,17 @@ function progressOf(input: PlannerInput): { progress: string; doneBytes: number;
   };
 }
 
-export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStatus, 'backup'> {
+export function backupSummary(
+  input: PlannerInput,
+  plan: Plan,
+  proof?: ProofSummary,
+): Pick<MongoDBStatus, 'backup'> {
   const running = activeBackup(input, plan.backup?.steps ?? []);
   if (input.desired.backup === undefined && running === null) return {};
-  const last = goodBackups(input).at(-1);
-  const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
+  const excluded = unrestorable(goodBackups(input));
+  const usable = goodBackups(input).filter((backup) => !excluded.has(backup));
+  const last = usable.at(-1);
+  const snapshot = usable.findLast(isSnapshot)?.status.snapshot;
   const restorable = restorableRanges(input);
   const archivedUntil = timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil);
   const members = snapshotMembers(input.state);
@@ -137,6 +149,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(snapshot && {
         lastSnapshot: { addedBytes: snapshot.addedBytes, lockedMillis: snapshot.lockedMillis },
       }),
+      ...(proof && { proof }),
       ...(stallLimit && { maxWriteStall: stallLimit }),
       restorable,
       ...lostRanges(input, restorable),

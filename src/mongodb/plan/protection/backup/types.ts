@@ -21,7 +21,10 @@ export interface UnreportedBackup {
 }
 
 export interface DesiredBackup
-  extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression' | 'maxWriteStall' | 'replacePbmConfig'> {
+  extends Pick<
+    BackupPolicy,
+    'storage' | 'schedules' | 'compression' | 'maxWriteStall' | 'replacePbmConfig' | 'proof'
+  > {
   readonly pitr: boolean;
   readonly oplogSpan: Millis;
   /** The agents archive the oplog, instead of PBM. It implies `pitr`. */

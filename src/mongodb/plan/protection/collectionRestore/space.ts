@@ -12,7 +12,7 @@ import { filesBytesOf } from '../restore/source.ts';
 import type { RestoreSource } from '../restore/types.ts';
 
 /** The temporary mongod's journal, and what the member needs in the meantime. */
-const SPACE_MARGIN: Bytes = 400 * MIB;
+export const SPACE_MARGIN: Bytes = 400 * MIB;
 
 /** What the control plane has measured for a plan. Each part is absent if no agent could tell. */
 export interface CollectionSizes {

@@ -17,6 +17,7 @@ import type { PlainCode, ProblemDraft } from '../../../core/problems.ts';
 import type { State } from '../../../core/types.ts';
 import { backupState, isContinuous, policyOf, withBackup } from '../state.ts';
 import type { BackupRequest, BackupStatus, ObservedStorage } from '../types.ts';
+import { withProof } from './proofs.ts';
 import { timeOf, timeText } from './restorePoints.ts';
 import { withSuspects } from './suspects.ts';
 
@@ -172,13 +173,13 @@ export function backupsOf(input: PlannerInput): readonly BackupRequest[] {
       (input.observed.backup?.backups ?? []).map((backup) => {
         const status =
           backupState(input.state).ended.find(({ uid }) => uid === backup.uid)?.status ?? backup.status;
-        return {
+        return withProof(input, {
           ...backup,
           status: withChecks(
             { ...backup, status: withLateSuccess(input, backup.uid, status) },
             storageOf(input, status.storage),
           ),
-        };
+        });
       }),
     );
   cache.set(input, backups);
@@ -247,14 +248,18 @@ export const BASE_RETRY: Millis = waitingPeriod(MINUTE);
 export const waitedFor = ({ state, now }: PlannerInput, { createdAt }: BackupRequest): Millis =>
   now - Math.max(createdAt, backupState(state).idleSince);
 
-/** A restore has found damaged files since the last snapshot on this storage began. The next one must not reuse them unread. */
+/** A restore or a proof has found damaged files since the last snapshot on this storage began. The next one must not reuse them unread. */
 export function hasUnrepairedDamage(input: PlannerInput, storage: string): boolean {
   const snapshots = storedBackups(input).filter(
     ({ status }) => status.snapshot && status.storage === storage,
   );
   const lastStart = timeOf(snapshots.at(-1)?.status.startedAt);
   // A time in the future comes from a clock that was ahead, and no snapshot would ever follow it.
-  return snapshots.some(({ damageFoundAt = 0 }) => lastStart < damageFoundAt && damageFoundAt <= input.now);
+  const isNew = (foundAt: Millis): boolean => lastStart < foundAt && foundAt <= input.now;
+  return snapshots.some(
+    ({ damageFoundAt = 0, status: { proof } }) =>
+      isNew(damageFoundAt) || (proof?.cause === 'Damage' && isNew(timeOf(proof.failingSince))),
+  );
 }
 
 /** Records the result of a Backup, until its object shows it. */

@@ -3,7 +3,7 @@
 import { formatMoment } from '../../../../../base/units.ts';
 import { codeFor } from '../../../../../model/kinds/problemTable.ts';
 import { notEncryptedText } from '../../../../../model/kinds/snapshotRules.ts';
-import type { Remedy } from '../../../../../model/remedies/remedy.ts';
+import { manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
 import { isTakingSnapshot } from '../../../core/activity/backup.ts';
 import { awaitsCutover } from '../../../core/activity/migration.ts';
 import { awaitsClone } from '../../../core/activity/restore.ts';
@@ -28,7 +28,8 @@ import {
 } from './backups.ts';
 import { historyWarnings } from './histories.ts';
 import { missingDataProblems, searchWarnings, sourceWarnings } from './missingData.ts';
-import { clockWarnings } from './ranges.ts';
+import { currentFailures, proofWarnings } from './proofs.ts';
+import { clockWarnings, hasOtherIcu } from './ranges.ts';
 import { nextRenewal, renewalReason } from './schedules.ts';
 import { suspectProblems } from './suspects.ts';
 import { storageSearchWarnings } from './uncatalogued.ts';
@@ -38,7 +39,7 @@ type BackupType = BackupRequest['spec']['type'];
 /** New backups are only expected and advised while the database `isRunning` its backups. */
 export const catalogProblems = (input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] => [
   ...(input.desired.backup === undefined ? [] : [...unusableBackups(input, isRunning), ...noBackup(input)]),
-  ...(isRunning ? baseProblems(input) : []),
+  ...(isRunning ? [...baseProblems(input), ...cloneOnlyBackup(input), ...failedProofs(input)] : []),
   ...suspectProblems(goodBackups(input)),
   ...missingDataProblems(input),
   ...searchWarnings(input),
@@ -113,6 +114,37 @@ function unusableBackups(input: PlannerInput, isRunning: boolean): readonly Prob
     ];
   });
 }
+
+function cloneOnlyBackup(input: PlannerInput): readonly ProblemDraft[] {
+  const newest = goodBackups(input).at(-1);
+  if (newest === undefined || !hasOtherIcu(input, newest)) return [];
+  const message = `backup ${newest.name} has collations of another ICU version than the members' build, so only a clone on MongoDB ${newest.status.mongodbVersion} can restore it`;
+  return [problem('LastBackupCloneOnly', message, ...newBackup(input, newest.spec.type))];
+}
+
+const REPAIR_SETUP = manual(
+  "repair the members' build, their options or the storage's password; the proof is repeated after each such change, and at least every hour",
+);
+
+const failedProofs = (input: PlannerInput): readonly ProblemDraft[] =>
+  currentFailures(goodBackups(input)).map((backup) => {
+    const { storage = '', proof } = backup.status;
+    const drill = {
+      action: 'RunDrill',
+      backup: backup.name,
+      description: 'test the whole snapshot with a drill',
+    } as const;
+    return {
+      code: 'ProofFailed',
+      subject: storage,
+      message: proofWarnings(backup).join(),
+      remedies: [
+        ...(proof?.cause === 'Setup' ? [REPAIR_SETUP] : []),
+        ...newBackup(input, 'snapshot', storage),
+        ...(proof?.cause === 'Snapshot' ? [drill] : []),
+      ],
+    };
+  });
 
 /** Why the oplog that is being saved continues no backup. */
 function baseProblems(input: PlannerInput): readonly ProblemDraft[] {

@@ -5,13 +5,17 @@ import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import { clockSkewText } from '../../../../../model/kinds/clockSkew.ts';
 import { endFields, knownEnd } from '../../../../../model/kinds/rangeEnd.ts';
+import { conflictsWith } from '../../../../../model/mongodb/collation.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
+import { icuOf } from '../../../core/collation.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import { isRouter } from '../../../core/topology.ts';
 import type { ListedRanges } from '../method.ts';
 import { oplogMethodOf } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import { allStoredBackups, goodBackups, hasArchive, isEarlier, storageOf } from './backups.ts';
+import { failedReplayAfter, hasFailedProof, unrestorable } from './proofs.ts';
 import {
   endedBy,
   endPointOf,
@@ -20,6 +24,7 @@ import {
   type RangeEnd,
   removedShardsOf,
   SHARD_REMOVED,
+  startPointOf,
   timeOf,
   uncertainPeriodsOf,
   withoutFuture,
@@ -61,6 +66,14 @@ export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd
     : { ...range, ...endedBy(knownEnd('Restored')) };
 }
 
+/** The backup has collations that a member's build cannot open, because it has another ICU version. */
+export const hasOtherIcu = ({ state, observed }: PlannerInput, { status }: BackupRequest): boolean =>
+  status.settings?.collation !== undefined &&
+  state.members.some(
+    (member) =>
+      !isRouter(member) && !member.lost && conflictsWith(status.settings?.collation, icuOf(observed, member)),
+  );
+
 /** Data files need as many shards as they were taken from, and only a snapshot brings its own feature compatibility version. */
 function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupRequest): boolean {
   const shards = status.source?.replicaSets.filter(({ role }) => role === 'shardServer').length;
@@ -70,16 +83,33 @@ function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupR
   return spec.type !== 'snapshot' && fcv != null && (status.featureCompatibilityVersion ?? fcv) !== fcv;
 }
 
+/** The backups without a known problem or a failed proof, each with the range that no proof has found faulty. */
+function usableRanges(input: PlannerInput): readonly (readonly [BackupRequest, RangeEnd])[] {
+  const backups = allStoredBackups(input).filter(({ status }) => status.problem === undefined);
+  const failed = backups.filter(({ status }) => hasFailedProof(status));
+  const excluded = new Set([...failed, ...unrestorable(backups)]);
+  return backups
+    .filter((backup) => !excluded.has(backup))
+    .map((backup) => {
+      const later = failedReplayAfter(failed, backup);
+      const replayLimit = later && {
+        until: startPointOf(later.status).time,
+        message: `the proof of snapshot ${later.name} could not replay the oplog`,
+      };
+      return [backup, withReplayLimit(rangeEndOf(input, backup), { status: backup.status, replayLimit })];
+    });
+}
+
 export function restorableRanges(input: PlannerInput): readonly Range[] {
   const parts: Range[] = [];
   let firstGrowing = Number.POSITIVE_INFINITY;
-  for (const backup of allStoredBackups(input).filter(({ status }) => status.problem === undefined)) {
-    const status = withRange(backup.status, rangeEndOf(input, backup));
+  for (const [backup, rangeEnd] of usableRanges(input)) {
+    const status = withRange(backup.status, rangeEnd);
     const { rangeEndCode: code = 'Other', rangeEndReason: reason } = status;
     const ended = reason === undefined ? isEarlier(input, backup) && knownEnd('OtherData') : { code, reason };
     if (status.restorableUntil && !ended && hasArchive(backup) === isContinuous(input))
       firstGrowing = Math.min(firstGrowing, timeOf(status.restoreTo));
-    const cloneOnly = isCloneOnly(input, backup);
+    const cloneOnly = isCloneOnly(input, backup) || hasOtherIcu(input, backup);
     const uncertain = uncertainPeriodsOf(status);
     for (const period of exactPeriodsOf(status)) {
       const isLast = period.to === timeOf(status.restorableUntil);

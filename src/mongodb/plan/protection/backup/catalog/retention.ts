@@ -15,6 +15,7 @@ import {
   storedBackups,
   wasChecked,
 } from './backups.ts';
+import { currentFailures, provenPredecessor } from './proofs.ts';
 import { rangeEndOf } from './ranges.ts';
 import { timeOf } from './restorePoints.ts';
 import { recoveryWindow } from './window.ts';
@@ -49,6 +50,8 @@ export const safeguardsOf = (input: PlannerInput): Safeguards => ({
   held: [
     ...pitrBases(input),
     ...seedSources(input),
+    // Its oplog may be the only way to the times after it.
+    currentFailures(goodBackups(input)).length > 0 ? provenPredecessor(goodBackups(input)) : undefined,
     ...backupsOf(input).filter(
       (backup) => backup.neededBy !== null || (input.state.earlierData && isEarlier(input, backup)),
     ),
@@ -88,7 +91,12 @@ export function expiredBackups(
         timeOf(backup.status.restoreTo) < (window && hasArchive(backup) ? window.start : start),
     ),
   ]);
-  const kept = new Set([...held, ...failedRuns(input), ...(window?.needed ?? [])]);
+  const kept = new Set([
+    ...held,
+    provenPredecessor(goodBackups(input)),
+    ...failedRuns(input),
+    ...(window?.needed ?? []),
+  ]);
   return [...expired].filter((backup) => !kept.has(backup));
 }
 

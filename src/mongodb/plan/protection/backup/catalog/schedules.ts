@@ -17,6 +17,7 @@ import {
   BASE_SCHEDULE,
   backupsOf,
   baseBackups,
+  goodBackups,
   hasArchive,
   hasBase,
   hasUnrepairedDamage,
@@ -27,7 +28,8 @@ import {
   wasChecked,
   wasCompleted,
 } from './backups.ts';
-import { rangeEndOf } from './ranges.ts';
+import { currentFailures } from './proofs.ts';
+import { hasOtherIcu, rangeEndOf } from './ranges.ts';
 import type { RangeEnd } from './restorePoints.ts';
 
 const scheduleSuffix = (uid: string, schedule: string): string =>
@@ -181,8 +183,18 @@ export function nextRenewal(input: PlannerInput): Millis {
   return renewalAfter(input.state, followsDamage ? DAMAGE_DELAY_SHARE : 1);
 }
 
+/** The newest backup cannot be restored into this database, and a new one probably could. */
+function needsReplacement(input: PlannerInput): boolean {
+  const backups = goodBackups(input);
+  const newest = backups.at(-1);
+  if (newest === undefined || input.desired.backup?.pitr !== true) return false;
+  const hasFailed = currentFailures(backups).includes(newest) && newest.status.proof?.cause !== 'Setup';
+  return hasFailed || hasOtherIcu(input, newest);
+}
+
 export const isRenewalDue = (input: PlannerInput): boolean =>
-  (renewalReason(input) !== null || hasDamagedSnapshot(input)) && input.now >= nextRenewal(input);
+  (renewalReason(input) !== null || hasDamagedSnapshot(input) || needsReplacement(input)) &&
+  input.now >= nextRenewal(input);
 
 export function withRenewal(state: State, now: Millis): State {
   const { renewal } = backupState(state);

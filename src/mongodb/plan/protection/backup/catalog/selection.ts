@@ -8,6 +8,7 @@ import type { MongoDBStatus } from '../../../../../model/index.ts';
 import type { Backup } from '../../../../../model/kinds/backup.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
 import { isLaterHistory } from '../../../../../protocol/dataDirectory.ts';
+import { hasFailedProof } from './proofs.ts';
 import {
   endPointOf,
   exactPeriodsOf,
@@ -89,7 +90,10 @@ function byHistory({ status: a }: Candidate, { status: b }: Candidate): number {
 }
 
 export const byReach = (a: Candidate, b: Candidate): number =>
-  byHistory(a, b) || Number(lastTimestampOf(a) - lastTimestampOf(b)) || dataTimeOf(a) - dataTimeOf(b);
+  byHistory(a, b) ||
+  Number(lastTimestampOf(a) - lastTimestampOf(b)) ||
+  Number(hasFailedProof(b.status)) - Number(hasFailedProof(a.status)) ||
+  dataTimeOf(a) - dataTimeOf(b);
 
 /** In the last second of a range, the agents check a position. */
 function reachesPoint({ status }: Candidate, point: RestorePoint): boolean {
@@ -130,8 +134,10 @@ export function selectBackup(
       `there are backups of several databases named ${database}; specify the backup, such as ${[...sources.values()].join(' or ')}`,
     );
   const usable = reaching.filter(({ status }) => retest || status.problem === undefined);
-  // Every backup that reaches a time restores the same data, so a suspect one can be avoided.
-  const trusted = usable.filter(({ status }) => time === undefined || status.suspect === undefined);
+  // Every backup that reaches a time restores the same data, so a doubtful one can be avoided.
+  const trusted = usable.filter(
+    ({ status }) => time === undefined || (status.suspect === undefined && !hasFailedProof(status)),
+  );
   const found = trusted.at(-1) ?? usable.at(-1) ?? reaching.at(-1);
   if (found?.status.problem?.reason === 'RestoreFailed' && !retest && backup === undefined)
     return err(

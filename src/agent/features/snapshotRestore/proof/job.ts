@@ -1,0 +1,156 @@
+/**
+ * The job that proves one replica set of a snapshot. It succeeds with a verdict, which may be that the snapshot does not restore.
+ * It fails if the storage or the host kept it from finding out.
+ */
+import { mkdir, rm } from 'node:fs/promises';
+import { MongoServerError } from 'mongodb';
+import { WrongKey } from '../../../../backup/archive/keys.ts';
+import { isKeyDatabase, WantedNamespaces } from '../../../../backup/replay/neededData.ts';
+import { attempt } from '../../../../base/attempt.ts';
+import { type Bytes, formatBytes } from '../../../../base/units.ts';
+import { publicNamespace } from '../../../../collections/collectionKind.ts';
+import { liveCollections } from '../../../../collections/liveCatalog.ts';
+import type { ProofVerdict } from '../../../../model/kinds/proof.ts';
+import type { ProofJob } from '../../../../protocol/recovery.ts';
+import { faultOf, type RecoveryContext, restoreCauseOf } from '../../../jobs/context.ts';
+import { dataPathOf, MongodExit } from '../../../jobs/scratchMongod.ts';
+import { requireRestoreMode } from '../checkpoint.ts';
+import { withPartOfFiles } from '../namespaces.ts';
+import type { Survey } from '../partial/survey.ts';
+import { readSavedOplog, startInEachMode, type Target, withRecoveredFiles } from '../replay.ts';
+import { type Contents, inspect, NeedsMoreFiles, restoreFiles } from '../snapshotFiles.ts';
+import { chooseCollections, readBack } from './selection.ts';
+
+type Finding = Omit<ProofVerdict, 'downloadedBytes'>;
+
+interface Run {
+  readonly context: RecoveryContext;
+  readonly job: ProofJob;
+  readonly contents: Contents;
+  /** What may still be downloaded. */
+  readonly remaining: () => Bytes;
+}
+
+/** Whether an error would also fail a real restore. Any other comes from the storage or the host, and may pass. */
+function condemns(error: unknown): boolean {
+  if (error instanceof MongodExit) return error.restoreCause.code !== 'Unrelated';
+  return error instanceof WrongKey || error instanceof MongoServerError || faultOf(error) === 'source';
+}
+
+/** Throws the error unless it condemns the snapshot. */
+function failure(cause: NonNullable<Finding['cause']>, error: unknown): Finding {
+  if (!condemns(error)) throw error;
+  return { state: 'Failed', cause, message: (error as Error).message };
+}
+
+/** restic has found a missing or altered file. */
+const isDamage = (error: unknown): boolean =>
+  !(error instanceof MongodExit) &&
+  ['BackupUnusable', 'RepositoryDamaged'].includes(restoreCauseOf(error).code);
+
+const errorOf = (work: Promise<unknown>): Promise<unknown> =>
+  work.then(
+    () => null,
+    (error: unknown) => error,
+  );
+
+/** Returns what it has read back, in words. */
+function restorePart({ context, job, contents, remaining }: Run, target: Target): Promise<string> {
+  let namespaces: readonly string[] = [];
+  const select = (surveyed: Survey): WantedNamespaces => {
+    // The other half is for the server's own files, and for the oplog.
+    namespaces = chooseCollections(surveyed, contents, job.source.snapshot, remaining() / 2);
+    return new WantedNamespaces(namespaces);
+  };
+  return withPartOfFiles(context, target, contents, select, (client) => readBack(client, namespaces));
+}
+
+function restoreWhole({ context, contents }: Run, target: Target): Promise<string> {
+  return withRecoveredFiles(context, target, contents, null, async (client) => {
+    const first = await liveCollections(client).next();
+    return readBack(client, first.done ? [] : [publicNamespace(`${first.value.db}.${first.value.name}`)]);
+  });
+}
+
+/** Starts the build with the options and keys of a restore, but without data. */
+async function startWithoutData({ context, job, contents }: Run): Promise<void> {
+  await rm(dataPathOf(context), { recursive: true, force: true });
+  await mkdir(dataPathOf(context), { mode: 0o700 });
+  const keyFiles = [...contents.files.keys()].filter(isKeyDatabase);
+  if (keyFiles.length > 0) await restoreFiles(context, job.source, contents, keyFiles);
+  await startInEachMode(context);
+}
+
+/** Finds out whether the snapshot or the oplog after it has made `restore` fail. */
+async function blame(run: Run, restore: typeof restorePart, error: unknown): Promise<Finding> {
+  if (isDamage(error)) return failure('Damage', error);
+  const replays = run.job.time !== undefined && condemns(error);
+  const isOplogFault = replays && (await errorOf(restore(run, { source: run.job.source }))) === null;
+  return failure(isOplogFault ? 'Oplog' : 'Snapshot', error);
+}
+
+function proven({ job }: Run, restored: string, read: string): Finding {
+  const replay = job.time === undefined ? '' : ', replayed the oplog after it,';
+  return { state: 'Proven', message: `restored ${restored}${replay} and ${read}` };
+}
+
+/** No restore fits the limit, but the build has started. The saved oplog may still be readable. */
+async function proveWithoutRestore({ context, job }: Run, reason: NeedsMoreFiles): Promise<Finding> {
+  const error = job.time === undefined ? null : await errorOf(readSavedOplog(context, job));
+  if (error !== null && !(error instanceof NeedsMoreFiles)) return failure('Oplog', error);
+  const oplog = job.time !== undefined && error === null ? ' and the oplog after it' : '';
+  return {
+    state: 'Partial',
+    message: `the build starts with the options of a restore, and the keys open the snapshot${oplog}; only a drill can test its data, because ${reason.message}`,
+  };
+}
+
+/** A restore of a part has failed. That may only mean that this build cannot open a part. */
+async function proveAfter(run: Run, error: unknown): Promise<Finding> {
+  const { context, job, contents, remaining } = run;
+  if (!(error instanceof NeedsMoreFiles || condemns(error))) throw error;
+  const startError = await errorOf(startWithoutData(run));
+  if (startError !== null) return failure(isDamage(startError) ? 'Damage' : 'Setup', startError);
+  if (!(error instanceof NeedsMoreFiles)) return blame(run, restorePart, error);
+  if (contents.size <= remaining()) {
+    try {
+      return proven(run, 'the whole snapshot', await restoreWhole(run, job));
+    } catch (wholeError) {
+      if (!(wholeError instanceof NeedsMoreFiles)) return blame(run, restoreWhole, wholeError);
+    }
+  }
+  const opensParts = attempt(() => requireRestoreMode(context), false) !== false;
+  return opensParts && error.cause !== undefined
+    ? blame(run, restorePart, error.cause)
+    : proveWithoutRestore(run, error);
+}
+
+async function prove(context: RecoveryContext, job: ProofJob, remaining: Run['remaining']): Promise<Finding> {
+  let contents: Contents;
+  try {
+    contents = await inspect(context, job.source);
+  } catch (error) {
+    return failure(isDamage(error) ? 'Damage' : 'Setup', error);
+  }
+  const run = { context, job, contents, remaining };
+  return restorePart(run, job).then(
+    (read) => proven(run, 'a part of the snapshot', read),
+    (error: unknown) => proveAfter(run, error),
+  );
+}
+
+export async function proveSnapshot(context: RecoveryContext, job: ProofJob): Promise<ProofVerdict> {
+  let downloadedBytes = 0;
+  const remaining = (): Bytes => job.maxBytes - downloadedBytes;
+  const beforeDownload = (bytes: Bytes): void => {
+    if (bytes > remaining())
+      throw new NeedsMoreFiles(
+        `a restore needs more than the ${formatBytes(job.maxBytes)} of spec.backup.proof.maxDownload`,
+      );
+    downloadedBytes += bytes;
+  };
+  const finding = await prove({ ...context, beforeDownload }, job, remaining);
+  // An aborted job kills its processes, which says nothing about the snapshot.
+  context.signal.throwIfAborted();
+  return { ...finding, downloadedBytes };
+}

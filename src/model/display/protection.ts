@@ -1,0 +1,39 @@
+/** Whether a database can be restored, and until when. The CLI and the console show it at a glance. */
+import type { MongoDBStatus } from '../kinds/mongodbStatus.ts';
+import { isProblem } from './summary.ts';
+
+export const PROTECTION_LABELS = ['Proven', 'Partly proven', 'Not proven', 'Not protected'] as const;
+
+export interface Protection {
+  readonly label: (typeof PROTECTION_LABELS)[number];
+  /** The latest restorable time. Null while the backups fail, because a restore may then fail too. */
+  readonly until: string | null;
+  readonly message: string;
+}
+
+/** BackupReady is False with these reasons although nothing has failed. */
+const STARTING: readonly string[] = ['Starting', 'WaitingForBase'];
+
+const unprotected = (message: string): Protection => ({ label: 'Not protected', until: null, message });
+
+function evidenceOf({ backup, drills }: Partial<MongoDBStatus>): Omit<Protection, 'until'> {
+  const proof = backup?.proof;
+  if (proof?.state === 'Proven') return { label: 'Proven', message: `${proof.backup}: ${proof.message}` };
+  const drilled = drills?.lastFailed ? undefined : drills?.lastProven?.backup;
+  if (drilled !== undefined && drilled === backup?.lastSuccessful?.name)
+    return { label: 'Proven', message: `a drill has restored ${drilled}` };
+  if (proof === undefined) return { label: 'Not proven', message: 'no drill has restored the newest backup' };
+  const label = proof.state === 'Partial' ? 'Partly proven' : 'Not proven';
+  return { label, message: `${proof.backup}: ${proof.message}` };
+}
+
+export function protectionOf(status: Partial<MongoDBStatus> = {}): Protection {
+  const { backup, conditions = [] } = status;
+  if (backup === undefined) return unprotected('backups are not configured');
+  const ready = conditions.find(({ type }) => type === 'BackupReady');
+  if (ready && isProblem(ready) && !STARTING.includes(ready.reason)) return unprotected(ready.message);
+  if (backup.lastSuccessful === undefined) return unprotected('it has no usable backup');
+  const times = [backup.lastSuccessful.restoreTo, ...backup.restorable.map(({ to }) => to)];
+  const until = times.reduce((latest, time) => (Date.parse(time) > Date.parse(latest) ? time : latest));
+  return { ...evidenceOf(status), until };
+}

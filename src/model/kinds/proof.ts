@@ -1,0 +1,66 @@
+/** A proof restores a small part of a snapshot on a temporary mongod, and reads it back. */
+import { z } from 'zod';
+import { bytesText, type DeepReadonly, timestampText } from '../schema/fields.ts';
+
+/** Not a default of the schema, because stored specs lack the field. */
+export const DEFAULT_MAX_DOWNLOAD = '1Gi';
+
+export const proofPolicySchema = z.strictObject({
+  enabled: z
+    .boolean()
+    .optional()
+    .describe('Set to false to run no proofs, and to disregard the results of earlier ones.'),
+  maxDownload: bytesText()
+    .optional()
+    .describe(
+      `The most that a proof downloads of each replica set's files and oplog. Defaults to ${DEFAULT_MAX_DOWNLOAD}.`,
+    ),
+});
+
+const VERDICTS = ['Proven', 'Partial', 'Failed'] as const;
+
+/** What an agent finds out about one replica set of a snapshot. */
+export const proofVerdictSchema = z.object({
+  state: z
+    .enum(VERDICTS)
+    .describe(
+      'Proven: restored data was read back. Partial: only the build, the options and the keys were tested. Failed: the restore failed twice in a row.',
+    ),
+  message: z.string().describe('What was tested and what remains for a drill, or the error.'),
+  cause: z
+    .enum(['Setup', 'Damage', 'Snapshot', 'Oplog'])
+    .optional()
+    .describe(
+      "Of a failure. Setup: the build, the options or the password restore no snapshot. Damage: stored files are missing or altered. Snapshot: mongod fails on the snapshot's files. Oplog: only the replay fails.",
+    ),
+  downloadedBytes: z.number().describe('An upper bound of the downloaded files and oplog.'),
+});
+export type ProofVerdict = DeepReadonly<z.output<typeof proofVerdictSchema>>;
+
+export const proofSchema = z.strictObject({
+  ...proofVerdictSchema.shape,
+  at: timestampText().describe('When the proof ended.'),
+  failingSince: timestampText().optional().describe('When the first of the failed proofs in a row ended.'),
+  setup: z
+    .string()
+    .describe('Changes with the build, the settings, the keys and the storage that were used.'),
+});
+export type Proof = DeepReadonly<z.output<typeof proofSchema>>;
+
+export const proofSummarySchema = z.strictObject({
+  state: z
+    .enum([...VERDICTS, 'Pending', 'NotProven', 'Disabled'])
+    .describe(
+      "The result of the newest snapshot's proof. Pending: it is due or running. NotProven: it cannot run.",
+    ),
+  message: z.string().describe('What was proven, or why nothing was.'),
+  backup: z.string().describe('Name of that snapshot.'),
+  lastProven: z
+    .strictObject({
+      backup: z.string().describe('Name of the snapshot.'),
+      at: timestampText().describe('When its proof ended.'),
+    })
+    .optional()
+    .describe('The newest snapshot that has passed its proof.'),
+});
+export type ProofSummary = DeepReadonly<z.output<typeof proofSummarySchema>>;

@@ -1,0 +1,84 @@
+/** Which snapshots need a proof, and how far it replays. */
+import type { RestorePoint } from '../../../../base/oplogPosition.ts';
+import { waitingPeriod } from '../../../../base/periods.ts';
+import { hash } from '../../../../base/rng.ts';
+import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import type { Proof } from '../../../../model/kinds/proof.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { isRouter } from '../../core/topology.ts';
+import { goodBackups, storageOf } from '../backup/catalog/backups.ts';
+import { hasFailedProof, isProven } from '../backup/catalog/proofs.ts';
+import { endPointOf, startPointOf, timeOf } from '../backup/catalog/restorePoints.ts';
+import { hasOplog } from '../backup/catalog/selection.ts';
+import type { BackupRequest } from '../backup/types.ts';
+
+/** How much of the oplog after a snapshot is replayed. */
+const REPLAYED: Millis = 30 * SECOND;
+/** A new snapshot waits this long for saved oplog. If that arrives later, the snapshot is proven again. */
+const OPLOG_WAIT: Millis = waitingPeriod(MINUTE);
+/** An older snapshot without a result is from a time without proofs. It gets one only if no later snapshot restores. */
+const RECENT: Millis = DAY;
+const FIRST_RETRY: Millis = waitingPeriod(MINUTE);
+const LONGEST_RETRY: Millis = HOUR;
+
+/** Oldest data first. Empty if the database runs no proofs. */
+export const provableSnapshots = (input: PlannerInput): readonly BackupRequest[] =>
+  input.desired.backup === undefined
+    ? []
+    : goodBackups(input).filter(({ status }) => status.snapshot !== undefined);
+
+/** Identifies all that a proof of this snapshot depends on, apart from the stored files. */
+export function setupOf(input: PlannerInput, backup: BackupRequest): string {
+  const builds = input.state.members
+    .filter((member) => !isRouter(member) && member.activated !== null && !member.lost)
+    .map(({ deployedVersion, activated }) => `${deployedVersion} ${activated?.configHash}`);
+  const { revision, passwordRevision } = storageOf(input, backup.status.storage) ?? {};
+  const limit = input.desired.backup?.proof?.maxDownload;
+  const inputs = [[...new Set(builds)].sort(), revision, passwordRevision, limit, hasOplog(backup)];
+  return hash(JSON.stringify(inputs)).toString(36);
+}
+
+export function targetOf(backup: BackupRequest): RestorePoint | null {
+  if (!hasOplog(backup)) return null;
+  const end = endPointOf(backup.status);
+  const limit = startPointOf(backup.status).time + REPLAYED;
+  return end.time > limit ? { time: limit } : end;
+}
+
+export function awaitsOplog({ desired, now }: PlannerInput, backup: BackupRequest): boolean {
+  const { storage, rangeEndReason, finishedAt } = backup.status;
+  const isSaved = desired.backup?.pitr === true && storage === desired.backup.storage && !rangeEndReason;
+  return isSaved && !hasOplog(backup) && Math.abs(now - timeOf(finishedAt)) < OPLOG_WAIT;
+}
+
+/** The delay after the attempt that ended `at` equals the age of the fault, so it doubles each time. */
+export const isRetryDue = (since: Millis, at: Millis, now: Millis): boolean =>
+  Math.abs(now - at) >= Math.min(Math.max(at - since, FIRST_RETRY), LONGEST_RETRY);
+
+/** `snapshots` are those of one storage, newest first. */
+function dueOnStorage(input: PlannerInput, snapshots: readonly BackupRequest[]): readonly BackupRequest[] {
+  const lastPassedAt = Math.max(
+    0,
+    ...snapshots.filter(isProven).map(({ status }) => timeOf(status.proof?.at)),
+  );
+  // A restore would use this snapshot, or the ones before it in the list have a fault of their own.
+  const firstCandidate = snapshots.findIndex(
+    ({ status }) => !hasFailedProof(status) || status.proof?.cause === 'Setup',
+  );
+  const mayHaveRecovered = ({ failingSince, at }: Proof, isNewest: boolean): boolean =>
+    isNewest ? isRetryDue(timeOf(failingSince), timeOf(at), input.now) : lastPassedAt > timeOf(at);
+  return snapshots.filter((backup, index) => {
+    const { proof, finishedAt } = backup.status;
+    const isNeeded = index === 0 || index === firstCandidate;
+    if (proof === undefined) return isNeeded || input.now - timeOf(finishedAt) < RECENT;
+    if (isNeeded && proof.setup !== setupOf(input, backup)) return true;
+    return proof.state === 'Failed' && mayHaveRecovered(proof, index === 0);
+  });
+}
+
+/** The newest snapshot of each storage comes first. */
+export function dueSnapshots(input: PlannerInput): readonly BackupRequest[] {
+  if (input.desired.backup?.proof?.enabled === false) return [];
+  const byStorage = Map.groupBy(provableSnapshots(input).toReversed(), ({ status }) => status.storage);
+  return [...byStorage.values()].flatMap((snapshots) => dueOnStorage(input, snapshots));
+}

@@ -1,0 +1,141 @@
+// @builds 7.0 8.0 8.3
+// @module-tag restore
+/** Proofs of snapshots, and the faults that only they notice. The tests build on each other. */
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { ProofSummary } from '../../../src/model/kinds/proof.ts';
+import { addReceiver, alertsOf } from '../../support/alerts.ts';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { Backups } from '../../support/backups.ts';
+import { Database, type Fields } from '../../support/database.ts';
+import { MONGODB, MONGODB_6_EARLIER, MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
+import type { Receiver } from '../../support/receiver.ts';
+import { contents, insert, ONE_MEMBER, range, restore } from '../../support/restores.ts';
+import { spareDirectories } from '../../support/snapshotRestores.ts';
+import { applyPassword, SNAPSHOT } from '../../support/snapshots.ts';
+import type { Stack } from '../../support/stack.ts';
+
+let stack: Stack;
+let db: Database;
+let receiver: Receiver;
+
+/** While this file exists, every temporary mongod fails. Members start as usual. */
+const fault = (): string => `${stack.dir}/wrapped/fault`;
+
+function installWrapper(version: string): void {
+  mkdirSync(`${stack.dir}/wrapped/${version}/bin`, { recursive: true });
+  const script = `#!/bin/sh
+case "$*" in *--dbpath*) [ -e ${fault()} ] && echo 'this build lacks a parameter' && exit 2 ;; esac
+exec ${MONGODB_DIR}/${version}/bin/mongod "$@"
+`;
+  writeFileSync(`${stack.dir}/wrapped/${version}/bin/mongod`, script, { mode: 0o755 });
+}
+
+const summary = async () => (await db.status()).backup;
+const backupReady = async () => (await db.status()).conditions?.find(({ type }) => type === 'BackupReady');
+const setProofs = (proof: Fields) => db.change(windowPolicy('disk', { proof }));
+
+async function untilProof(state: ProofSummary['state'], text = '', of = db): Promise<ProofSummary> {
+  const isReached = ({ proof }: { proof?: ProofSummary | undefined }) =>
+    proof?.state === state && `${proof.backup}: ${proof.message}`.includes(text);
+  return (await new Backups(of).untilSummary(isReached)).proof as ProofSummary;
+}
+
+const untilBackupReady = (status: string) =>
+  stack.until(async () => (await backupReady())?.status === status, `BackupReady ${status}`);
+
+beforeAll(async () => {
+  stack = await startWithoutPbm([]);
+  for (const version of [MONGODB, MONGODB_6_EARLIER]) installWrapper(version);
+  await stack.startAgent('local', { binDir: `${stack.dir}/wrapped` });
+  receiver = await addReceiver(stack);
+  db = await Database.create(stack, 'shop', { ...ONE_MEMBER, maintenance: { interruption: 'Allowed' } });
+  await insert(db, 'shop.orders', range(50));
+});
+afterAll(async () => {
+  await stack?.stop();
+  await receiver?.close();
+});
+
+test('a build whose temporary mongod fails makes BackupReady False after the first snapshot', async () => {
+  writeFileSync(fault(), '');
+  await db.change(windowPolicy());
+  await untilProof('Failed', 'this build lacks a parameter');
+  expect(await backupReady()).toMatchObject({ status: 'False', reason: 'ProofFailed' });
+  expect(await summary()).toMatchObject({ restorable: [] });
+  expect(await stack.run('get', 'mongodb')).toContain('Not protected');
+  await stack.until(() => alertsOf(receiver, 'BackupFailing').length > 0, 'the alert');
+});
+
+test('the proof passes by itself once the build works, and leaves no files', async () => {
+  rmSync(fault());
+  const { message } = await untilProof('Proven', 'replayed the oplog');
+  expect(message).toMatch(/^restored a part of the snapshot.* read shop.orders \(50 documents\)/);
+  expect(await backupReady()).toMatchObject({ status: 'True' });
+  expect((await summary())?.restorable).toHaveLength(1);
+  expect(await stack.run('get', 'mongodb')).toMatch(/Proven, until \d+ s ago/);
+  expect(spareDirectories(stack)).toEqual([]);
+});
+
+test('a wrong password is reported until the right one is back', async () => {
+  await applyPassword(stack, 'another password');
+  await untilBackupReady('False');
+  expect((await backupReady())?.message).toContain('password');
+  await applyPassword(stack);
+  await untilProof('Proven');
+  await untilBackupReady('True');
+});
+
+test('a proof that does not fit its limit tests the build and the keys, and says what remains', async () => {
+  await setProofs({ maxDownload: '100Ki' });
+  const { message, backup } = await untilProof('Partial');
+  expect(message).toMatch(/only a drill can test its data, because .* spec.backup.proof.maxDownload/);
+  const { status } = (await stack.object('backups', backup)) ?? {};
+  expect(status).toMatchObject({ proof: { downloadedBytes: expect.toSatisfy((bytes) => bytes <= 102_400) } });
+  expect(await backupReady()).toMatchObject({ status: 'True' });
+});
+
+test('an archive that cannot be replayed takes its times out of the ranges, and a new snapshot follows', async () => {
+  const { backup: first } = await untilProof('Partial');
+  for (const segment of globSync(`${stack.dir}/backups/**/*.bson.zst.age`)) {
+    const bytes = readFileSync(segment);
+    writeFileSync(segment, bytes.fill(0, bytes.length - 8));
+  }
+  await setProofs({});
+  const proofOf = async (name: string) => (await new Backups(db).status(name)).proof;
+  await stack.until(async () => (await proofOf(first))?.state === 'Failed', 'the failed proof');
+  expect(await proofOf(first)).toMatchObject({ cause: 'Oplog' });
+  await untilProof('Proven');
+  await untilBackupReady('True');
+  const { restorable = [], lastSuccessful } = (await summary()) ?? {};
+  expect(lastSuccessful?.name).not.toBe(first);
+  expect(restorable.map(({ from }) => from)).toEqual([lastSuccessful?.restoreTo]);
+});
+
+test('a snapshot whose proof has failed can still be restored', async () => {
+  writeFileSync(fault(), '');
+  await new Backups(db).take('doubted', SNAPSHOT);
+  await untilProof('Failed', 'doubted');
+  await insert(db, 'shop.orders', [50]);
+  expect(await stack.run('restore', 'create', 'shop', '--backup', 'doubted', '--dry-run')).toContain(
+    'the proof of snapshot doubted found',
+  );
+  rmSync(fault());
+  await restore(db, 'back', { backup: 'doubted' });
+  expect((await contents(db))['shop.orders']).toEqual(range(50));
+});
+
+test.runIf(MONGODB === MONGODB_7)(
+  'the oldest build of a series without tested partial restores is proven',
+  async () => {
+    await db.delete();
+    const old = await Database.create(stack, 'old', {
+      ...ONE_MEMBER,
+      version: MONGODB_6_EARLIER,
+      maintenance: { interruption: 'Allowed' },
+    });
+    await insert(old, 'shop.orders', range(50));
+    await old.change(windowPolicy());
+    expect((await untilProof('Proven', 'replayed the oplog', old)).message).toContain('(50 documents)');
+  },
+);
