@@ -1,6 +1,6 @@
 /**
  * The restore of a collection of 20 MiB from a database of BELAY_BENCH_MEGABYTES (2048), against one from a tenth of that size.
- * A proxy counts the bytes that the S3 storage sends.
+ * It compares the proofs of their snapshots in the same way. A proxy counts the bytes that the S3 storage sends.
  */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -9,7 +9,7 @@ import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../src/base/units.
 import { startWithoutPbm, windowPolicy } from '../test/support/archive.ts';
 import { applyS3Storage, Backups } from '../test/support/backups.ts';
 import { untilSaved } from '../test/support/comparison/restores.ts';
-import { Database } from '../test/support/database.ts';
+import { Database, type Fields } from '../test/support/database.ts';
 import { type CountingProxy, startCountingProxy } from '../test/support/oldStorage.ts';
 import { range, restoreDocument } from '../test/support/restores.ts';
 import { startS3 } from '../test/support/s3.ts';
@@ -17,7 +17,7 @@ import { nextBackup } from '../test/support/snapshotRestores.ts';
 import { ENCRYPTION } from '../test/support/snapshots.ts';
 import type { Stack } from '../test/support/stack.ts';
 import { VERSION } from './build.part.ts';
-import { type BenchResult, compared, load, median, until } from './lib.ts';
+import { type BenchResult, compared, cpuMillis, load, median, until } from './lib.ts';
 import { MEGABYTES, MONGOD, nextSecond, note, type Order, Orders } from './snapshot.part.ts';
 
 export const name = 'collection-restore';
@@ -35,6 +35,31 @@ interface Cost {
   /** On the storage. */
   readonly snapshotBytes: Bytes;
   readonly message: string;
+  /** Of the agent and the programs that it ran, without the member. */
+  readonly snapshotCpu: Millis;
+  readonly proof: { readonly cpu: Millis; readonly readBytes: Bytes; readonly message: string };
+}
+
+const policyWith = (proof: Fields): Fields => windowPolicy('s3', { archiveInterval: '2s', proof });
+const agentCpu = ({ agents }: Stack): Millis => cpuMillis(agents.get('local')?.pid ?? 0, true);
+
+/** Each round has another limit, which makes a proof due. Returns the medians. */
+async function measureProofs(database: Database, proxy: CountingProxy): Promise<Cost['proof']> {
+  const { stack } = database;
+  const rounds: Cost['proof'][] = [];
+  for (const round of range(ROUNDS)) {
+    const [cpu, sent, started] = [agentCpu(stack), proxy.sentBytes(), Date.now()];
+    await database.apply(policyWith({ maxDownload: `${1024 + round}Mi` }));
+    const { proof } = await new Backups(database).untilSummary(
+      ({ proof }) => Date.parse(proof?.lastProven?.at ?? '') > started,
+    );
+    if (proof?.state !== 'Proven') throw new Error(`the proof: ${proof?.message}`);
+    rounds.push({ cpu: agentCpu(stack) - cpu, readBytes: proxy.sentBytes() - sent, message: proof.message });
+    note(JSON.stringify(rounds.at(-1)));
+  }
+  await database.apply(policyWith({ enabled: false }));
+  const [cpu, readBytes] = [rounds.map((each) => each.cpu), rounds.map((each) => each.readBytes)];
+  return { cpu: median(cpu), readBytes: median(readBytes), message: rounds[0]?.message ?? '' };
 }
 
 /** Large documents fill the database faster, and a snapshot copies files whatever is in them. */
@@ -80,14 +105,17 @@ async function measure(stack: Stack, proxy: CountingProxy, label: string, megaby
     await orders.fillTo(ORDERS);
     await fill(shop.collection('others'), megabytes - 20);
     note(`filled ${megabytes} MiB`);
-    await database.apply(windowPolicy('s3', { archiveInterval: '2s' }));
+    const cpuBefore = agentCpu(stack);
+    await database.apply(policyWith({ enabled: false }));
     const backup = await nextBackup(database);
+    const snapshotCpu = agentCpu(stack) - cpuBefore;
     const { sizeBytes: snapshotBytes = 0 } = await new Backups(database).finished(backup);
     await orders.append(LATER_ORDERS);
     const time = new Date(nextSecond()).toISOString().replace('.000', '');
     await untilSaved(database, backup, time);
     execFileSync('sync');
     note(`took a snapshot of ${Math.round(snapshotBytes / MIB)} MiB`);
+    const proof = await measureProofs(database, proxy);
     const millis: Millis[] = [];
     let [readBytes, message] = [0, ''];
     for (const round of range(ROUNDS)) {
@@ -100,7 +128,7 @@ async function measure(stack: Stack, proxy: CountingProxy, label: string, megaby
       if (count !== orders.count) throw new Error(`restored ${count} of ${orders.count} documents`);
       note(`${millis.at(-1)} ms, ${proxy.sentBytes() - sent} bytes: ${message}`);
     }
-    return { millis, readBytes, snapshotBytes, message };
+    return { millis, readBytes, snapshotBytes, message, snapshotCpu, proof };
   }, 'databaseAdmin');
 }
 
@@ -127,6 +155,18 @@ export async function* run(): AsyncGenerator<BenchResult> {
         detail: { message: large.message },
       },
     );
+    const { cpu, readBytes, message } = large.proof;
+    const proofs = `${name}: proof of ${MEGABYTES} MiB`;
+    yield compared(`${proofs}, CPU against a tenth`, cpu, 'ms', small.proof.cpu, {
+      ratioAtMost: 1.3,
+      detail: { message },
+    });
+    yield compared(`${proofs}, read against a tenth`, readBytes / MIB, 'MiB', small.proof.readBytes / MIB, {
+      ratioAtMost: 1.3,
+    });
+    yield compared(`${proofs}, CPU against its first snapshot`, cpu, 'ms', large.snapshotCpu, {
+      ratioAtMost: 0.25,
+    });
   } finally {
     await stack.stop();
     proxy.close();

@@ -122,12 +122,13 @@ export function slope(points: readonly (readonly [x: number, y: number])[]): num
 /** Ticks per second of /proc/PID/stat. */
 const TICKS = Number(execFileSync('getconf', ['CLK_TCK'], { encoding: 'utf8' }));
 
-/** CPU a process has used so far, user and system together, in milliseconds. */
-export function cpuMillis(pid: number): number {
+/** The user and system CPU time of a process so far, in milliseconds. `withChildren` adds that of the children that have ended. */
+export function cpuMillis(pid: number, withChildren = false): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   // The name in parentheses can contain spaces. Field 3 follows it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return ((Number(fields[11]) + Number(fields[12])) / TICKS) * 1_000;
+  const ticks = fields.slice(11, withChildren ? 15 : 13).reduce((sum, field) => sum + Number(field), 0);
+  return (ticks / TICKS) * 1_000;
 }
 
 /** Memory a process holds now (RSS), in bytes. */

@@ -9,7 +9,6 @@ import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { MONGODB, MONGODB_6_EARLIER, MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
-import type { Receiver } from '../../support/receiver.ts';
 import { contents, insert, ONE_MEMBER, range, restore } from '../../support/restores.ts';
 import { spareDirectories } from '../../support/snapshotRestores.ts';
 import { applyPassword, SNAPSHOT } from '../../support/snapshots.ts';
@@ -17,7 +16,6 @@ import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
 let db: Database;
-let receiver: Receiver;
 
 /** While this file exists, every temporary mongod fails. Members start as usual. */
 const fault = (): string => `${stack.dir}/wrapped/fault`;
@@ -48,16 +46,13 @@ beforeAll(async () => {
   stack = await startWithoutPbm([]);
   for (const version of [MONGODB, MONGODB_6_EARLIER]) installWrapper(version);
   await stack.startAgent('local', { binDir: `${stack.dir}/wrapped` });
-  receiver = await addReceiver(stack);
   db = await Database.create(stack, 'shop', { ...ONE_MEMBER, maintenance: { interruption: 'Allowed' } });
   await insert(db, 'shop.orders', range(50));
 });
-afterAll(async () => {
-  await stack?.stop();
-  await receiver?.close();
-});
+afterAll(() => stack?.stop());
 
 test('a build whose temporary mongod fails makes BackupReady False after the first snapshot', async () => {
+  const receiver = await addReceiver(stack);
   writeFileSync(fault(), '');
   await db.change(windowPolicy());
   await untilProof('Failed', 'this build lacks a parameter');
@@ -102,9 +97,8 @@ test('an archive that cannot be replayed takes its times out of the ranges, and 
     writeFileSync(segment, bytes.fill(0, bytes.length - 8));
   }
   await setProofs({});
-  const proofOf = async (name: string) => (await new Backups(db).status(name)).proof;
-  await stack.until(async () => (await proofOf(first))?.state === 'Failed', 'the failed proof');
-  expect(await proofOf(first)).toMatchObject({ cause: 'Oplog' });
+  const { proof } = await new Backups(db).until(first, (status) => status.proof?.state === 'Failed');
+  expect(proof).toMatchObject({ cause: 'Oplog' });
   await untilProof('Proven');
   await untilBackupReady('True');
   const { restorable = [], lastSuccessful } = (await summary()) ?? {};
@@ -117,9 +111,8 @@ test('a snapshot whose proof has failed can still be restored', async () => {
   await new Backups(db).take('doubted', SNAPSHOT);
   await untilProof('Failed', 'doubted');
   await insert(db, 'shop.orders', [50]);
-  expect(await stack.run('restore', 'create', 'shop', '--backup', 'doubted', '--dry-run')).toContain(
-    'the proof of snapshot doubted found',
-  );
+  const { out } = await stack.belay(['restore', 'create', 'shop', '--backup', 'doubted', '--plan']);
+  expect(out.replace(/\s+/g, ' ')).toContain('the proof of snapshot doubted found');
   rmSync(fault());
   await restore(db, 'back', { backup: 'doubted' });
   expect((await contents(db))['shop.orders']).toEqual(range(50));
