@@ -208,17 +208,25 @@ export function Change({
           As you edit, Belay lists every step it would take and its effect on availability.
         </Empty>
       );
+    const lacksBackups = !base && !verb && textAt(document?.value, 'spec', 'backup', 'storage') === undefined;
     return (
-      <Review
-        query={plan}
-        namespace={
-          base?.metadata.namespace ?? (textAt(document?.value, 'metadata', 'namespace') || 'default')
-        }
-        name={name ?? ''}
-        label={base || verb ? 'Apply plan' : 'Create database'}
-        outdated={text !== settledText}
-        apply={apply}
-      />
+      <>
+        {lacksBackups && (
+          <Notice tone="warn" title="Not protected">
+            This database will have no backups. To get them, choose a storage and a recovery window.
+          </Notice>
+        )}
+        <Review
+          query={plan}
+          namespace={
+            base?.metadata.namespace ?? (textAt(document?.value, 'metadata', 'namespace') || 'default')
+          }
+          name={name ?? ''}
+          label={base || verb ? 'Apply plan' : 'Create database'}
+          outdated={text !== settledText}
+          apply={apply}
+        />
+      </>
     );
   };
 

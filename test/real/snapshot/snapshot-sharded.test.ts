@@ -73,6 +73,16 @@ test('the snapshot covers every replica set', async () => {
   expect(Object.values(books).map(({ total }) => total)).toEqual([TOTAL, TOTAL, TOTAL]);
 });
 
+test('its proof restores a part of each replica set', async () => {
+  const { proof } = await new Backups(db).untilSummary(
+    ({ proof }) => proof?.state === 'Failed' || proof?.message.includes('replayed the oplog') === true,
+  );
+  expect(proof).toMatchObject({
+    state: 'Proven',
+    message: expect.stringContaining('bank-s1: restored a part'),
+  });
+});
+
 test("a restore is exact between two shards' commits, between their index commits and inside a migration", async () => {
   await restore(db, 'divided', { backup, pointInTime: divided });
   expect(await readBooks(db)).toEqual(books.divided);

@@ -3,6 +3,7 @@
 import type { PlanAnswer, PlannedSteps } from '../../../api/preview.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
+import { isMap } from '../../../model/schema/paths.ts';
 import { shardRemovalPlanWarnings } from '../../../mongodb/plan/changes/shardRemoval/status.ts';
 import { views } from '../../../mongodb/plan/core/interpret.ts';
 import type { PlannerInput } from '../../../mongodb/plan/core/planner.ts';
@@ -59,7 +60,8 @@ export async function planDocument(
     namespace: name.namespace,
     name: name.name,
     // The defaults in the spec of a watched set do not describe it.
-    changes: current === null || isWatched(current) !== isWatched(object) ? [] : changes,
+    changes:
+      current === null || isWatched(current) !== isWatched(object) ? [] : changes.map(withoutUnusedPitr),
     ...(applied.deletes && { deletes: applied.deletes }),
     warnings: [...applied.warnings, ...warnings],
     generation: { from, to },
@@ -195,3 +197,11 @@ async function annotatePlan(
 
 /** The journal's retention per cluster. */
 const JOURNAL_ROWS = 500;
+
+/** A new `spec.backup` with a recovery window would show `pitr.enabled: false`, a default that concerns only PBM. */
+function withoutUnusedPitr(change: ReturnType<typeof differences>[number]): typeof change {
+  if (change.path !== 'spec.backup' || !isMap(change.to) || change.to['recoveryWindow'] === undefined)
+    return change;
+  const { pitr: _, ...to } = change.to;
+  return { ...change, to };
+}

@@ -179,7 +179,10 @@ function renewalAfter(state: State, delayShare: number): Millis {
 }
 
 export function nextRenewal(input: PlannerInput): Millis {
-  const followsDamage = hasDamagedSnapshot(input) || baseRangeEnd(input).rangeEndCode === 'SegmentLost';
+  const hasDamagedOplog =
+    baseRangeEnd(input).rangeEndCode === 'SegmentLost' ||
+    goodBackups(input).at(-1)?.status.proof?.cause === 'Oplog';
+  const followsDamage = hasDamagedSnapshot(input) || hasDamagedOplog;
   return renewalAfter(input.state, followsDamage ? DAMAGE_DELAY_SHARE : 1);
 }
 
