@@ -17,7 +17,7 @@ import { nextBackup } from '../test/support/snapshotRestores.ts';
 import { ENCRYPTION } from '../test/support/snapshots.ts';
 import type { Stack } from '../test/support/stack.ts';
 import { VERSION } from './build.part.ts';
-import { type BenchResult, compared, cpuMillis, load, median, until } from './lib.ts';
+import { type BenchResult, compared, cpuMillisWithChildren, load, median, until } from './lib.ts';
 import { MEGABYTES, MONGOD, nextSecond, note, type Order, Orders } from './snapshot.part.ts';
 
 export const name = 'collection-restore';
@@ -41,7 +41,7 @@ interface Cost {
 }
 
 const policyWith = (proof: Fields): Fields => windowPolicy('s3', { archiveInterval: '2s', proof });
-const agentCpu = ({ agents }: Stack): Millis => cpuMillis(agents.get('local')?.pid ?? 0, true);
+const agentCpu = ({ agents }: Stack): Millis => cpuMillisWithChildren(agents.get('local')?.pid ?? 0);
 
 /** Each round has another limit, which makes a proof due. Returns the medians. */
 async function measureProofs(database: Database, proxy: CountingProxy): Promise<Cost['proof']> {

@@ -122,14 +122,18 @@ export function slope(points: readonly (readonly [x: number, y: number])[]): num
 /** Ticks per second of /proc/PID/stat. */
 const TICKS = Number(execFileSync('getconf', ['CLK_TCK'], { encoding: 'utf8' }));
 
-/** The user and system CPU time of a process so far, in milliseconds. `withChildren` adds that of the children that have ended. */
-export function cpuMillis(pid: number, withChildren = false): number {
+/** Adds up the first `count` of the user and system times of a process and of its children that have ended. */
+function sumOfTimes(pid: number, count: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   // The name in parentheses can contain spaces. Field 3 follows it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const ticks = fields.slice(11, withChildren ? 15 : 13).reduce((sum, field) => sum + Number(field), 0);
+  const ticks = fields.slice(11, 11 + count).reduce((sum, field) => sum + Number(field), 0);
   return (ticks / TICKS) * 1_000;
 }
+
+/** The CPU time that a process has used so far, in milliseconds. */
+export const cpuMillis = (pid: number): number => sumOfTimes(pid, 2);
+export const cpuMillisWithChildren = (pid: number): number => sumOfTimes(pid, 4);
 
 /** Memory a process holds now (RSS), in bytes. */
 export function rssBytes(pid: number): number {

@@ -44,5 +44,5 @@ export const initialSyncs = async (db: Database): Promise<readonly number[]> =>
 /** Data directories that are not in use, including unfinished ones. */
 export const spareDirectories = (stack: Stack): readonly string[] =>
   globSync(`${stack.dir}/agent-*/volumes/*/**/WiredTiger.turtle`).filter(
-    (path) => !/\/volumes\/[^/]+\/data\/[^/]+$/.test(path),
+    (path) => !/\/volumes\/[^/]+\/data\/(_tmp\/.+|[^/]+)$/.test(path),
   );

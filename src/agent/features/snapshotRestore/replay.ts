@@ -399,6 +399,5 @@ export async function checkSource(context: RecoveryContext, target: Target): Pro
 
 /** Starts and stops mongod in the two ways that a replay does, on whatever the directory holds. */
 export async function startInEachMode(context: RecoveryContext): Promise<void> {
-  for (const mode of [{ parameters: LARGE_ENTRIES }, RECOVERY])
-    await withMongod(context, mode, async () => {});
+  for (const mode of [{ appendsOplog: true }, RECOVERY]) await withMongod(context, mode, async () => {});
 }
