@@ -48,7 +48,7 @@ async function untilLabel(label: StatusLabel): Promise<void> {
     label,
     await page.evaluate('getComputedStyle(document.querySelector(".pill[data-solid]")).color'),
   );
-  expect(await stack.run('get', 'mongodb')).toMatch(new RegExp(` ${label}( \\(.*\\))?\\n`));
+  expect(await stack.run('get', 'mongodb')).toMatch(new RegExp(` ${label}( \\(.*\\))? +Not protected\\n`));
 }
 
 /** The status can change meanwhile, so each attempt reads it again. */

@@ -104,7 +104,7 @@ test('a control plane that does not know the mode gets no takeover', async () =>
 test('the list and the deletion say that Belay only backs the replica set up', async () => {
   const applied = await cli.belay(['apply', '-f', '-'], { stdin: JSON.stringify(BACKED_UP) });
   expect(applied.code, applied.err).toBe(0);
-  expect((await cli.belay(['get', 'mongodb'])).out).toMatch(/^shop .*, backups only$/m);
+  expect((await cli.belay(['get', 'mongodb'])).out).toMatch(/^shop .*, backups only {2}Not protected$/m);
   const unconfirmed = await cli.belay(['delete', 'mongodb', 'shop']);
   expect(unconfirmed.err).toMatch(/removes its hidden member.*ends its backups/s);
   expect(unconfirmed.err).not.toContain('destroys');

@@ -25,7 +25,7 @@ test('get supports every output format', async () => {
   await cli.api.clock.advance(5 * SECOND);
   const table = await cli.belay(['get', 'mongodb']);
   expect(table.out).toBe(
-    'NAME    TYPE        VERSION    MEMBERS  PHASE  AGE   STATUS\norders  ReplicaSet  8.0.32-14  3/3      Ready  10 s  Ready\n',
+    'NAME    TYPE        VERSION    MEMBERS  PHASE  AGE   STATUS  PROTECTION\norders  ReplicaSet  8.0.32-14  3/3      Ready  10 s  Ready   Not protected\n',
   );
   const wide = await cli.belay(['get', 'mdb', 'orders', '-o', 'wide']);
   expect(wide.out).toMatch(
