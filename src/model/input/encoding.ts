@@ -27,6 +27,13 @@ export function decodeText(bytes: Uint8Array): Result<string, { position: Positi
   });
 }
 
+/** For a caller that names the file in its own error. */
+export function decodeTextOrThrow(bytes: Uint8Array): string {
+  const text = decodeText(bytes);
+  if (!text.ok) throw new Error(text.error.message);
+  return text.value;
+}
+
 /** By byte order mark, or by the zero bytes of a leading ASCII character (YAML 1.2, section 5.2). */
 function detectEncoding([a, b, c, d]: Uint8Array): string {
   if ((a === 0 && b === 0) || (c === 0 && d === 0)) return 'UTF-32';

@@ -1,4 +1,5 @@
 /** A listener certificate from files that another program renews. */
+import { decodeTextOrThrow } from '../../model/input/encoding.ts';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
@@ -60,11 +61,11 @@ async function readPair({ certFile, keyFile }: CertificateFiles): Promise<string
 }
 
 async function parseFile<T>(file: string, expected: string, parse: (text: string) => T): Promise<T> {
-  const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
+  const bytes = await readFile(file).catch((error: NodeJS.ErrnoException) => {
     throw unusable(`cannot read ${file}: ${error.code}`);
   });
   try {
-    return parse(text);
+    return parse(decodeTextOrThrow(bytes));
   } catch {
     throw unusable(`${file} is not ${expected}`);
   }

@@ -1,4 +1,5 @@
 /** Reads a catalog of advisories from a file or a URL. */
+import { decodeTextOrThrow } from '../../model/input/encoding.ts';
 import { createReadStream } from 'node:fs';
 import { asBelayError, usage } from '../../base/error.ts';
 import { formatDuration, MIB, type Millis, SECOND } from '../../base/units.ts';
@@ -48,7 +49,7 @@ async function read(location: string, signal: AbortSignal): Promise<string> {
     if (size > MAX_BYTES) throw new Error(`it is larger than ${MAX_BYTES / MIB} MiB`);
     chunks.push(chunk);
   }
-  return new TextDecoder().decode(Buffer.concat(chunks));
+  return decodeTextOrThrow(Buffer.concat(chunks));
 }
 
 /** A read of a hanging file occupies one of the process's four I/O threads, so no second one is started. */

@@ -184,11 +184,12 @@ async function trust(file: string): Promise<void> {
   const [{ readFileSync }, tls] = await Promise.all([import('node:fs'), import('node:tls')]);
   // fetch takes no TLS options, so the check is set for the process, like the CA.
   const { checkControlPlaneIdentity, controlPlaneCas } = await import('../../../channel/serverIdentity.ts');
+  const { decodeTextOrThrow } = await import('../../../model/input/encoding.ts');
   tls.default.checkServerIdentity = checkControlPlaneIdentity;
   try {
     tls.setDefaultCACertificates([
       ...tls.getCACertificates('default'),
-      ...controlPlaneCas(readFileSync(file, 'utf8')),
+      ...controlPlaneCas(decodeTextOrThrow(readFileSync(file))),
     ]);
   } catch (cause) {
     const why = (cause as Error).message;

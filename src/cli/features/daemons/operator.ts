@@ -1,4 +1,5 @@
 /** `belay operator`. Logs go to stderr as JSON lines. */
+import { decodeTextOrThrow } from '../../../model/input/encoding.ts';
 import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
 import { asBelayError, usage } from '../../../base/error.ts';
@@ -64,7 +65,7 @@ export async function operator(flags: OperatorFlags): Promise<void> {
 
 async function readTemplate(file: string): Promise<Loose> {
   try {
-    const template: unknown = parse(await readFile(file, 'utf8')) ?? {};
+    const template: unknown = parse(decodeTextOrThrow(await readFile(file))) ?? {};
     if (isMap(template) && Object.keys(template).every((key) => key === 'metadata' || key === 'spec'))
       return template;
     throw new Error('a pod template has only the fields metadata and spec');

@@ -1,4 +1,5 @@
 /** Reads the connection string and the files with which the control plane connects to another deployment. */
+import { decodeTextOrThrow } from '../../../model/input/encoding.ts';
 import { readFileSync, statSync } from 'node:fs';
 import { usage } from '../../../base/error.ts';
 import { KIB } from '../../../base/units.ts';
@@ -11,7 +12,7 @@ export function readFile(option: string, file: string | undefined): string | und
   try {
     const stats = statSync(file);
     if (stats.size > MAX_FILE || stats.isCharacterDevice()) throw new Error('it is not a small file');
-    return readFileSync(file, 'utf8');
+    return decodeTextOrThrow(readFileSync(file));
   } catch (cause) {
     throw usage(
       `cannot read ${option} ${file}: ${(cause as Error).message}`,

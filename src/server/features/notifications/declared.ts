@@ -1,5 +1,6 @@
 /** Keeps the destinations of `--notifications-file` in the store, with the URLs and routing keys of the files that it names. */
 
+import { decodeTextOrThrow } from '../../../model/input/encoding.ts';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { parse } from 'yaml';
@@ -93,8 +94,8 @@ async function readDeclared(file: string): Promise<readonly Declared[]> {
     );
   };
   // A parser's message would quote the file, in which a URL may have been written by mistake.
-  const document: unknown = await readFile(file, 'utf8')
-    .then((text) => parse(text, { logLevel: 'error' }))
+  const document: unknown = await readFile(file)
+    .then((bytes) => parse(decodeTextOrThrow(bytes), { logLevel: 'error' }))
     .catch((error) => fail(error.syscall ? `cannot be read (${error.code})` : 'is not valid YAML'));
   const { data, error } = FILE.safeParse(document ?? {});
   if (data === undefined)

@@ -5,7 +5,7 @@ import { attempt } from '../../../../base/attempt.ts';
 import { err, ok, type Result } from '../../../../base/result.ts';
 import type { SourceDocument } from '../../../../model/index.ts';
 import { decodeText } from '../../../../model/input/encoding.ts';
-import { parseSecret } from '../../../../model/input/secretText.ts';
+import { isQuoted, parseSecret } from '../../../../model/input/secretText.ts';
 
 /** The default key of `passwordSecretKeyRef`. */
 const DEFAULT_KEY = 'password';
@@ -14,12 +14,14 @@ export interface SecretFiles {
   readonly documents: readonly SourceDocument[];
   /** One sentence for each file that cannot be used. */
   readonly failures: readonly string[];
+  /** One sentence for each file whose value is probably not the intended one. */
+  readonly warnings: readonly string[];
 }
 
 /** The file `NAME.KEY` is one key of the Secret `NAME`. A Secret is left out if one of its files cannot be used. */
 export function readSecretFiles(directory: string): SecretFiles {
   const files = attempt(() => readdirSync(directory).sort(), null);
-  if (files === null) return { documents: [], failures: [`the directory ${directory} cannot be read`] };
+  if (files === null) return { documents: [], failures: [`the directory ${directory} cannot be read`], warnings: [] };
   const keys = files
     .filter((file) => !file.startsWith('.') && !isDirectory(path.join(directory, file)))
     .map((file) => {
@@ -39,7 +41,20 @@ export function readSecretFiles(directory: string): SecretFiles {
     return [{ file: own[0]?.location ?? directory, index: 0, value, locate: () => ({ line: 1, column: 1 }) }];
   });
   const failures = keys.flatMap(({ location, value }) => (value.ok ? [] : `${location} ${value.error}`));
-  return { documents, failures };
+  const warnings = keys.flatMap(({ location, value }) => {
+    const extra = value.ok ? surroundingCharacters(value.value) : null;
+    return extra === null
+      ? []
+      : `${location} has ${extra} around its value, and they are part of the secret; remove them if that is not intended`;
+  });
+  return { documents, failures, warnings };
+}
+
+/** They are kept, because an application that reads the same file keeps them too. */
+function surroundingCharacters(value: string): 'quotes' | 'spaces' | null {
+  if (/[\r\n]/.test(value)) return null;
+  if (isQuoted(value.trim())) return 'quotes';
+  return value === value.trim() ? null : 'spaces';
 }
 
 const isDirectory = (file: string): boolean => attempt(() => statSync(file).isDirectory(), false);
