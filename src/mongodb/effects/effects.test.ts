@@ -32,6 +32,15 @@ describe('what is asked of a database', () => {
     const spared = { unlessPrimary: true };
     expect(s.preconditions).toEqual([{}, spared, spared]);
     expect(deployed).toEqual([{}, spared, spared]);
+
+    // An only member that was seen down is primary again as soon as it has started.
+    const members = placed(s.desired).members.slice(0, 1);
+    await s.run(
+      { kind: 'upgrade', member: 'orders-0', version: '8.0.32-14' },
+      { state: { ...placed(s.desired), members } },
+      { members: [] },
+    );
+    expect(deployed.slice(3)).toEqual([{}]);
   });
 
   test('S1 S5 a reconfiguration is known by the term its server gave it; an older agent does not say', async () => {

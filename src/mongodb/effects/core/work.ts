@@ -8,6 +8,7 @@ import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import type { Platforms } from '../../../platforms/platform.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import { type Feature, upgradeAdvice } from '../../../protocol/features.ts';
+import { isAdopting } from '../../plan/core/activity/adoption.ts';
 import type { Step, StepOf, StepResult } from '../../plan/core/decisions.ts';
 import { stateOf, views } from '../../plan/core/interpret.ts';
 import { memberOf } from '../../plan/core/state.ts';
@@ -72,11 +73,16 @@ export function member(work: Pick<Work, 'state'>, name: string): MemberState {
   return found;
 }
 
-/** A member observed as a non-primary may have been elected since, so the agent checks before stopping it. */
+/**
+ * A member observed as a non-primary may have been elected since, so the agent checks before stopping it. The only member
+ * of a replica set is elected at every start, and has no peer to step down for.
+ */
 export function primaryPrecondition(
   { state, reading: observation }: Work,
-  { name }: MemberState,
+  { name, replicaSet }: MemberState,
 ): Precondition {
+  const hasPeers = state.members.some((other) => other.replicaSet === replicaSet && other.name !== name);
+  if (!hasPeers && !isAdopting(state)) return {};
   const view = views(state, observation).find((v) => v.member.name === name);
   return view !== undefined && stateOf(view) === 'PRIMARY' ? {} : { unlessPrimary: true };
 }

@@ -215,7 +215,9 @@ export function withFailure(
   const failures = (retryOf(state, action, target)?.failures ?? 0) + 1;
   const timing = timingOf(state);
   const repair = !isInfrastructure(action);
-  const wait = repair
+  // A member that was elected meanwhile is no fault of the platform. The next attempt follows its step-down.
+  const retriesSoon = repair || code === 'MemberIsPrimary';
+  const wait = retriesSoon
     ? backoff(failures, timing.commandRetryDelay, timing.commandRetryMaxDelay)
     : backoff(failures, timing.provisioningRetryDelay, timing.provisioningRetryMaxDelay);
   // Only a database or an agent can reject permanently; infrastructure steps are always retried.
