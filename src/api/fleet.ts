@@ -8,7 +8,7 @@ import { MONGODB_TYPES } from '../model/kinds/mongodb.ts';
 import { PHASES } from '../model/schema/meta.ts';
 import { objectOf } from './objects.ts';
 import { choiceParameter, DATABASE, limit, routes } from './route.ts';
-import { integer, list, named, number, object, text, timestamp } from './schema.ts';
+import { flag, integer, list, named, number, object, text, timestamp } from './schema.ts';
 
 export const RELATED_KINDS = [
   'MongoDBUser',
@@ -99,6 +99,16 @@ const databaseList = z
 
 const related = object({ items: list(z.union(RELATED_KINDS.map(objectOf))), total: integer });
 
+const advisory = named('Advisory', {
+  id: text.describe('Such as CVE-2025-14847, or the version of a withdrawn build.'),
+  kind: text.describe('noLogin, dataLoss and withdrawn are critical, and other is not. More may be added.'),
+  summary: text,
+  source: text.describe('The page or record that describes it.'),
+  fixedIn: text.optional().describe('First Community release of the series without it.'),
+  acknowledged: flag.describe('It is listed in spec.maintenance.acknowledgedAdvisories.'),
+});
+export type AdvisoryRow = z.output<typeof advisory>;
+
 export const FLEET = routes('MongoDB', {
   listFleet: {
     route: 'GET fleet',
@@ -117,6 +127,12 @@ export const FLEET = routes('MongoDB', {
     responses: {
       200: ['Those that exist and that the caller may read; null is unknown', object({ items: list(usage) })],
     },
+  },
+  listAdvisories: {
+    route: `GET ${DATABASE}/advisories`,
+    summary: "List the catalog's advisories that affect the builds of a database's members",
+    role: 'viewer',
+    responses: { 200: ['Critical ones first', object({ items: list(advisory), catalogDate: text })] },
   },
   listRelated: {
     route: `GET ${DATABASE}/related`,

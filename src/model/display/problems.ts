@@ -1,4 +1,5 @@
 /** Arranges a database's problems for its overview, so that each message and each remedy appears once. */
+import { opensIncident } from '../kinds/alertTypes.ts';
 import { problemInfo } from '../kinds/problemTable.ts';
 import { type StatusProblem, warningText } from '../kinds/statusProblem.ts';
 import { type NextStep, needsAttention, nextSteps, summarize } from './summary.ts';
@@ -14,7 +15,7 @@ export interface ProblemOverview {
   readonly steps: readonly NextStep[];
   /** Faults beyond the headline, critical ones first. */
   readonly faults: readonly ListedProblem[];
-  /** Risks that raise no alert, and planned work. */
+  /** Risks that open no incident, and planned work. */
   readonly warnings: readonly ListedProblem[];
 }
 
@@ -24,7 +25,7 @@ const stepKey = ({ description, command }: NextStep): string => `${description} 
 function isFault({ code, details }: StatusProblem): boolean {
   const { severity = 'warning', source, alert } = problemInfo(code) ?? {};
   if (details?.expected || severity === 'info') return false;
-  return severity === 'critical' || alert !== undefined || source !== 'Warning';
+  return severity === 'critical' || (alert !== undefined && opensIncident(alert)) || source !== 'Warning';
 }
 
 function severityOf({ code, details }: StatusProblem): ListedProblem['severity'] {

@@ -21,6 +21,7 @@ const ALERTS = {
   Degraded: ['warning', 'Availability', 1, 'redundancy reduced', 'every member is healthy again'],
   NotWritable: ['critical', 'Availability', 2, 'writes stopped', 'the database accepts writes again'],
   ReplicationLag: ['warning', 'Availability', 1, 'secondary behind', 'no member lags by more than the threshold'],
+  RepeatedCrashes: ['warning', 'Availability', 1, 'member keeps crashing', 'no member has crashed repeatedly since its last restart or within an hour'],
   Blocked: ['warning', 'Availability', 0, 'changes blocked', 'reconciliation is no longer blocked'],
   WorkStuck: ['warning', 'WorkStuck', 0, 'index build or balancing stuck', 'no index build or chunk migration is stuck'],
   BackupFailing: ['warning', 'Backup', 1, 'backup failed', 'backups are no longer failing'],
@@ -55,3 +56,6 @@ export function alertInfo(type: string): AlertInfo {
   const [severity, category, rank, impact, resolution] = row;
   return { severity, category, rank, impact, resolution };
 }
+
+/** An advisory describes a build and can last for months, whereas an incident is a period in which something went wrong. */
+export const opensIncident = (type: AlertType): boolean => type !== 'CriticalAdvisory';

@@ -68,6 +68,12 @@ test('the catalog is the shipped one, or one in a data URL', async () => {
   expect((await open(NEUTRAL_CATALOG)).known.catalog).toEqual(EMPTY_CATALOG);
 });
 
+test('a catalog can be saved as UTF-16', async () => {
+  const bytes = Buffer.from(`\ufeff${JSON.stringify(EMPTY_CATALOG)}`, 'utf16le');
+  const releases = await setUp().open(`data:application/json;base64,${bytes.toString('base64')}`);
+  expect(releases.known.catalog).toEqual(EMPTY_CATALOG);
+});
+
 test('a file is read again, and a bad one keeps the last good catalog, also after a restart', async () => {
   const { file, open, seen, polled } = setUp();
   const releases = await open(file);

@@ -20,6 +20,7 @@ import { capitalize, databaseUrl, TYPE_NAMES } from '../ui/format.ts';
 import { Card, Empty, Loaded, Notice, PageHeader, Pill } from '../ui/parts.tsx';
 import { Actions } from './Actions.tsx';
 import { Activity } from './Activity.tsx';
+import { Advisories } from './Advisories.tsx';
 import { Connect } from './Connect.tsx';
 import { Logs } from './Logs.tsx';
 import { Overview } from './Overview.tsx';
@@ -36,6 +37,7 @@ const TABS = new Map([
   ['connect', Connect],
   ['queries', Queries],
   ['rehearsals', Rehearsals],
+  ['advisories', Advisories],
   ['logs', Logs],
 ]);
 
@@ -90,7 +92,9 @@ function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
             <Pill tone="info">{database.status.newerVersion} can be installed</Pill>
           )}
           {database.status?.advisories && (
-            <Pill tone="info">{advisoryCount(database.status.advisories.count)}</Pill>
+            <Link href={databaseUrl(metadata, 'advisories')}>
+              <Pill tone="info">{advisoryCount(database.status.advisories.count)}</Pill>
+            </Link>
           )}
           {watched && <Pill tone="info">Watched only</Pill>}
           {isBackupsOnlySpec(spec) && <Pill tone="info">Backups only</Pill>}

@@ -1,9 +1,12 @@
+// @module-tag console
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { SHIPPED_CATALOG } from '../../../src/model/mongodb/advisories.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
+import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_6 } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';
@@ -63,4 +66,21 @@ test('a build with known faults raises one alert, which an acknowledgement ends,
   );
   expect(JSON.stringify(await buildsCheck())).not.toContain('ENOENT');
   expect([(await db.status()).phase, stack.mongods()]).toEqual(['Ready', pids]);
+  expect((await stack.server.api.call('GET incidents')).items).toEqual([]);
+
+  const browser = await launchBrowser();
+  onTestFinished(() => browser.close());
+  const errors: string[] = [];
+  const page = await openDatabase(browser, stack.server, 'orders', errors);
+  await page
+    .getByRole('region', { name: 'Warnings' })
+    .getByRole('link', { name: 'Open the advisories' })
+    .click();
+  const link = page.getByRole('link', { name: 'CVE-2025-14847' });
+  expect(await link.getAttribute('href')).toMatch(/^https:.*CVE-2025-14847/);
+  errors.push(...(await inspect(page, 'advisories')));
+  await page.getByRole('row', { name: 'TEST-1' }).getByRole('button', { name: 'Accept' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Accept' }).click();
+  await stack.until(async () => (await db.status()).advisories?.critical.length === 0, 'the acceptance');
+  expect(errors).toEqual([]);
 });

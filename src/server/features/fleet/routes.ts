@@ -1,9 +1,12 @@
 import { FLEET, FLEET_FILTER, RELATED_KINDS } from '../../../api/fleet.ts';
+import { SHIPPED_CATALOG } from '../../../model/mongodb/advisories.ts';
 import { namespacesWith } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Endpoint, implement, parseQuery } from '../../http/route.ts';
+import { getObject } from '../../objects/objects.ts';
 import { presentObject } from '../../objects/present.ts';
 import { DatabaseMetrics } from '../metrics/databases.ts';
+import { advisoriesOf } from './advisories.ts';
 import { FleetIndex } from './fleetIndex.ts';
 import { usageOf } from './usage.ts';
 
@@ -37,6 +40,11 @@ export function fleetRoutes(deps: ApiDeps): readonly Endpoint[] {
           ...usageOf(rows[i]?.members ?? []),
         })),
       };
+    },
+    listAdvisories: async (call) => {
+      const database = await getObject(deps, call.key('MongoDB'));
+      const catalog = deps.releases?.known.catalog ?? SHIPPED_CATALOG;
+      return { items: advisoriesOf(database, catalog), catalogDate: catalog.date };
     },
     listRelated: (call) => {
       const kind = call.query('kind');

@@ -464,3 +464,25 @@ test('every database of a failing fleet gets its incident and its messages', asy
   );
   expect(fleet.alerts.filter(({ type }) => type === 'NotWritable')).toHaveLength(240);
 });
+
+const warning = (code: string, message: string): object => ({
+  problems: [{ code, message, since: formatMoment(fleet.clock.now()), remedies: [] }],
+});
+
+test('an advisory raises an alert that links to the list, and opens no incident', async () => {
+  await chat();
+  await lasting(5 * MINUTE, {}, warning('CriticalAdvisory', 'MongoDB 8.0.23 has a critical advisory'));
+  expect(await fleet.store.incidents({ limit: 9 })).toEqual([]);
+  expect(fleet.attempts[0]?.notification.alerts).toMatchObject([
+    { type: 'CriticalAdvisory', url: 'http://127.0.0.1/databases/shop/orders/advisories' },
+  ]);
+});
+
+test('repeated crashes keep the incident open while the member is up', async () => {
+  await lasting(15 * SECOND, { 0: DOWN });
+  await lasting(2 * QUIET, {}, warning('RepeatedCrashes', 'orders-0 has crashed 3 times'));
+  expect(await only()).toMatchObject({
+    endedAt: null,
+    worst: { cause: expect.stringMatching(/^orders-0 has crashed 3 times; before that/) },
+  });
+});

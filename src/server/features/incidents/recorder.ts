@@ -3,6 +3,7 @@
  * a destination that has the default thresholds. It reads and writes the store only when an alert changes,
  * or the health or the crashes of a database with an open incident.
  */
+
 import { randomBytes } from 'node:crypto';
 import { equalValues } from '../../../base/equal.ts';
 import type { Millis } from '../../../base/units.ts';
@@ -11,6 +12,7 @@ import type { IncidentRecord } from '../../../engine/incidents.ts';
 import { isChangeOf } from '../../../engine/informer.ts';
 import type { Reconciler } from '../../../engine/provider.ts';
 import type { StoredObject } from '../../../engine/store.ts';
+import { opensIncident } from '../../../model/kinds/alertTypes.ts';
 import type { CrashStatus } from '../../../model/kinds/statusProblem.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { batches } from '../metrics/exposition.ts';
@@ -184,7 +186,11 @@ export class IncidentRecorder implements Reconciler {
       watch.crashes.set(group, crashes);
       watch.changed.set(group, Symbol());
     }
-    const findings = current === null ? NOTHING : findingsOf(this.#deps, current, LIMITS);
+    const { found, undecided } = current === null ? NOTHING : findingsOf(this.#deps, current, LIMITS);
+    const findings = {
+      found: found.filter(({ type }) => opensIncident(type)),
+      undecided: undecided.filter(opensIncident),
+    };
     return watch.tracker.observe(subjectOf(database), findings, this.#deps.clock.now());
   }
 }

@@ -1,6 +1,5 @@
 /** Keeps the destinations of `--notifications-file` in the store, with the URLs and routing keys of the files that it names. */
 
-import { decodeTextOrThrow } from '../../../model/input/encoding.ts';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { parse } from 'yaml';
@@ -10,6 +9,7 @@ import { equalValues } from '../../../base/equal.ts';
 import { asBelayError, usage } from '../../../base/error.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import { isDnsLabel } from '../../../model/index.ts';
+import { decodeTextOrThrow } from '../../../model/input/encoding.ts';
 import { readSecretFile } from '../../../security/secretFile.ts';
 import { reloadFiles } from '../../core/reloadFiles.ts';
 import type { ApiDeps } from '../../deps.ts';

@@ -2,12 +2,12 @@
 import { formatMoment, MINUTE, SECOND } from '../../../base/units.ts';
 import { acknowledgementOf, type StoredIncident } from '../../../engine/incidents.ts';
 import type { Store } from '../../../engine/store.ts';
-import { alertInfo } from '../../../model/kinds/alertTypes.ts';
+import { alertInfo, opensIncident } from '../../../model/kinds/alertTypes.ts';
 import type { Alert } from '../../../protocol/notifications.ts';
 
 async function incidentOf(store: Store, alert: Alert): Promise<StoredIncident | undefined> {
   const { kind, namespace, name: database, type, startedAt, resolvedAt } = alert;
-  if (kind !== 'MongoDB') return undefined;
+  if (kind !== 'MongoDB' || !opensIncident(type)) return undefined;
   const since = Date.parse(startedAt);
   const query = { namespaces: [namespace], database, category: alertInfo(type).category, limit: 1 };
   // Each tracker finds the faults that depend on the time in a sweep of its own.
@@ -38,9 +38,10 @@ export async function withLinks(
   for (const alert of alerts) {
     const { kind, namespace, name } = alert;
     const incident = await incidentOf(store, alert);
+    const tab = alert.type === 'CriticalAdvisory' ? '/advisories' : '';
     const page = incident
       ? `incidents/${namespace}/${incident.id}`
-      : { MongoDB: `databases/${namespace}/${name}`, Host: 'hosts', ControlPlane: '' }[kind];
+      : { MongoDB: `databases/${namespace}/${name}${tab}`, Host: 'hosts', ControlPlane: '' }[kind];
     // Only the incident knows a start from shortly before a change of control plane.
     const lead = incident ? Date.parse(alert.startedAt) - incident.startedAt : 0;
     const backdated = incident && grouped && lead > 0 && lead < 2 * MINUTE;
