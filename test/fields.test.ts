@@ -77,6 +77,7 @@ const SAMPLES: Loose = {
   patchDelay: '20s',
   patchObservation: '20s',
   patchTimeout: '20s',
+  patchTrial: '20s',
   provisioningRetryDelay: '20s',
   provisioningRetryMaxDelay: '20s',
   commandRetryDelay: '20s',

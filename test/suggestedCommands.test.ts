@@ -95,8 +95,6 @@ const NOT_ON_KUBERNETES = [
   'MoveMember',
   'DeleteHost',
   'DeleteRestore',
-  'RetryPatch',
-  'SkipPatch',
   'RotateCA',
   'AbortAdoption',
   'ResumeAdoption',

@@ -120,6 +120,7 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('AcceptDataLoss').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('RetryPatch').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('SkipPatch').describe(TYPE_TEXT), ...target }),
+  z.strictObject({ type: z.literal('RevertPatch').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('StartBalancer').describe(TYPE_TEXT), ...target }),
   z.strictObject({
     type: z.literal('StopBalancer').describe(TYPE_TEXT),
@@ -160,6 +161,9 @@ export const KUBERNETES_OPERATIONS = [
   'ResumeAdoption',
   'Cutover',
   'RestartMigration',
+  'RetryPatch',
+  'SkipPatch',
+  'RevertPatch',
 ] as const satisfies readonly OperationType[];
 
 /** On Kubernetes, cancelling is an operation too, because scheduled backups have no resource to delete. */

@@ -268,6 +268,7 @@ const WARNINGS = {
     ExpiryPaused: 'TTL indexes delete no documents since a restore.',
   }),
   ...group({ ...WARNING, category: 'Availability', alert: 'Rollback', delay: 0 }, {
+    RepeatedCrashes: ['A member has crashed three times or more, with less than an hour between two crashes.', { alert: 'RepeatedCrashes', event: true }],
     RolledBack: 'A member has rolled back writes. Its host keeps the removed documents.',
     UnreplicatedData: 'A host keeps the old data of a resynced or removed member, which may hold the only copy of some writes.',
   }),
@@ -314,7 +315,7 @@ const WARNINGS = {
   ...group({ ...WARNING, category: 'Changes' }, {
     ShardRemoval: ['A shard is being drained, with effects on backups or on the spec.', { severity: 'info' }],
     PatchFailed: ['An automatic patch has failed, and is not tried again.', { event: true, alert: 'PatchFailed', delay: 0 }],
-    PatchHeld: ['An automatic patch lacks a backup, a binary or the permission to interrupt.', { event: true }],
+    PatchHeld: ['An automatic patch lacks a backup, a binary or the permission to interrupt, or its release has failed on another database.', { event: true }],
     IndexBuildWaiting: ['An index build waits for the vote of a member that is not working on it.', { alert: 'WorkStuck', delay: 2 * MINUTE }],
     MigrationsFailing: ["A collection's chunk migrations keep aborting.", { event: true, alert: 'WorkStuck', delay: 2 * MINUTE }],
     MigrationStalled: ['A migration has lost its source, its target or its agent, and is trying again.', { alert: 'MigrationAtRisk', delay: 5 * MINUTE }],

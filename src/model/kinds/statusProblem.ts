@@ -76,6 +76,7 @@ const detailsSchema = z.strictObject({
   path: z.string().optional().describe('Directory with the files that the problem concerns.'),
   lock: lockSchema.optional().describe('Maintenance lock that explains the fault.'),
   limit: limitSchema.optional().describe('Limit that the member is near or has reached.'),
+  crashCount: z.int().optional().describe('Number of crashes in a row that Belay has seen.'),
   crashes: z.array(crashSchema).optional().describe('The last crash of up to three of the members.'),
 });
 export type ProblemDetails = DeepReadonly<z.output<typeof detailsSchema>>;

@@ -41,6 +41,11 @@ const FIELDS = {
     range: ['10s', '1d'],
     text: 'Time for a member to catch up on an automatic patch before it returns to its previous build',
   },
+  patchTrial: {
+    default: '15m',
+    range: ['0s', '30d'],
+    text: 'Time for which the first three databases must run a release before this one follows. With 0s, it ignores other databases',
+  },
   provisioningRetryDelay: {
     default: '30s',
     range: ['1s', '1h'],

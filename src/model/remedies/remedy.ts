@@ -41,6 +41,7 @@ type Action =
   | { readonly action: 'AcceptDataLoss' }
   | { readonly action: 'RetryPatch' }
   | { readonly action: 'SkipPatch' }
+  | { readonly action: 'RevertPatch' }
   | { readonly action: 'RotateCA' }
   | { readonly action: 'StartBalancer' }
   | { readonly action: 'OverrideWindows' }
@@ -88,6 +89,7 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   AcceptDataLoss: 4,
   RetryPatch: 0,
   SkipPatch: 0,
+  RevertPatch: 0,
   RotateCA: 0,
   StartBalancer: 0,
   OverrideWindows: 0,
@@ -214,6 +216,8 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
       return belay(namespace, 'retry-patch', name);
     case 'SkipPatch':
       return belay(namespace, 'skip-patch', name);
+    case 'RevertPatch':
+      return belay(namespace, 'revert-patch', name);
     case 'StartBalancer':
       return belay(namespace, 'balancer', 'on', name);
     case 'RotateCA':
@@ -256,8 +260,6 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'RotateCA':
     case 'DeleteHost':
     case 'DeleteRestore':
-    case 'RetryPatch':
-    case 'SkipPatch':
       return null;
     case 'CreateBackup':
       return kubectlCreate(namespace, name, 'Backup', { type: remedy.backupType, storage: remedy.storage });
@@ -268,6 +270,9 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'ResumeExpiry':
     case 'StartBalancer':
     case 'AcceptDataLoss':
+    case 'RetryPatch':
+    case 'SkipPatch':
+    case 'RevertPatch':
       return operation(remedy.action);
     case 'ForceCutover':
       return operation('Cutover', { force: true });

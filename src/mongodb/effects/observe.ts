@@ -41,7 +41,7 @@ import { observeCollations } from './core/collation.ts';
 import { needsServices, observePlatform, type PlatformDeps } from './core/observePlatform.ts';
 import { hasEnded, type OperationIndex, requestOf } from './core/operationObjects.ts';
 import type { ReconnectGrace } from './core/reconnectGrace.ts';
-import { type KnownReleases, observeReleases } from './core/releases.ts';
+import { observeReleases, type ReleaseDeps } from './core/releases.ts';
 import { externalLocks, observeAdoption } from './external/adoption/observe.ts';
 import { observeMigration } from './external/migration/observe.ts';
 import { type BackupDeps, observeBackups, usesBackups } from './protection/backup/observe.ts';
@@ -58,14 +58,13 @@ export interface Observation extends Observed {
   readonly restoreObjects?: readonly StoredObject<'Restore'>[];
 }
 
-export interface ObserveDeps extends PlatformDeps, BackupDeps {
+export interface ObserveDeps extends PlatformDeps, BackupDeps, ReleaseDeps {
   readonly informer: Informer;
   readonly userIndex: UserIndex;
   readonly operationIndex: OperationIndex;
   readonly userSecrets: UserSecrets;
   readonly certificates: SuppliedCertificates;
   readonly returning: ReconnectGrace;
-  readonly releases?: KnownReleases;
 }
 
 type Cluster = Subject<Desired, State, 'MongoDB'>;
@@ -118,7 +117,7 @@ export async function observe(
     ...(await observeMigration(deps.userSecrets, cluster.desired)),
     members: reports(),
     ...platform,
-    ...observeReleases(deps, state),
+    ...observeReleases(deps, state, cluster.desired),
     ...observePreserved(deps.agents, state, platform.capabilities),
     ...adoption,
     ...(drain && { drain }),

@@ -23,6 +23,7 @@ import { credentialSecret, UserIndex, UserSecrets } from './changes/users/userOb
 import { Credentials } from './core/credentials.ts';
 import type { DatabaseCas } from './core/databaseCas.ts';
 import { OperationIndex } from './core/operationObjects.ts';
+import { PatchedFleetIndex } from './core/patchedFleet.ts';
 import { ReconnectGrace } from './core/reconnectGrace.ts';
 import type { KnownReleases } from './core/releases.ts';
 import { watchSealed } from './core/sealedWatch.ts';
@@ -97,6 +98,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     certificates,
     userIndex,
     operationIndex,
+    patchedFleet: new PatchedFleetIndex(informer),
     backupIndex: new BackupIndex(informer),
     storages: new Storages(store, userSecrets, agents, options.localAccess),
     returning,

@@ -24,7 +24,7 @@ import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/ado
 import { CUTOVER, RESTART_MIGRATION } from './external/migration/operations.ts';
 import { FORCE_RECONFIG } from './lifecycle/membership/quorum.ts';
 import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
-import { RETRY_PATCH, SKIP_PATCH } from './patches/operations.ts';
+import { RETRY_PATCH, REVERT_PATCH, SKIP_PATCH } from './patches/operations.ts';
 import { ACCEPT_DATA_LOSS } from './protection/backup/catalog/missingData.ts';
 import { ACCEPT_INTERRUPTED } from './protection/restore/interrupted.ts';
 import { RESUME_EXPIRY } from './protection/restore/ttlExpiry.ts';
@@ -56,6 +56,7 @@ const BY_TYPE: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   AcceptDataLoss: ACCEPT_DATA_LOSS,
   RetryPatch: RETRY_PATCH,
   SkipPatch: SKIP_PATCH,
+  RevertPatch: REVERT_PATCH,
   StartBalancer: START_BALANCER,
   StopBalancer: STOP_BALANCER,
 };

@@ -196,8 +196,9 @@ const OPERATIONS: Readonly<Record<Exclude<OperationType, 'Suspend'>, readonly [o
   AbortAdoption: [{}, 'Refused'],
   ResumeAdoption: [{}, 'Refused'],
   Cutover: [{}, 'Refused'],
-  RetryPatch: [{}, 'Refused'],
-  SkipPatch: [{}, 'Refused'],
+  RetryPatch: [{}, null],
+  SkipPatch: [{}, null],
+  RevertPatch: [{}, null],
   RestartMigration: [{}, 'Refused'],
 };
 

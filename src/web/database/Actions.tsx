@@ -44,6 +44,9 @@ export function Actions({ database }: DatabaseProps): ReactNode {
           {status?.balancer === 'off' && item('StartBalancer', 'Start the balancer')}
           {status?.patch?.state === 'Failed' && item('RetryPatch', 'Retry the patch')}
           {status?.patch?.release && item('SkipPatch', 'Skip the patch')}
+          {status?.patch?.previous &&
+            status.patch.state !== 'Applying' &&
+            item('RevertPatch', `Return to ${status.patch.previous}`)}
           {status?.expiryPaused && item('ResumeExpiry', 'Resume expiry')}
           {edit && !isBackupsOnly && (
             <>

@@ -56,6 +56,9 @@ function Control({ database, step }: DatabaseProps & { step: NextStep }): ReactN
     </>
   );
   if (!operate) return null;
+  if (step.field === 'spec.maintenance.acknowledgedAdvisories' && edit)
+    return link('Open the advisories', 'advisories');
+  if (action === 'RevertPatch') return operation('Revert the patch', { type: action });
   if (action === 'EditSpec' && edit) return link('Edit the configuration', 'configuration');
   if (action === 'CreateBackup') return link('Open the backups', 'backups');
   if (action === 'RestartMigration' && edit) return operation('Copy again', { type: 'RestartMigration' });

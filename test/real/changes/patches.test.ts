@@ -16,7 +16,7 @@ import { MONGODB_6, MONGODB_6_EARLIER, MONGODB_DIR } from '../../support/mongodb
 import { resticEnvironment } from '../../support/restic.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
-import { Stack } from '../../support/stack.ts';
+import { kill, Stack } from '../../support/stack.ts';
 
 const [OLD, NEW] = [MONGODB_6_EARLIER, MONGODB_6];
 const TIMING = { patchDelay: '0s', patchObservation: '5s', convergedInterval: '5s' };
@@ -206,6 +206,87 @@ test('the members return from a build that keeps crashing without a failed write
   expect(await running()).toEqual([OLD, OLD, OLD]);
   expect(`${(await db.status()).warnings}`).toContain('crashed 3 times');
   expect(new Set((await upgrades()).map(({ target }) => target)).size).toBe(1);
+});
+
+const SINGLE = { type: 'ReplicaSet', members: 1, version: OLD, maintenance: { interruption: 'Allowed' } };
+const singlePatched = (opensAt?: number): Fields => ({
+  maintenance: { ...(automatic(opensAt)['maintenance'] as Fields), interruption: 'Allowed' },
+});
+
+test('an only member waits for its dead host, and returns from a crashing build at the first attempt', {
+  timeout: LIMIT,
+}, async () => {
+  await db.delete();
+  await replaceBuild('crashing');
+  db = await Database.create(stack, 'single', { ...SINGLE, ...singlePatched(Date.now() + 12 * HOUR) });
+  await killChild(stack.agents.get('local'));
+  await stack.until(
+    async () => /host local/.test(`${(await db.status()).patch?.message}`),
+    'the name of the host',
+  );
+  expect((await db.status()).patch?.state).toBe('Waiting');
+  await stack.startAgent('local', { binDir: builds() });
+  await db.apply({ ...singlePatched(), timing: { ...TIMING, patchObservation: '1m' } });
+  await untilPatch('Failed');
+  expect(await running()).toEqual([OLD]);
+  expect(await stack.run('events', 'mongodb', 'single')).not.toContain('must step down');
+});
+
+test('three databases of a fleet go first, and later crashes hold the others and have a way back', {
+  timeout: LIMIT,
+}, async () => {
+  await db.delete();
+  await replaceBuild('working');
+  const receiver = await addReceiver(stack);
+  const spec = {
+    ...SINGLE,
+    ...singlePatched(Date.now() + 12 * HOUR),
+    timing: { ...TIMING, patchTrial: '1h' },
+  };
+  const fleet = await Promise.all(
+    ['a', 'b', 'c', 'd'].map((name) => Database.create(stack, `tenant-${name}`, spec)),
+  );
+  const withTrial = async (state: string): Promise<readonly Database[]> => {
+    const statuses = await Promise.all(fleet.map((each) => each.status()));
+    return fleet.filter((_, index) => statuses[index]?.patch?.trial?.state === state);
+  };
+  await Promise.all(fleet.map((each) => each.apply(singlePatched())));
+  await stack.until(async () => (await withTrial('Applied')).length >= 3, 'three patched databases');
+  const [[first], [last]] = [await withTrial('Applied'), await withTrial('Queued')];
+  db = last!;
+  await untilPatch('Waiting', 'must first run it for 1 h');
+
+  db = first!;
+  const member = await db.member({});
+  for (let crashes = 1; crashes <= 3; crashes++) {
+    const pid = db.pidOf(member)!;
+    const { startedAt } = await db.member({});
+    kill(pid, 'SIGSEGV');
+    await stack.until(
+      async () => ((await db.member({})).startedAt ?? startedAt) !== startedAt,
+      'a new process',
+    );
+    await db.ready();
+  }
+  const text = await stack.run('describe', 'mongodb', db.name);
+  expect(text).toContain(`has crashed 3 times since its patch from MongoDB ${OLD} to ${NEW}`);
+  expect(text).toContain(`belay revert-patch ${db.name}`);
+  await stack.until(() => alertsOf(receiver, 'RepeatedCrashes').length > 0, 'the alert');
+  const { items } = await stack.server.api.call('GET incidents', { query: { database: db.name } });
+  const incident = await stack.run('incident', 'show', String(items[0]?.id));
+  expect(incident).toMatch(/has crashed 3 times.*belay logs .*--since/s);
+  db = last!;
+  await untilPatch('Waiting', `it has failed on ${first!.name}`);
+
+  db = first!;
+  await stack.run('revert-patch', db.name);
+  const reverted = await untilPatch('Failed');
+  expect(await running()).toEqual([OLD]);
+  expect(reverted.problems?.map(({ code }) => code)).not.toContain('RepeatedCrashes');
+  await stack.run('skip-patch', db.name);
+  db = last!;
+  await untilPatch('Current', `after ${NEW}`);
+  await Promise.all(fleet.filter((each) => each !== db).map((each) => each.delete()));
 });
 
 test('a sharded cluster is patched in order, and its balancer runs again', { timeout: LIMIT }, async () => {

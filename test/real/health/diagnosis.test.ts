@@ -73,6 +73,19 @@ test('a frozen member stays blocked through a restart of Belay', { timeout: LONG
   expect(await orders.ready()).not.toHaveProperty('blocks');
 });
 
+test('the kill of a frozen member on request is not a cause of its incident', { timeout: LONG }, async () => {
+  kill(orders.pidOf(await orders.member({}))!, 'SIGSTOP');
+  await orders.blocked('MemberUnresponsive');
+  const incident = async () => (await stack.server.api.call('GET incidents')).items[0];
+  await stack.until(async () => (await incident())?.state === 'Open', 'an incident');
+  await orders.operate({ type: 'Restart', members: ['orders-0'] });
+  await orders.ready();
+  await stack.until(async () => (await incident())?.state !== 'Open', 'the end of the incident');
+  const text = await stack.run('incident', 'show', String((await incident())?.id));
+  expect(text).toContain('does not respond');
+  expect(text).not.toMatch(/SIGKILL|unexpectedly/);
+});
+
 test('damaged files stay diagnosed through start attempts and a restart of Belay', {
   timeout: LONG,
 }, async () => {

@@ -1,8 +1,9 @@
 /** `belay operator`. Logs go to stderr as JSON lines. */
-import { decodeTextOrThrow } from '../../../model/input/encoding.ts';
+
 import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
 import { asBelayError, usage } from '../../../base/error.ts';
+import { decodeTextOrThrow } from '../../../model/input/encoding.ts';
 import { isDnsLabel } from '../../../model/schema/network.ts';
 import { isMap, type Loose } from '../../../model/schema/paths.ts';
 import { runOperator } from '../../../operator/operator.ts';

@@ -1,8 +1,9 @@
 /** Reads the connection string and the files with which the control plane connects to another deployment. */
-import { decodeTextOrThrow } from '../../../model/input/encoding.ts';
+
 import { readFileSync, statSync } from 'node:fs';
 import { usage } from '../../../base/error.ts';
 import { KIB } from '../../../base/units.ts';
+import { decodeTextOrThrow } from '../../../model/input/encoding.ts';
 import type { Context } from '../../core/context.ts';
 
 const MAX_FILE = 256 * KIB;

@@ -47,6 +47,7 @@ const NAME_COMMANDS: Readonly<Record<string, string>> = {
   'accept-data-loss': 'mongodb',
   'retry-patch': 'mongodb',
   'skip-patch': 'mongodb',
+  'revert-patch': 'mongodb',
   suspend: 'mongodb',
   resume: 'mongodb',
   on: 'mongodb',

@@ -130,6 +130,12 @@ function databaseCommands(program: CliCommand): void {
     'skip-patch <name>',
     'dismiss a failed automatic patch, or skip a pending one',
   );
+  operation(
+    program,
+    'RevertPatch',
+    'revert-patch <name>',
+    'return to the build before the last automatic patch',
+  );
   operation(program, 'Suspend', 'suspend <name>', 'stop all members and keep their data');
   operation(program, 'Resume', 'resume <name>', 'start a suspended database');
 }

@@ -51,6 +51,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>]>([
   ['accept-data-loss orders', { type: 'AcceptDataLoss' }],
   ['resume-expiry orders', { type: 'ResumeExpiry' }],
   ['retry-patch orders', { type: 'RetryPatch' }],
+  ['revert-patch orders', { type: 'RevertPatch' }],
   ['skip-patch orders', { type: 'SkipPatch' }],
   ['raise-fcv orders', { type: 'RaiseFCV' }],
   ['raise-fcv orders --to 8.0', { type: 'RaiseFCV', version: '8.0' }],

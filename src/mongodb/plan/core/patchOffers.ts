@@ -1,12 +1,13 @@
 /** The patch releases that the hosts of a database have, or find in their installation sources. */
 
-import type { Millis } from '../../../base/units.ts';
+import { formatList, type Millis } from '../../../base/units.ts';
 import { type BuildCatalog, EMPTY_CATALOG } from '../../../model/mongodb/buildCatalog.ts';
 import { distributionOf } from '../../../model/mongodb/catalog.ts';
 import { withdrawalOf } from '../../../model/mongodb/faults.ts';
 import { compareVersions, type Distribution, seriesOf } from '../../../model/mongodb/series.ts';
 import type { Cluster } from './cluster.ts';
 import { dependsOnSource } from './collation.ts';
+import { isOnConnectedHost } from './damage.ts';
 import { isRouter } from './topology.ts';
 import type { MemberState, Observed } from './types.ts';
 
@@ -70,4 +71,33 @@ export function patchOffers(input: Input, current: string): readonly PatchOffer[
       source: sourceOf(input, version, current),
       firstSeen: input.observed.releases?.firstSeen[version] ?? null,
     }));
+}
+
+/** The members whose offers are unknown, because their agents are not connected. */
+export const unreportedMembers = ({ observed, state }: Input): readonly MemberState[] =>
+  state.members.filter((member) => member.host !== null && !isOnConnectedHost(observed, member));
+
+/** The members' hosts as their users know them. A pod has the name of its member. */
+export function hostsText({ capabilities }: Observed, members: readonly MemberState[]): string {
+  const places = members.map(({ name, host }) => (capabilities.schedulesMembers ? name : `host ${host}`));
+  return formatList([...new Set(places)]);
+}
+
+/** Why the vendor may have releases after `current` that no host offers. Null if Belay would find them. */
+export function discoveryGap({ observed, state }: Input, current: string): string | null {
+  if (distributionOf(current) === 'percona')
+    return "Belay cannot discover Percona's releases, and finds only those in its catalog or on a mirror";
+  const series = seriesOf(current);
+  const lacksList = ({ host }: MemberState): boolean => {
+    const { name = '', installable } = observed.hosts.find((each) => each.name === host) ?? {};
+    if (!installable) return false;
+    const source = sourceOn(observed, name, current, current);
+    return !installable.some(
+      (build) => seriesOf(build) === series && sourceOn(observed, name, build, current) === source,
+    );
+  };
+  const members = state.members.filter(lacksList);
+  return members.length === 0
+    ? null
+    : `Belay cannot discover new releases, because no installation source of ${hostsText(observed, members)} lists this kind of build`;
 }

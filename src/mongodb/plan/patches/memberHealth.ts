@@ -1,4 +1,5 @@
 /** Watches the members that run a patch release, and decides whether the release is at fault. */
+
 import { formatDuration, type Millis } from '../../../base/units.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
 import { snapshotMembers } from '../core/activity/backup.ts';
@@ -12,10 +13,8 @@ import { isRestarting } from '../core/pendingChange.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { isRouter } from '../core/topology.ts';
 import type { MemberState } from '../core/types.ts';
+import { CRASH_LOOP } from '../repair/crashes.ts';
 import type { PatchAttempt, PatchedMember, PatchFailure } from './types.ts';
-
-/** One crash can have any cause, such as a restart of the host. */
-const CRASH_LOOP = 3;
 
 export const membersOn = ({ all }: PlannerInput, version: string): readonly MemberView[] =>
   all.filter(({ member }) => member.deployedVersion === version && !member.lost);
@@ -73,7 +72,9 @@ const timerFrom = (since: Millis | undefined, now: Millis): Millis => Math.min(s
 function trackMember(input: PlannerInput, view: MemberView, known: PatchedMember): PatchedMember {
   const { member, facts } = view;
   const crashedAt = facts?.crash?.at ?? known.crashedAt;
-  const isNewCrash = crashedAt !== known.crashedAt && !facts?.crash?.limit && !hasOtherCause(member);
+  const isExplained =
+    facts?.crash?.limit !== undefined || member.killRequestedAt !== undefined || hasOtherCause(member);
+  const isNewCrash = crashedAt !== known.crashedAt && !isExplained;
   const isTimed = !hasRecovered(input, view) && !isExcused(input, view);
   return {
     crashes: known.crashes + Number(isNewCrash),

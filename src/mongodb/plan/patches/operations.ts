@@ -1,9 +1,10 @@
-/** The operations RetryPatch and SkipPatch. Both only change the state, so they end at once. */
+/** The operations RetryPatch, SkipPatch and RevertPatch. They only change the state, so they end at once. */
 
 import { ended, type OperationRule, STARTS_AT_ONCE } from '../core/operations/rule.ts';
 import type { PlannerInput } from '../core/planner.ts';
+import { patchBeforeCrashes, revertTarget } from './previousBuild.ts';
 import { nextRelease } from './release.ts';
-import type { PatchState } from './types.ts';
+import type { PatchFailure, PatchState } from './types.ts';
 import { abandon } from './update.ts';
 
 /** `change` returns null if there is nothing to change. */
@@ -47,3 +48,21 @@ export const SKIP_PATCH: OperationRule = patchOperation(
   'no automatic patch is pending or has failed',
   (patch) => `${patch?.skipped?.version ?? 'the release'} is skipped; a later release will be applied`,
 );
+
+/** Fails a completed patch. The members then return as after any failure. */
+export const REVERT_PATCH: OperationRule = patchOperation(
+  (input, patch) => {
+    const applied = revertTarget(input);
+    if (applied === undefined) return null;
+    return abandon({ ...patch, applied }, input.desired.version, revertedFailure(input));
+  },
+  'the members do not run a completed automatic patch; skip a patch that is in progress, or lower spec.version',
+  (patch) => `the members are returning to ${patch?.applied ?? patch?.specVersion}`,
+);
+
+function revertedFailure({ state }: PlannerInput): PatchFailure {
+  const { name, crashes } = state.members.find((member) => patchBeforeCrashes(member) !== null) ?? {};
+  if (crashes === undefined) return { message: 'it was reverted on request', isReverted: true };
+  const message = `it was reverted after ${name} had crashed ${crashes.count} times on it`;
+  return { message, member: name, crashedAt: crashes.lastAt, isReverted: true };
+}

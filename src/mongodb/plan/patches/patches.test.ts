@@ -13,10 +13,13 @@ import { type PlannerInput, withViews } from '../core/planner.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { detailedPreview, preview } from '../preview/preview.ts';
 import { desiredBackup } from '../protection/backup/desired.ts';
+import { crashLoopProblems } from '../status/crashLoops.ts';
 import { advance } from '../updateState.ts';
 import { withReleaseToCheck } from './preparation.ts';
 import { nextRelease } from './release.ts';
 import { patchProblems, patchStatus } from './status.ts';
+import { decisiveTrials } from './trial.ts';
+import type { FleetTrial } from './types.ts';
 
 const [OLD, NEW, LATER] = ['8.0.20', '8.0.23', '8.0.25'];
 const timing = timingFrom({ patchObservation: '3s', patchTimeout: '10s' });
@@ -45,6 +48,8 @@ class Patched extends Play {
   offers: Record<string, number> = { [NEW]: -30 * DAY };
   conda: readonly string[] = [];
   catalog: BuildCatalog = EMPTY_CATALOG;
+  /** The other databases. */
+  trials: readonly FleetTrial[] = [];
   check: OperationFacts = { kind: 'succeeded', result: {} };
   /** What differs in the report of a member. */
   fault: (index: number, version: string | null) => Partial<MemberFacts> | false = () => false;
@@ -63,7 +68,7 @@ class Patched extends Play {
     this.spec = manual;
   }
 
-  request(type: 'RetryPatch' | 'SkipPatch'): void {
+  request(type: 'RetryPatch' | 'SkipPatch' | 'RevertPatch'): void {
     const spec = { type, mongodbResourceRef: { name: 'orders' } };
     this.requests = [{ uid: `${type}${this.now}`, name: type, spec, createdAt: 0, cancelRequested: false }];
   }
@@ -71,7 +76,9 @@ class Patched extends Play {
   override reading(): Observed {
     const seen = super.reading();
     const installable = Object.keys(this.offers);
-    const hosts = seen.hosts.map(({ name }) => host(name, { executables: { mongod: [OLD] }, installable }));
+    const hosts = seen.hosts.map(({ name }) =>
+      host(name, { executables: { mongod: [OLD] }, installable, connected: !this.lostHosts.has(name) }),
+    );
     const sources = Object.fromEntries(hosts.map(({ name }) => [name, { conda: [...this.conda] }]));
     const checks = preflightsNeeded(this.state, withReleaseToCheck(this.desired, this.state));
     return {
@@ -81,7 +88,12 @@ class Patched extends Play {
         ...report,
         facts: report.facts && { ...report.facts, ...this.fault(i, this.builds[i] ?? null) },
       })),
-      releases: { catalog: this.catalog, firstSeen: this.offers, sources },
+      releases: {
+        catalog: this.catalog,
+        firstSeen: this.offers,
+        sources,
+        fleet: { size: this.trials.length + 1, trials: decisiveTrials(this.trials) },
+      },
       preflights: checks.map(({ inputs: { member, version }, ...rest }) => ({
         ...rest,
         member,
@@ -89,6 +101,15 @@ class Patched extends Play {
         facts: this.check,
       })),
     };
+  }
+
+  /** The member crashes, and is up again before the next reconcile. */
+  crashBriefly(index: number, times: number): void {
+    for (let i = 0; i < times; i++) {
+      const crash = { at: this.now, exitCode: null, signal: 'SIGSEGV', logLines: ['Got signal: 11'] };
+      this.fault = (each) => each === index && { crash };
+      this.run('', 2);
+    }
   }
 
   /** As the engine does, derives the desired build again after the state has changed. */
@@ -418,4 +439,132 @@ test('a sharded cluster is patched in its usual order, and a failing shard membe
   };
   const back = preview(done.observed, spec, reverting, HOUR + 30 * MINUTE);
   expect([upgraded(back)[0], upgraded(back).length, back.converges]).toEqual([member, roles.length, true]);
+});
+
+test('with a dead host, the release waits and the status names the host', () => {
+  const set = new Patched();
+  set.lose('db3');
+  expect([set.run(), set.status]).toEqual([
+    [],
+    {
+      state: 'Waiting',
+      version: OLD,
+      release: NEW,
+      message: `${NEW} waits, because no agent is connected for host db3`,
+    },
+  ]);
+  set.lose('db3', false);
+  expect(set.run()).toEqual(ROLLOUT);
+
+  const single = new Patched({}, 1);
+  single.lose('db1');
+  expect(single.status).toMatchObject({
+    state: 'Waiting',
+    message: expect.stringMatching(/unknown.*host db1/),
+  });
+});
+
+test.for<[string, Record<string, number>, RegExp]>([
+  [OLD, { [OLD]: 0 }, /after 8.0.20$/],
+  [OLD, { '7.0.34': 0 }, /cannot discover new releases.*host db1, host db2 and host db3/],
+  ['8.0.32-14', { '8.0.32-14': 0 }, /cannot discover Percona's releases/],
+])(
+  'without a release after %s among %j, the status says whether Belay would find one',
+  ([version, offers, text]) => {
+    const set = Object.assign(new Patched({ version }), { offers });
+    expect(set.status).toMatchObject({ state: 'Current', message: expect.stringMatching(text) });
+  },
+);
+
+test('crashes after a completed patch name it, and the way back restores the previous build', () => {
+  const set = patched();
+  set.crashBriefly(1, 2);
+  expect([crashLoopProblems(set.input), set.status?.trial?.state]).toEqual([[], 'Applied']);
+  set.crashBriefly(1, 2);
+  expect(crashLoopProblems(set.input)).toMatchObject([
+    {
+      message: expect.stringContaining(
+        `orders-1 has crashed 4 times since its patch from MongoDB ${OLD} to ${NEW}`,
+      ),
+      remedies: [{ action: 'ReadLogs' }, { action: 'RevertPatch' }, { action: 'RestartMembers' }],
+      details: { crashCount: 4, crashes: [{ logLines: ['Got signal: 11'] }] },
+    },
+  ]);
+  expect(set.status).toMatchObject({ previous: OLD, trial: { release: NEW, state: 'Failed' } });
+
+  set.edit({ windows: NOON });
+  set.request('RevertPatch');
+  expect([set.run(), crashLoopProblems(set.input)]).toEqual([['stepDown orders-1', 'upgrade orders-1'], []]);
+  set.now = 12 * HOUR;
+  set.run();
+  expect([set.builds, set.status?.state, set.status?.trial?.state]).toEqual([all(OLD), 'Failed', 'Failed']);
+});
+
+test('after a change of spec.version, the way back is the previous value', () => {
+  const set = new Patched();
+  set.turnOff();
+  set.edit({ version: NEW });
+  set.run();
+  set.crashBriefly(0, 3);
+  expect(crashLoopProblems(set.input)[0]?.remedies?.[1]).toMatchObject({
+    description: `if ${NEW} is the cause, set spec.version to ${OLD}`,
+  });
+});
+
+test('crashes long after a patch do not name it, and are forgotten after an hour', () => {
+  const set = patched();
+  set.now += 8 * DAY;
+  set.crashBriefly(2, 3);
+  expect(crashLoopProblems(set.input)).toMatchObject([{ message: 'orders-2 has crashed 3 times' }]);
+  set.now += HOUR;
+  set.run();
+  expect([crashLoopProblems(set.input), set.state.members[2]?.crashes?.count]).toEqual([[], 0]);
+});
+
+test('failed starts do not count as crashes', () => {
+  const set = patched();
+  for (let at = 1; at <= 5; at++) {
+    const crash = { at, exitCode: 48, signal: null, logLines: [] };
+    set.fault = (index) => index === 2 && { ...exited({ since: at, exitCode: 48 }), crash };
+    set.pass();
+  }
+  expect(crashLoopProblems(set.input)).toEqual([]);
+});
+
+const trials = (
+  count: number,
+  state: FleetTrial['state'],
+  since: number,
+  namespace = 'default',
+): readonly FleetTrial[] =>
+  Array.from({ length: count }, (_, i) => ({ namespace, name: `${state}-${i}`, release: NEW, state, since }));
+
+test.for<[string, boolean, readonly FleetTrial[]]>([
+  ['two have begun', true, trials(2, 'Started', 0)],
+  ['three have begun', false, trials(3, 'Started', 0)],
+  ['three began long ago and are stuck', true, trials(3, 'Started', -HOUR)],
+  ['three began at a time that a wrong clock gave them', true, trials(3, 'Started', 400 * DAY)],
+  ['many are ahead in the queue', false, trials(500, 'Queued', -1)],
+  ['many are behind in the queue', true, trials(500, 'Queued', 2000)],
+  ['three have just applied it', false, trials(3, 'Applied', -MINUTE)],
+  ['three have run it for long enough', true, [...trials(3, 'Applied', -HOUR), ...trials(500, 'Applied', 0)]],
+  ['one has failed', false, [...trials(1, 'Failed', 0), ...trials(1, 'Applied', -HOUR)]],
+  [
+    'one has failed after three have passed',
+    true,
+    [...trials(1, 'Failed', 0), ...trials(3, 'Applied', -HOUR)],
+  ],
+  ['another release has failed', true, trials(1, 'Failed', 0).map((trial) => ({ ...trial, release: LATER }))],
+])('in a fleet where %s, a database begins: %s', ([, begins, others]) => {
+  const set = Object.assign(new Patched(), { trials: others });
+  expect(set.run()).toEqual(begins ? ROLLOUT : []);
+  expect(set.status?.trial?.state).toBe(begins ? 'Applied' : 'Queued');
+});
+
+test('a failure in another namespace holds the release without naming the database, until the trial is turned off', () => {
+  const set = Object.assign(new Patched(), { trials: trials(1, 'Failed', 0, 'other') });
+  expect([set.run(), set.pass()]).toEqual([[], 'converged']);
+  expect(set.problems).toMatch(/^PatchHeld: .*it has failed on a database in another namespace$/);
+  set.edit({ timing: { ...timing, patchTrial: 0 } });
+  expect(set.run()).toEqual(ROLLOUT);
 });

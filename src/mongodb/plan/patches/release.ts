@@ -5,7 +5,7 @@ import { timingOf } from '../../../model/kinds/timing.ts';
 import { isClockBehind } from '../../../model/mongodb/advisories.ts';
 import { alertedFaults } from '../../../model/mongodb/faults.ts';
 import { settledVersion } from '../core/activity/patch.ts';
-import { catalogOf, type PatchOffer, patchOffers, sourceOf } from '../core/patchOffers.ts';
+import { catalogOf, type PatchOffer, patchOffers, sourceOf, unreportedMembers } from '../core/patchOffers.ts';
 import type { PlannerInput } from '../core/planner.ts';
 
 export interface Release {
@@ -14,11 +14,15 @@ export interface Release {
   readonly dueAt?: Millis | null;
 }
 
-/** The releases that may ever be applied, newest first. */
+/** The releases that may ever be applied, newest first. A host that is down delays a release, but does not hide it. */
 function candidates(input: PlannerInput, current: string): readonly PatchOffer[] {
-  const source = sourceOf(input, current);
-  const floor = patchedVersion(current, input.state.patch?.skipped?.version);
-  return patchOffers(input, current).filter(
+  const { observed, state } = input;
+  const unreported = unreportedMembers(input);
+  const members = state.members.filter((member) => !unreported.includes(member));
+  const reported = { observed, state: { ...state, members } };
+  const source = sourceOf(reported, current);
+  const floor = patchedVersion(current, state.patch?.skipped?.version);
+  return patchOffers(reported, current).filter(
     (offer) => source !== null && offer.source === source && isPatchOf(offer.version, floor),
   );
 }

@@ -1,5 +1,6 @@
 /** The status, problems and events of automatic patches. */
 
+import { definedFields } from '../../../base/records.ts';
 import { formatList } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { PatchStatus } from '../../../model/kinds/patches.ts';
@@ -7,13 +8,15 @@ import { editSpec } from '../../../model/remedies/remedy.ts';
 import { settledVersion } from '../core/activity/patch.ts';
 import type { EventDraft } from '../core/events.ts';
 import { readLog } from '../core/memberFailure.ts';
-import { patchOffers, sourceOf } from '../core/patchOffers.ts';
+import { discoveryGap, hostsText, patchOffers, sourceOf, unreportedMembers } from '../core/patchOffers.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem } from '../core/problems.ts';
 import { closedWindow, closedWindowText, formatMinute } from '../core/windows.ts';
 import { membersOn } from './memberHealth.ts';
 import { installFailure, type Obstacle, patchObstacle } from './preparation.ts';
+import { revertTarget } from './previousBuild.ts';
 import { nextRelease, type Release } from './release.ts';
+import { ownTrial, trialObstacle } from './trial.ts';
 import type { PatchAttempt } from './types.ts';
 
 /** Null while disruptions are allowed. */
@@ -26,8 +29,19 @@ function windowText({ desired, state, now }: PlannerInput): string | null {
 const activeAttempt = ({ state }: PlannerInput): PatchAttempt | undefined =>
   state.patch?.attempt?.stage === 'Installing' ? undefined : state.patch?.attempt;
 
+/** The problem AgentSilent has the remedies. */
+function disconnectedHosts(input: PlannerInput): Obstacle | null {
+  const members = unreportedMembers(input);
+  return members.length === 0
+    ? null
+    : { message: `no agent is connected for ${hostsText(input.observed, members)}` };
+}
+
 const obstacleOf = (input: PlannerInput, { version }: Release): Obstacle | null =>
-  patchObstacle(input) ?? installFailure(input, version);
+  disconnectedHosts(input) ??
+  patchObstacle(input) ??
+  installFailure(input, version) ??
+  trialObstacle(input, version);
 
 function waitingText(input: PlannerInput, release: Release): string {
   const { version, dueAt } = release;
@@ -50,30 +64,46 @@ function attemptStatus(input: PlannerInput, { version: release, stage }: PatchAt
   const isApplying = stage === 'Applying';
   const hasRestarts = isApplying ? patched < state.members.length : patched > 0;
   const window = hasRestarts ? windowText(input) : null;
-  const wait = window === null ? '' : `; further restarts wait for ${window}`;
+  const notes = [window && `further restarts wait for ${window}`, disconnectedHosts(input)?.message];
+  const progress = [count, ...notes].filter(Boolean).join('; ');
   return isApplying
-    ? { state: stage, version, previous: settledVersion(desired, state), release, message: count + wait }
-    : { state: 'Reverting', version, release, message: `returning to ${version}: ${count}${wait}` };
+    ? { state: stage, version, previous: settledVersion(desired, state), release, message: progress }
+    : { state: 'Reverting', version, release, message: `returning to ${version}: ${progress}` };
+}
+
+function idleStatus(input: PlannerInput): PatchStatus {
+  const { desired, state } = input;
+  const { version } = desired;
+  if (!desired.automaticPatches)
+    return { state: 'Current', version, message: `patches are manual; members keep ${version}` };
+  const next = nextRelease(input);
+  if (next !== null)
+    return { state: 'Waiting', version, release: next.version, message: waitingText(input, next) };
+  const { version: release, failure } = state.patch?.skipped ?? {};
+  if (release !== undefined && failure !== undefined)
+    return { state: 'Failed', version, release, message: `${release} failed; staying on ${version}` };
+  const outage = unreportedMembers(input).length === state.members.length ? disconnectedHosts(input) : null;
+  if (outage !== null)
+    return {
+      state: 'Waiting',
+      version,
+      message: `the releases after ${version} are unknown, because ${outage.message}`,
+    };
+  const notes = [release && `${release} is skipped`, discoveryGap(input, version)].filter(Boolean);
+  return {
+    state: 'Current',
+    version,
+    message: [`no release to apply after ${version}`, ...notes].join('; '),
+  };
 }
 
 export function patchStatus(input: PlannerInput): Pick<MongoDBStatus, 'patch'> {
-  const { desired, state } = input;
-  const { version } = desired;
-  if (!desired.automaticPatches && state.patch === undefined) return {};
+  if (!input.desired.automaticPatches && input.state.patch === undefined) return {};
   const attempt = activeAttempt(input);
-  if (attempt !== undefined) return { patch: attemptStatus(input, attempt) };
-  const next = nextRelease(input);
-  if (next !== null)
-    return { patch: { state: 'Waiting', version, release: next.version, message: waitingText(input, next) } };
-  const { version: release, failure } = state.patch?.skipped ?? {};
-  if (!desired.automaticPatches)
-    return { patch: { state: 'Current', version, message: `patches are manual; members keep ${version}` } };
-  if (release !== undefined && failure !== undefined)
-    return {
-      patch: { state: 'Failed', version, release, message: `${release} failed; staying on ${version}` },
-    };
-  const skipped = release === undefined ? '' : `; ${release} is skipped`;
-  return { patch: { state: 'Current', version, message: `no release to apply after ${version}${skipped}` } };
+  const status = attempt === undefined ? idleStatus(input) : attemptStatus(input, attempt);
+  return {
+    patch: { ...status, ...definedFields({ previous: revertTarget(input), trial: ownTrial(input) }) },
+  };
 }
 
 /** For a plan. A patch that has not begun is no step, so that an unchanged file shows no drift. */
@@ -138,7 +168,7 @@ export function patchEvents(before: MongoDBStatus | null, after: MongoDBStatus):
     add('PatchApplied', `all members run MongoDB ${was.release}`);
   if (was?.state === 'Reverting' && is?.state !== 'Applying' && is?.state !== 'Reverting')
     add('PatchReverted', `all members have returned from MongoDB ${was.release}`);
-  if (is?.state === 'Waiting') add('PatchPending', is.message);
+  if (is?.state === 'Waiting' && is.release !== undefined) add('PatchPending', is.message);
   if (is?.state === 'Applying') add('PatchStarted', `patching MongoDB ${is.previous} to ${is.release}`);
   return events;
 }

@@ -1,4 +1,5 @@
 import type { Millis } from '../../../base/units.ts';
+import type { PatchTrial } from '../../../model/kinds/patches.ts';
 
 /** Present while patches are automatic, and while members run a build that they chose. */
 export interface PatchState {
@@ -23,12 +24,16 @@ export interface PatchFailure {
   readonly member?: string | undefined;
   /** Its last crash, on its host's clock. */
   readonly crashedAt?: Millis | undefined;
+  /** The patch was complete, and a user has reverted it. */
+  readonly isReverted?: true | undefined;
 }
 
 export interface PatchAttempt {
   readonly version: string;
   /** Only during `Applying` is `version` the desired one. */
   readonly stage: 'Installing' | 'Applying' | 'Reverting';
+  /** While `Installing`, since when it waits only for its turn in the fleet. While `Applying`, when it got that turn. */
+  readonly since?: Millis | undefined;
   /** The members that may change their build. If it is absent, all members may. */
   readonly only?: readonly string[] | undefined;
   /** The first member has stayed healthy for `patchObservation`. */
@@ -45,4 +50,18 @@ export interface PatchedMember {
   readonly crashedAt?: Millis | undefined;
   /** Absent while the member is healthy, or has a reason not to be. */
   readonly unhealthySince?: Millis | undefined;
+}
+
+/** One database's `status.patch.trial`. */
+export interface FleetTrial extends Pick<PatchTrial, 'release' | 'state'> {
+  readonly namespace: string;
+  readonly name: string;
+  readonly since: Millis;
+}
+
+/** The databases of the control plane that have `status.patch`. */
+export interface PatchedFleet {
+  readonly size: number;
+  /** A selection by `decisiveTrials`. */
+  readonly trials: readonly FleetTrial[];
 }

@@ -1,4 +1,5 @@
 /** The state of automatic patches. It only decides which build is desired, and the rollout restarts the members. */
+
 import { equalValues } from '../../../base/equal.ts';
 import { HOUR, type Millis } from '../../../base/units.ts';
 import { isPatchOf, patchedVersion } from '../../../model/kinds/patches.ts';
@@ -8,14 +9,17 @@ import { compareVersions } from '../../../model/mongodb/series.ts';
 import { isDown } from '../changes/rollout/rollout.ts';
 import { specVersionOf, withPatch } from '../core/activity/patch.ts';
 import { exclusiveRestore } from '../core/activity/restore.ts';
-import { catalogOf, patchOffers } from '../core/patchOffers.ts';
+import type { MemberView } from '../core/interpret.ts';
+import { catalogOf, patchOffers, unreportedMembers } from '../core/patchOffers.ts';
 import { isRestarting } from '../core/pendingChange.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import type { State } from '../core/types.ts';
 import { closedWindow } from '../core/windows.ts';
+import { keepsCrashing } from '../repair/crashes.ts';
 import { isFailing, memberFailure, membersOn, trackMembers } from './memberHealth.ts';
 import { installFailure, isPrepared, patchObstacle, rejection } from './preparation.ts';
 import { nextRelease } from './release.ts';
+import { queuedSince, trialObstacle } from './trial.ts';
 import type { PatchAttempt, PatchFailure, PatchState } from './types.ts';
 
 /** The download begins this long before a window, so that it takes none of the window's time. */
@@ -108,14 +112,17 @@ const prepare: Update = (input, patch) => {
   if (installing && message) return abandon(patch, installing, { message });
   const idle = { ...patch, attempt: undefined };
   const release = nextRelease(input);
-  if (release === null || release.dueAt !== undefined) return idle;
+  if (release === null || release.dueAt !== undefined || unreportedMembers(input).length > 0) return idle;
   const { version } = release;
   const closed = closedWindow(desired, state, now);
   const isEarly = closed !== null && closed.opensAt - now > INSTALL_AHEAD;
   // A failing installation is repeated between the windows, so that its warning stays.
   if ((isEarly && installFailure(input, version) === null) || patchObstacle(input) !== null) return idle;
-  const stage = closed === null && isPrepared(input, version) ? 'Applying' : 'Installing';
-  return { ...patch, attempt: { version, stage } };
+  if (closed !== null || !isPrepared(input, version))
+    return { ...patch, attempt: { version, stage: 'Installing' } };
+  if (trialObstacle(input, version) !== null)
+    return { ...patch, attempt: { version, stage: 'Installing', since: queuedSince(input, version) } };
+  return { ...patch, attempt: { version, stage: 'Applying', since: now } };
 };
 
 /** An agent stops offering a build that it has downloaded and cannot run. */
@@ -161,6 +168,9 @@ function movableMembers({ all }: PlannerInput, version: string, isClosed: boolea
     .map(({ member }) => member.name);
 }
 
+const mustReturnFirst = (view: MemberView): boolean =>
+  view.member.stage === 'upgrading' || isFailing(view) || keepsCrashing(view.member);
+
 /** Failing members return first and at once. Healthy ones wait for a window. */
 function revert(input: PlannerInput, patch: PatchState, attempt: PatchAttempt): PatchState {
   const { desired, state, now } = input;
@@ -169,7 +179,7 @@ function revert(input: PlannerInput, patch: PatchState, attempt: PatchAttempt): 
     return { ...patch, attempt: undefined };
   const first = patch.skipped?.failure?.member;
   const failing = membersOn(input, attempt.version)
-    .filter((view) => view.member.name === first || view.member.stage === 'upgrading' || isFailing(view))
+    .filter((view) => view.member.name === first || mustReturnFirst(view))
     .map(({ member }) => member.name);
   const isLimited = failing.length > 0 || closedWindow(desired, state, now) !== null;
   return { ...patch, attempt: { ...attempt, only: isLimited ? failing : ALL_MEMBERS } };

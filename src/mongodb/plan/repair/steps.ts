@@ -45,9 +45,12 @@ export const REPAIR_STEPS: StepTable<RepairStep> = {
   killProcess: {
     ...COMMON,
     guard: onlyIf((input, view, { pid }) => frozenProcess(input, view, input.now) === pid),
-    onSuccess: updateMember((state, member) =>
-      withDamage(withDamage(state, member, 'unresponsiveSince', undefined), member, 'failure', undefined),
-    ),
+    onSuccess: (state, step, _, { now }) => {
+      const member = memberOf(state, step.member);
+      if (member === null) return state;
+      const unfrozen = withDamage(state, member, 'unresponsiveSince', undefined);
+      return withDamage(withDamage(unfrozen, member, 'failure', undefined), member, 'killRequestedAt', now);
+    },
     predict: predictRunning,
     describe: () => ({ impact: ALREADY_DOWN }),
   },

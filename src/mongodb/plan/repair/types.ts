@@ -25,6 +25,19 @@ export interface MemberDamage {
   readonly damagedFiles?: readonly DamagedFile[];
   /** Absent until its agent has reported the term of a write. */
   readonly oplogEnd?: OplogEnd;
+  readonly crashes?: CrashSeries;
+  /** When Belay killed its frozen process on request. Absent once the member has recovered. */
+  readonly killRequestedAt?: Millis;
+}
+
+/** Crashes that have followed each other closely. */
+export interface CrashSeries {
+  /** 0 while the record only identifies an exit that does not count, or no longer does. */
+  readonly count: number;
+  /** Identifies the last exit; on the host's clock. */
+  readonly lastAt: Millis;
+  /** When the control plane first saw that exit. */
+  readonly seenAt: Millis;
 }
 
 /** The last write that a member is known to have applied in one data directory. */

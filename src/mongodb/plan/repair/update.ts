@@ -5,6 +5,7 @@ import { applyUpdates, type PlannerInput, type StateUpdate } from '../core/plann
 import type { State } from '../core/types.ts';
 import { replaceAbsentMember } from './autoReplace.ts';
 import { forgetRenewalFailures } from './certificates.ts';
+import { trackCrashes } from './crashes.ts';
 import { trackDamage } from './damage.ts';
 import { trackIntegrity } from './integrity.ts';
 import { replaceLostMember, trackLostHosts } from './lostHosts.ts';
@@ -12,6 +13,7 @@ import { finishResyncs, recreateLostVolumes } from './resync.ts';
 
 const TRACKING: readonly StateUpdate[] = [
   trackLostHosts,
+  trackCrashes,
   trackDamage,
   trackIntegrity,
   finishResyncs,

@@ -6,7 +6,7 @@ import { distributionOf } from '../../../model/mongodb/catalog.ts';
 import { endOfSupport, type Fault, faultsOf } from '../../../model/mongodb/faults.ts';
 import { compareVersions, seriesOf } from '../../../model/mongodb/series.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
-import { catalogOf, patchOffers, sourceOf } from '../core/patchOffers.ts';
+import { catalogOf, discoveryGap, patchOffers, sourceOf } from '../core/patchOffers.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { type ProblemDraft, problem } from '../core/problems.ts';
 import { nextRelease } from '../patches/release.ts';
@@ -139,7 +139,8 @@ function useOffer({ version, faultCount, changesSource }: Update, currentCount: 
   return editSpec(`set spec.version to ${version}${remaining}${caution}`, 'spec.version');
 }
 
-function obtainFix({ observed, state }: PlannerInput, version: string, faults: readonly Fault[]): Remedy {
+function obtainFix(input: PlannerInput, version: string, faults: readonly Fault[]): Remedy {
+  const { observed, state } = input;
   const advisories = faults.filter(({ kind }) => kind !== 'withdrawn');
   const fixedIn = firstFix(advisories);
   if (advisories.length > 0 && fixedIn === undefined)
@@ -153,7 +154,10 @@ function obtainFix({ observed, state }: PlannerInput, version: string, faults: r
       ({ name, connected, installable }) => name === host && connected && installable !== null,
     ),
   );
-  const cause = knowsOffers ? ' (no installation source offers a fixed build)' : '';
+  const gap = discoveryGap(input, version);
+  const cause = knowsOffers
+    ? ` (no installation source offers a fixed build${gap === null ? '' : `; ${gap}`})`
+    : '';
   return editSpec(
     `make ${release} available to its hosts${cause}, and set spec.version to it`,
     'spec.version',

@@ -263,6 +263,8 @@ function plannedAs(context: Context, view: MemberView, cause: MemberCause): Plan
   // Belay has stopped it until a primary accepts its key.
   if (state.adoption?.backupsOnly && hasUnacknowledgedConfig(member) && facts?.process.kind === 'absent')
     return { cause: 'Restarting', planned: 'stopped' };
+  if (member.killRequestedAt !== undefined && facts !== null)
+    return { cause: 'Restarting', planned: 'stopped' };
   if (state.resumingSince !== undefined) return settling;
   if (interruptingRestore(state) !== undefined)
     return facts === null && !NOT_STARTED.includes(member.stage) ? null : settling;

@@ -40,6 +40,7 @@ import { proofSummary } from '../protection/proof/status.ts';
 import { advisoryStatus } from './advisories.ts';
 import { blockedCondition, blocksStatus, urgentProblems } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';
+import { crashLoopProblems } from './crashLoops.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { newerVersionStatus } from './newerVersion.ts';
 import { operationSummaries } from './operationSummary.ts';
@@ -86,6 +87,7 @@ export function status(input: StatusInput): MongoDBStatus {
   const plannerInput = { ...input, all };
   const reports = [
     ...urgentProblems(plannerInput, phase, health),
+    ...crashLoopProblems(plannerInput),
     ...input.warnings,
     ...featureReports(plannerInput),
   ];

@@ -94,7 +94,8 @@ async function untilAgentConnects({ context, controlPlane, signal }: StartupFile
 /** The secret files are applied even if the file is refused, because an application reads its password from them too. */
 async function applyAll(files: StartupFiles, failures: string[]): Promise<void> {
   const { file, secrets, context, controlPlane } = files;
-  const secretFiles = secrets === undefined ? { documents: [], failures: [], warnings: [] } : readSecretFiles(secrets);
+  const secretFiles =
+    secrets === undefined ? { documents: [], failures: [], warnings: [] } : readSecretFiles(secrets);
   failures.push(...secretFiles.failures);
   for (const warning of secretFiles.warnings) context.terminal.err(`warning: ${warning}`);
   const changes = await passwordChanges(controlPlane, secretFiles.documents, context.namespace);

@@ -21,7 +21,8 @@ export interface SecretFiles {
 /** The file `NAME.KEY` is one key of the Secret `NAME`. A Secret is left out if one of its files cannot be used. */
 export function readSecretFiles(directory: string): SecretFiles {
   const files = attempt(() => readdirSync(directory).sort(), null);
-  if (files === null) return { documents: [], failures: [`the directory ${directory} cannot be read`], warnings: [] };
+  if (files === null)
+    return { documents: [], failures: [`the directory ${directory} cannot be read`], warnings: [] };
   const keys = files
     .filter((file) => !file.startsWith('.') && !isDirectory(path.join(directory, file)))
     .map((file) => {

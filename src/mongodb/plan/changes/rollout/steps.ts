@@ -94,12 +94,15 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     conflicts: { ...NO_CONFLICTS, locksHeld: restartingMembers },
     disruptions: (step) => [strongLock(step.member, `restart with ${step.version}`)],
     // A finished deployment does not prove that the process runs the new binary.
-    onCompletion: (state, { member, version }) =>
-      withMember(state, member, {
+    onCompletion: (state, { member, version, startedAt }) => {
+      const previous = memberOf(state, member)?.deployedVersion;
+      return withMember(state, member, {
         stage: nextStage(state, member, 'upgrading'),
         deployedVersion: version,
+        ...(previous && { previousBuild: { version: previous, until: startedAt } }),
         unproven: true,
-      }),
+      });
+    },
     predict: predictUpgrade,
     describe: describeRestart,
   },

@@ -12,6 +12,7 @@ import type { ObservedDrain } from '../../changes/shardRemoval/types.ts';
 import type { DesiredUser } from '../../changes/users/types.ts';
 import type { ObservedAdoption } from '../../external/adoption/types.ts';
 import type { Placement } from '../../lifecycle/provisioning/types.ts';
+import type { PatchedFleet } from '../../patches/types.ts';
 import type { ObservedBackups } from '../../protection/backup/types.ts';
 import type { CollectionRequest } from '../../protection/collectionRestore/types.ts';
 import type { RehearsalRequest } from '../../protection/rehearsal/types.ts';
@@ -105,6 +106,8 @@ export interface ObservedReleases {
   readonly firstSeen: Readonly<Record<string, Millis>>;
   /** By host. */
   readonly sources: Readonly<Record<string, Pick<HostFacts, 'conda' | 'alsoFromVendor'> | undefined>>;
+  /** Only for a database with automatic patches. */
+  readonly fleet?: PatchedFleet;
 }
 
 /** Without `use` and `pending`, the member is down. */

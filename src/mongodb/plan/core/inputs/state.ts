@@ -78,6 +78,8 @@ export interface MemberState extends MemberExposure, MemberDamage, MemberSeeding
   /** The size that replSetResizeOplog last set on this member. */
   readonly oplogSizeMB?: number | null;
   readonly deployedVersion: string | null;
+  /** The build before the last change of `deployedVersion`, and when that change began. */
+  readonly previousBuild?: { readonly version: string; readonly until: Millis };
   /** The binary was changed, and the member has not been observed to recover. */
   readonly unproven?: boolean;
   /** When it first looked healthy after its last planned restart. */
