@@ -23,12 +23,13 @@ const CONTAINER = 'mongodb-enterprise-database';
 let belay: Installation;
 let ca: TestCertificate;
 
-/** backup.test.ts, x509.test.ts, adopt.test.ts, migration.test.ts, archive.test.ts and parallel-shards.test.ts check these. */
+/** backup.test.ts, x509.test.ts, adopt.test.ts, migration.test.ts, archive.test.ts, patches.test.ts and parallel-shards.test.ts check these. */
 const checked = new Set([
   ...['backup', 'dataSource'],
   'security.authentication.internalCluster',
   ...['adoption', 'migration', 'replicaSetName'],
   ...['deletionProtection', 'initialSync'],
+  ...['maintenance.patches', 'timing'],
   'maintenance.maxParallelShards',
 ]);
 /** A test of the rows whose paths it names. */

@@ -18,13 +18,19 @@ export const FORWARDED_FIELDS = {
       maxParallelShards: withBelay(
         '[restarts shards in parallel](../tasks/sharded.md#restart-shards-in-parallel)',
       ),
-      patches: row(
-        applied('[applies patch releases](../tasks/patches.md)'),
-        refused('is not supported on Kubernetes; remove this field, and change spec.version to patch'),
-      ),
+      patches: onlyBelay('[applies patch releases](../tasks/patches.md), unless the pods are static'),
       autoReplaceAfter: row(
         applied('replaces an unreachable member'),
         refused('Kubernetes reschedules members itself; remove this field'),
+      ),
+    },
+  },
+  timing: {
+    ...withBelay('delays and time limits, such as those of automatic patches'),
+    fields: {
+      shutdownTimeout: row(
+        applied('time for a shutdown'),
+        refused('is not supported in pods; remove this field'),
       ),
     },
   },

@@ -47,6 +47,7 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   'spec.initialSync': ['Snapshot', 'Logical'],
   'spec.paused': [true, false],
   'spec.suspend': [true, false],
+  'spec.timing': [{}, { patchDelay: '1d' }],
 };
 
 function valuesOf(schema: Schema, path: Path): readonly unknown[] {

@@ -13,6 +13,7 @@ const COPIED_FIELDS = [
   'migration',
   'newerVersion',
   'operation',
+  'patch',
   'primary',
   'problems',
   'shardRemoval',

@@ -136,7 +136,7 @@ export const maintenanceSchema = z.strictObject({
     .enum(['Manual', 'Automatic'])
     .optional()
     .describe(
-      'Automatic applies patch releases of the same series and source within the windows, and makes spec.version a minimum. Only on platform hosts. Defaults to Manual.',
+      'Automatic applies patch releases of the same series and source within the windows, and makes spec.version a minimum. Not on Zerops or in static pods. Defaults to Manual.',
     ),
   shardRemoval: z
     .enum(['Never', 'Allowed'])

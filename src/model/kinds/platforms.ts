@@ -60,7 +60,7 @@ export function unsupportedFeatures(spec: Loose): readonly Problem[] {
       path: 'spec.maintenance.autoReplaceAfter',
       message: `platform ${platform} reschedules members itself; remove this field`,
     });
-  if (textAt(spec, 'maintenance', 'patches') === 'Automatic' && (platform ?? 'hosts') !== 'hosts')
+  if (textAt(spec, 'maintenance', 'patches') === 'Automatic' && platform === 'zerops')
     problems.push({
       path: 'spec.maintenance.patches',
       message: `Automatic is not supported on platform ${platform}; remove this field, and change spec.version to patch`,

@@ -8,7 +8,7 @@ import { allowsShardRemoval } from '../../model/kinds/shards.ts';
 import { listAt, mapAt } from '../../model/schema/paths.ts';
 import { ApiError } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
-import { architectureOf } from '../plan/architecture.ts';
+import { architectureOf, staticProblems } from '../plan/architecture.ts';
 import {
   existingShards,
   hostnamesOf,
@@ -76,6 +76,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   const { project, baseUrl, caConfigMap, verifyCertificate } = await connect(scope, resource);
   const { isBelay } = project;
   const architecture = architectureOf(resource, context.pods.architecture, isBelay);
+  refuse(staticProblems(resource, architecture.status));
   scope.status['architecture'] = architecture.status;
   scope.warnings.push(
     ...changeWarnings(database, owned(scope, 'StatefulSet', resource)),

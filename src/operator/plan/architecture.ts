@@ -1,5 +1,8 @@
 /** Whether the pods of a MongoDB are static: they then download nothing, and run only the binaries of their image. */
+
 import { z } from 'zod';
+import type { Problem } from '../../base/error.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { changeHash } from './defaults.ts';
 import type { Resource } from './shapes.ts';
 
@@ -56,4 +59,11 @@ export function architectureOf(
     status: { mode: wanted, ...(recorded?.images && { images: recorded.images }) },
     warnings: invalid,
   };
+}
+
+/** The fields that need pods which install their own binaries. */
+export function staticProblems({ spec }: Resource, { mode }: ArchitectureStatus): readonly Problem[] {
+  if (mode !== 'static' || textAt(spec, 'maintenance', 'patches') !== 'Automatic') return [];
+  const message = `Automatic needs pods that install their own binaries; remove this field and patch by changing the image and spec.version, or set the annotation ${ARCHITECTURE_ANNOTATION} to non-static`;
+  return [{ path: 'spec.maintenance.patches', message }];
 }

@@ -103,8 +103,13 @@ export function versionReport(
 ): { readonly runningVersions: readonly string[] | undefined; readonly warnings: readonly string[] } {
   const { running = [], target } = goal.belay?.binaries ?? {};
   const isPublished = config.processes?.[0]?.version === version;
+  const isPatched = goal.belay?.patch !== undefined;
   const isSubstitute =
-    isPublished && target !== undefined && running.includes(target) && !isBuildOf(version, target);
+    isPublished &&
+    !isPatched &&
+    target !== undefined &&
+    running.includes(target) &&
+    !isBuildOf(version, target);
   return {
     runningVersions: running.every((build) => isBuildOf(version, build)) ? undefined : running,
     warnings: isSubstitute

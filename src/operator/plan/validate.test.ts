@@ -104,7 +104,7 @@ test.each([
   [{ featureCompatibilityVersion: '4.0' }, 'spec.featureCompatibilityVersion'],
   [{ featureCompatibilityVersion: '8.3' }, 'spec.featureCompatibilityVersion'],
   [{ maintenance: { autoReplaceAfter: '1h' } }, 'spec.maintenance.autoReplaceAfter'],
-  [{ maintenance: { patches: 'Automatic' } }, 'spec.maintenance.patches'],
+  [{ timing: { shutdownTimeout: '1h' } }, 'spec.timing.shutdownTimeout'],
   [{ resources: { memory: '8' } }, 'spec.resources.memory'],
   [{ podSpec: { memory: '512m' } }, 'spec.podSpec.memory'],
   [{ statefulSet: { spec: { serviceName: 'Front' } } }, 'spec.statefulSet.spec.serviceName'],

@@ -1,5 +1,5 @@
 /** A listener certificate from files that another program renews. */
-import { decodeTextOrThrow } from '../../model/input/encoding.ts';
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts';
 import { type BelayError, usage } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { Millis } from '../../base/units.ts';
+import { decodeTextOrThrow } from '../../model/input/encoding.ts';
 import { reloadFiles } from '../core/reloadFiles.ts';
 import type { ListenerCertificate } from './listenerCertificate.ts';
 

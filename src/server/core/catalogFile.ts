@@ -1,8 +1,9 @@
 /** Reads a catalog of advisories from a file or a URL. */
-import { decodeTextOrThrow } from '../../model/input/encoding.ts';
+
 import { createReadStream } from 'node:fs';
 import { asBelayError, usage } from '../../base/error.ts';
 import { formatDuration, MIB, type Millis, SECOND } from '../../base/units.ts';
+import { decodeTextOrThrow } from '../../model/input/encoding.ts';
 import { parseCatalog, SHIPPED_CATALOG } from '../../model/mongodb/advisories.ts';
 import type { BuildCatalog } from '../../model/mongodb/buildCatalog.ts';
 import { proxiedFetch } from '../../net/proxy.ts';

@@ -1,4 +1,5 @@
 /** The automation status, computed from stored objects so that every control plane gives the same answer. */
+
 import type { AutomationStatus, Binaries, ProcessStatus, UserStatus } from '../../api/automationStatus.ts';
 import { belay } from '../../base/commandLine.ts';
 import type { StoredObject } from '../../engine/store.ts';
@@ -14,6 +15,7 @@ import {
 } from '../../model/display/summary.ts';
 import type { Health } from '../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import { patchedVersion } from '../../model/kinds/patches.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { knownStatus } from '../../mongodb/plan/status/status.ts';
@@ -137,10 +139,11 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
 }
 
 function binariesOf(project: Project, database: StoredObject<'MongoDB'> | null): Binaries {
-  const members = knownStatus(database?.status)?.members ?? [];
+  const { members = [], patch } = knownStatus(database?.status) ?? {};
+  const target = database === null ? undefined : patchedVersion(database.spec.version, patch?.version);
   return {
     running: [...new Set(members.flatMap(({ version }) => version ?? []))].sort(),
-    target: isApplied(project) ? database?.spec.version : undefined,
+    target: isApplied(project) ? target : undefined,
     unreported: members.some(({ version, tlsMode }) => version === undefined && tlsMode !== undefined),
   };
 }

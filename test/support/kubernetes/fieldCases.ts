@@ -78,6 +78,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/roles\[0\]\.db$/, 'admin'],
   [/(clientSource|serverAddress)$/, ['10.0.0.0/8']],
   [/^maintenance$/, { interruption: 'Allowed' }],
+  [/^timing$/, { patchDelay: '1d' }],
   [/^placement$/, { hostSelector: { disk: 'ssd' } }],
   [/^exposure$/, {}],
   [/^resources$/, { cpu: '1', memory: '2Gi' }],

@@ -424,6 +424,7 @@ spec:
                 storage: {description: Data volume of each member., x-kubernetes-preserve-unknown-fields: true}
                 replicaSetName: {description: Name of the replica set. Defaults to metadata.name. Immutable., x-kubernetes-preserve-unknown-fields: true}
                 maintenance: {description: Maintenance windows and downtime policy., x-kubernetes-preserve-unknown-fields: true}
+                timing: {description: "Timeouts, limits and intervals. Changing them restarts no member.", x-kubernetes-preserve-unknown-fields: true}
                 deletionProtection: {description: Refuse the deletion of the database while this is true., x-kubernetes-preserve-unknown-fields: true}
                 paused: {description: Pause reconciliation. Belay makes no changes to the cluster while this is true., x-kubernetes-preserve-unknown-fields: true}
                 suspend: {description: Stop all members and keep their volumes and credentials., x-kubernetes-preserve-unknown-fields: true}

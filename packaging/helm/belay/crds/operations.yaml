@@ -29,7 +29,7 @@ spec:
               required: [type]
               x-kubernetes-preserve-unknown-fields: true
               properties:
-                type: {description: Type of the operation., type: string, enum: [Restart, Resync, Switchover, Replace, ForceReconfig, RaiseFCV, RotateUsers, RotateKeyfile, OverrideWindows, StartBalancer, StopBalancer, ResumeExpiry, AcceptDataLoss, FinishAdoption, AbortAdoption, ResumeAdoption, Cutover, RestartMigration, Cancel]}
+                type: {description: Type of the operation., type: string, enum: [Restart, Resync, Switchover, Replace, ForceReconfig, RaiseFCV, RotateUsers, RotateKeyfile, OverrideWindows, StartBalancer, StopBalancer, ResumeExpiry, AcceptDataLoss, FinishAdoption, AbortAdoption, ResumeAdoption, Cutover, RestartMigration, RetryPatch, SkipPatch, RevertPatch, Cancel]}
                 mongodbResourceRef:
                   description: The MongoDB that the operation applies to.
                   type: object
