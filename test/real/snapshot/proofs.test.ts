@@ -1,18 +1,22 @@
 // @builds 7.0 8.0 8.3
 // @module-tag restore
 /** Proofs of snapshots, and the faults that only they notice. The tests build on each other. */
-import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ProofSummary } from '../../../src/model/kinds/proof.ts';
 import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database, type Fields } from '../../support/database.ts';
+import { killChild } from '../../support/hosts.ts';
 import { MONGODB, MONGODB_6_EARLIER, MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { contents, insert, ONE_MEMBER, range, restore } from '../../support/restores.ts';
 import { spareDirectories } from '../../support/snapshotRestores.ts';
-import { applyPassword, SNAPSHOT } from '../../support/snapshots.ts';
-import type { Stack } from '../../support/stack.ts';
+import { applyPassword, resticProcesses, SNAPSHOT, suspendRestic } from '../../support/snapshots.ts';
+import { kill, type Stack } from '../../support/stack.ts';
+
+/** For behavior that does not depend on the build. */
+const testOnce = test.runIf(MONGODB === MONGODB_7);
 
 let stack: Stack;
 let db: Database;
@@ -59,6 +63,7 @@ test('a build whose temporary mongod fails makes BackupReady False after the fir
   expect(await backupReady()).toMatchObject({ status: 'False', reason: 'ProofFailed' });
   expect(await summary()).toMatchObject({ restorable: [] });
   expect(await stack.run('get', 'mongodb')).toContain('Not protected');
+  expect(spareDirectories(stack)).toEqual([]);
   await stack.until(() => alertsOf(receiver, 'BackupFailing').length > 0, 'the alert');
 });
 
@@ -72,7 +77,7 @@ test('the proof passes by itself once the build works, and leaves no files', asy
   expect(spareDirectories(stack)).toEqual([]);
 });
 
-test('a wrong password is reported until the right one is back', async () => {
+testOnce('a wrong password is reported until the right one is back', async () => {
   await applyPassword(stack, 'another password');
   await untilBackupReady('False');
   expect((await backupReady())?.message).toContain('password');
@@ -110,7 +115,42 @@ test('an archive that cannot be replayed takes its times out of the ranges, and 
   expect(later.map(({ from }) => from)).toEqual([lastSuccessful?.restoreTo]);
 });
 
-test('a snapshot whose proof has failed can still be restored', async () => {
+testOnce('a killed agent and a storage that vanishes for a while condemn no snapshot', async () => {
+  const before = await backupReady();
+  await setProofs({ maxDownload: '2Gi' });
+  await suspendRestic(stack, 'restore');
+  await killChild(stack.agents.get('local'));
+  for (const pid of resticProcesses(stack)) kill(pid);
+  await stack.startAgent('local', { binDir: `${stack.dir}/wrapped` });
+  const restic = await suspendRestic(stack, 'restore');
+  const [repository = ''] = globSync(`${stack.dir}/backups/**/restic`);
+  renameSync(repository, `${repository}.away`);
+  kill(restic, 'SIGCONT');
+  await untilProof('NotProven');
+  renameSync(`${repository}.away`, repository);
+  await untilProof('Proven');
+  expect(await backupReady()).toMatchObject({ status: 'True', message: before?.message });
+  expect(spareDirectories(stack)).toEqual([]);
+});
+
+testOnce(
+  'altered files of the same size fail the proof, and the next snapshot does not reuse them',
+  async () => {
+    const { backup } = await untilProof('Proven');
+    for (const pack of globSync(`${stack.dir}/backups/**/restic/data/*/*`)) {
+      const bytes = readFileSync(pack);
+      writeFileSync(pack, bytes.fill(0, 0, bytes.length / 2));
+    }
+    await setProofs({});
+    const { proof } = await new Backups(db).until(backup, (status) => status.proof?.state === 'Failed');
+    expect(proof).toMatchObject({ cause: 'Damage' });
+    await new Backups(db).take('repaired', SNAPSHOT);
+    await untilProof('Proven');
+    await untilBackupReady('True');
+  },
+);
+
+testOnce('a snapshot whose proof has failed can still be restored', async () => {
   writeFileSync(fault(), '');
   await new Backups(db).take('doubted', SNAPSHOT);
   await untilProof('Failed', 'doubted');
@@ -122,17 +162,14 @@ test('a snapshot whose proof has failed can still be restored', async () => {
   expect((await contents(db))['shop.orders']).toEqual(range(50));
 });
 
-test.runIf(MONGODB === MONGODB_7)(
-  'the oldest build of a series without tested partial restores is proven',
-  async () => {
-    await db.delete();
-    const old = await Database.create(stack, 'old', {
-      ...ONE_MEMBER,
-      version: MONGODB_6_EARLIER,
-      maintenance: { interruption: 'Allowed' },
-    });
-    await insert(old, 'shop.orders', range(50));
-    await old.change(windowPolicy());
-    expect((await untilProof('Proven', 'replayed the oplog', old)).message).toContain('(50 documents)');
-  },
-);
+testOnce('the oldest build of a series without tested partial restores is proven', async () => {
+  await db.delete();
+  const old = await Database.create(stack, 'old', {
+    ...ONE_MEMBER,
+    version: MONGODB_6_EARLIER,
+    maintenance: { interruption: 'Allowed' },
+  });
+  await insert(old, 'shop.orders', range(50));
+  await old.change(windowPolicy());
+  expect((await untilProof('Proven', 'replayed the oplog', old)).message).toContain('(50 documents)');
+});
