@@ -139,9 +139,9 @@ testOnce(
     const { backup } = await untilProof('Proven');
     for (const pack of globSync(`${stack.dir}/backups/**/restic/data/*/*`)) {
       const bytes = readFileSync(pack);
-      writeFileSync(pack, bytes.fill(0, 0, bytes.length / 2));
+      writeFileSync(pack, bytes.fill(0, 0, bytes.length >> 1));
     }
-    await setProofs({});
+    await setProofs({ maxDownload: '3Gi' });
     const { proof } = await new Backups(db).until(backup, (status) => status.proof?.state === 'Failed');
     expect(proof).toMatchObject({ cause: 'Damage' });
     await new Backups(db).take('repaired', SNAPSHOT);

@@ -1,5 +1,5 @@
 /** Chooses, guards and ends PBM's jobs. */
-import type { Millis } from '../../../../../base/units.ts';
+import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import type { StepOf } from '../../../core/decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../../../core/guard.ts';
@@ -36,10 +36,15 @@ import {
 import { PBM } from './method.ts';
 import type { PbmTask } from './types.ts';
 
+/** The parts of a sharded snapshot end before its time. Without their oplog, a restore must download the oplog's file. */
+function firstNeededOplog({ status: { restoreTo, startedAt, snapshot } }: BackupRequest): Millis {
+  return snapshot?.parts ? Math.min(timeOf(restoreTo), timeOf(startedAt) - MINUTE) : timeOf(restoreTo);
+}
+
 export function oplogPruning(input: PlannerInput): PbmTask | null {
   if (isContinuous(input)) return null;
   const oldest = oldestBase(input, safeguardsOf(input));
-  const olderThan = timeOf(oldest?.status.restoreTo);
+  const olderThan = oldest === undefined ? 0 : firstNeededOplog(oldest);
   const first = inventoryOf(input)?.pitr.ranges[0];
   if (first === undefined || olderThan <= backupState(input.state).oplogPrunedTo) return null;
   // The oplog begins with the writes made during its base backup.

@@ -307,6 +307,8 @@ describe('the oplog', () => {
     const outdated = { ...scene, observed: { ...scene.observed, backup } };
     expect(oplogPruning(outdated)).toBeNull();
     expect(backupCondition(outdated).reason).toBe('AgentUnsupported');
+    Object.assign(f.backups[0]!.status, { snapshot: { ...f.backups[0]!.status.snapshot, parts: [] } });
+    expect(oplogPruning(f.scene())).toMatchObject({ olderThan: f.now - MINUTE });
   });
 
   test('gets a logical base if the storage has no password', () => {
