@@ -72,11 +72,13 @@ function unchangedTables(context: MongodContext): Loose {
   return Object.keys(parameters).some((name) => lacks(context, name)) ? {} : parameters;
 }
 
-/** Without the first parameter, `insertRaw` needs a test command for an entry over 16 MiB. No other user can reach the socket. */
-const largeEntries = (context: MongodContext): Loose =>
-  lacks(context, 'allowDocumentsGreaterThanMaxUserSize')
-    ? { enableTestCommands: true }
-    : { allowDocumentsGreaterThanMaxUserSize: true };
+/** Where no parameter raises a limit far enough, `insertRaw` needs a test command. No other user can reach the socket. */
+function oplogLimits(context: MongodContext, memberDepth: number): Loose {
+  const isLimited =
+    lacks(context, 'allowDocumentsGreaterThanMaxUserSize') ||
+    memberDepth + BSON_DEPTH.ofEntry > BSON_DEPTH.max;
+  return { allowDocumentsGreaterThanMaxUserSize: true, ...(isLimited && { enableTestCommands: true }) };
+}
 
 const PARAMETERS = {
   ttlMonitorEnabled: false,
@@ -115,7 +117,7 @@ function parametersOf(context: MongodContext, mode: Mode, inherited: Loose, budg
     maxBSONDepth: Math.max(memberDepth, Math.min(memberDepth + BSON_DEPTH.ofEntry, BSON_DEPTH.max)),
     ...buffersOf(budget),
     ...(mode.replicaSet === undefined && !mode.altersTables && unchangedTables(context)),
-    ...(mode.appendsOplog && largeEntries(context)),
+    ...(mode.appendsOplog && oplogLimits(context, memberDepth)),
     ...(!truncatesOplog(context) && { skipOplogSampling: true }),
     ...(distributionOf(context.version) === 'percona' && { perconaTelemetry: false }),
     ...mode.parameters,

@@ -1,7 +1,6 @@
 /** Appends entries to the oplog of a standalone mongod. Every byte is kept, and memory is bounded by two batches. */
 import { setImmediate as yieldToSocket } from 'node:timers/promises';
 import { BSON, type Db, type Document, MongoServerError } from 'mongodb';
-import { type Bytes, MIB } from '../../base/units.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { BATCH_DOCUMENTS, RESTORE_BATCH_BYTES, RESTORE_WRITE_TIMEOUT } from '../limits.ts';
 import { RawDocument } from '../rawDocument.ts';
@@ -9,16 +8,17 @@ import { rawArray } from '../write.ts';
 
 /** A socket takes a batch in pieces, one for each turn of the event loop, and reading from memory gives it no turn. */
 const DOCUMENTS_PER_TURN = 100;
-
-const MAX_USER_DOCUMENT: Bytes = 16 * MIB;
+/** BadValue and BSONObjectTooLarge for the size of a document, and Overflow for its depth. */
+const OVER_LIMIT: readonly number[] = [2, 10_334, 15];
 
 /**
- * Early patch releases of 6.0 and 7.0 cannot be told to insert a document over the size limit. Their test command `godinsert`
- * does not check it. Returns false if the server lacks that command too, or if decoding would alter the document.
+ * An entry can exceed the limits of an inserted document. Early patch releases cannot raise the limit of its size, and no release
+ * that of its depth beyond 230 levels. The test command `godinsert` checks neither. Returns false if the server has no test
+ * commands, or if decoding would alter the entry.
  */
-async function insertUnchecked(db: Db, command: Document, document: Buffer): Promise<boolean> {
-  const fields = new RawDocument(document).fields();
-  if (!document.equals(BSON.serialize(fields))) return false;
+async function insertUnchecked(db: Db, command: Document, entry: Buffer): Promise<boolean> {
+  const fields = new RawDocument(entry).fields();
+  if (!entry.equals(BSON.serialize(fields))) return false;
   const unchecked = db.command({ godinsert: command['insert'], obj: fields });
   return bounded(systemClock, unchecked, RESTORE_WRITE_TIMEOUT).then(
     () => true,
@@ -26,13 +26,22 @@ async function insertUnchecked(db: Db, command: Document, document: Buffer): Pro
   );
 }
 
+function* entriesOf(batch: Buffer): Generator<Buffer> {
+  for (let at = 0; at < batch.length; at += batch.readInt32LE(at))
+    yield batch.subarray(at, at + batch.readInt32LE(at));
+}
+
 async function send(db: Db, command: Document, batch: Buffer): Promise<void> {
   const documents = rawArray('documents', batch);
   const reply = await bounded(systemClock, db.command({ ...command, ...documents }), RESTORE_WRITE_TIMEOUT);
   const error = reply['writeErrors']?.[0];
   if (!error) return;
-  const isInserted = batch.length > MAX_USER_DOCUMENT && (await insertUnchecked(db, command, batch));
+  // The insert is ordered, so it has stopped at the refused entry.
+  const [refused, ...later] = [...entriesOf(batch)].slice(error.index);
+  const isInserted =
+    refused !== undefined && OVER_LIMIT.includes(error.code) && (await insertUnchecked(db, command, refused));
   if (!isInserted) throw new MongoServerError(error);
+  for (const entry of later) await send(db, command, entry);
 }
 
 /** `command` is an `insert` without its documents. Returns their number. */

@@ -132,6 +132,25 @@ test.each([MONGODB_6_EARLIER, MONGODB_7])(
   },
 );
 
+test('the entries of documents that are as deep as MongoDB allows are appended in their order', async () => {
+  const nested = (levels: number): object => (levels === 0 ? {} : { a: nested(levels - 1) });
+  const entries = [1, 232, 232, 1].map((levels, i) => ({
+    ts: new Timestamp({ t: 1, i: i + 1 }),
+    o: nested(levels),
+  }));
+  const context = { ...contextOf(), options: { 'setParameter.maxBSONDepth': 250 } };
+  await withMongod(context, { appendsOplog: true }, async (client) => {
+    const local = client.db('local');
+    const oplog = await local.createCollection('oplog.rs', { capped: true, size: GIB });
+    await insertRaw(
+      local,
+      { insert: 'oplog.rs' },
+      Readable.from(entries.map((entry) => Buffer.from(BSON.serialize(entry)))),
+    );
+    expect((await oplog.find({}, { sort: { $natural: -1 } }).toArray()).reverse()).toMatchObject(entries);
+  });
+});
+
 test("it has the member's options, except those that its build lacks or that would break its work", async () => {
   const parameters = {
     maxBSONDepth: 225,
