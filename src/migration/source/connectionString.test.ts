@@ -18,6 +18,7 @@ test("an application's string is accepted, and its tuning is dropped", () => {
     'mongodb+srv://app:p%40ss@shop.example.test/shop?AUTHSOURCE=admin',
   );
   expect(check('mongodb://db1,[::1]:2').ok).toBe(true);
+  expect(check('mongodb://shop:key@shop.example.test:10255/?ssl=true&appName=@shop@').ok).toBe(true);
   expect(check('mongodb://db1/?authMechanism=MONGODB-X509&authSource=$external&tls=true').ok).toBe(true);
 });
 

@@ -50,10 +50,13 @@ export interface SourceString {
 
 /** Uses neither DNS nor the network. The error completes "the connection string …", and never quotes a value. */
 export function checkSourceString(uri: Secret<string>): Result<SourceString, string> {
-  // An "@" in the path or the query means that a password with "/" or "?" was not encoded.
-  const parts = /^(mongodb(?:\+srv)?:\/\/[^/?#\s]+)(\/[^?#@\s]*)?(?:\?([^#@\s]*))?$/.exec(
-    uri.reveal().trim(),
-  );
+  // Cosmos DB's strings end in `appName=@account@`. Belay does not use that option.
+  const text = uri
+    .reveal()
+    .trim()
+    .replace(/([?&]appName=)@[\w-]+@(?=&|$)/i, '$1');
+  // Any other "@" in the path or the query means that a password with "/" or "?" was not encoded.
+  const parts = /^(mongodb(?:\+srv)?:\/\/[^/?#\s]+)(\/[^?#@\s]*)?(?:\?([^#@\s]*))?$/.exec(text);
   if (parts === null) return err(INVALID_STRING);
   const [, authority, path = '/', query = ''] = parts;
   const options = [...new URLSearchParams(query)];

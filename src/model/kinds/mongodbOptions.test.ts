@@ -116,3 +116,10 @@ test('advice for managed keys names only fields that take effect', () => {
     'spec.storage.size',
   ]);
 });
+
+test('a cipher mode that repeats nonces after a restore gets a warning', () => {
+  const security = { enableEncryption: true, encryptionKeyFile: '/key', encryptionCipherMode: 'AES256-GCM' };
+  const { problems, warnings } = validate(documentOf({ security }, { version: '8.0.38-16' }));
+  expect(problems).toEqual([]);
+  expect(warnings).toEqual(expect.arrayContaining(saying('repeat nonces').map(expect.objectContaining)));
+});

@@ -45,6 +45,7 @@ export const configFields = (spec: Loose): readonly (readonly [path: string, rol
   ...overrideSections(spec).map(({ path }) => [`${path}.additionalMongodConfig`, 'shard'] as const),
 ];
 
+const CIPHER_MODE = 'security.encryptionCipherMode';
 const NAMES: readonly string[] = [...SERVER_OPTIONS.keys()];
 /** Limits the time spent on spelling suggestions for a document with thousands of wrong keys. */
 const MAX_FINDINGS = 100;
@@ -85,6 +86,12 @@ export function checkOptions(document: Loose, found: Found): void {
       if (!reported.has(path)) checkOption({ path, key, value }, target, found);
     }
     found.problems.push(...conflicts(effectiveOptions(document, field), field));
+    if (options.get(CIPHER_MODE) === 'AES256-GCM')
+      found.warnings.push({
+        path: `${field}.${CIPHER_MODE}`,
+        message:
+          'AES256-GCM can repeat nonces on members that are restored or seeded from one snapshot; prefer the default, AES256-CBC, for a new database',
+      });
   }
 }
 

@@ -14,7 +14,7 @@ const READ_ALL: Role = { role: 'readAnyDatabase', db: 'admin' };
 const READ_OPLOG: Role = { role: 'read', db: 'local' };
 
 export const grant = ({ user }: SourceSurvey, roles: readonly Role[]): string =>
-  `on the source, run ${grantCommand(user ?? { user: 'USER', db: 'admin' }, roles)}`;
+  `on Atlas, add the roles under Database Access; on another source, run ${grantCommand(user ?? { user: 'USER', db: 'admin' }, roles)}`;
 
 /** The missing login or privileges. They hide the source's contents, so the other findings would be wrong. */
 export function accessBlockers(survey: SourceSurvey): readonly Finding[] {
@@ -178,7 +178,7 @@ export function feedFindings(survey: SourceSurvey, { durationMillis }: Estimate)
       oplogWindow !== null && oplogWindow < 2 * durationMillis,
       'OplogWindowShort',
       `the source's oplog may hold only ${formatDuration(oplogWindow ?? 0)} of writes, and the copy may take ${duration}; if Belay falls further behind than the oplog reaches, the copy must start again`,
-      `on each member of the source, run db.adminCommand({replSetResizeOplog: 1, minRetentionHours: ${Math.ceil((2 * durationMillis) / HOUR)}})`,
+      `on Atlas, raise the cluster's Minimum Oplog Window; otherwise, on each member of the source, run db.adminCommand({replSetResizeOplog: 1, minRetentionHours: ${Math.ceil((2 * durationMillis) / HOUR)}})`,
     ],
   ]);
 }
