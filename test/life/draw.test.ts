@@ -1,11 +1,13 @@
 import { expect, test } from 'vitest';
+import { drawConfiguration } from './configuration.ts';
 import { argumentsOf, coveringScripts, draw, EVENTS, parseSteps, stepText } from './draw.ts';
+import { ALL_BUILDS } from './site/builds.ts';
 
 test('the printed events of a seed repeat its script', () => {
   for (let seed = 1; seed <= 50; seed++) {
     const script = draw(seed, 4);
     const events = argumentsOf(script).split(' ').at(-1)!;
-    expect(parseSteps(seed, events)).toEqual(script);
+    expect(parseSteps(seed, events, { drawnOptions: true })).toEqual(script);
   }
 });
 
@@ -28,6 +30,23 @@ test('the covering seeds have every event twice, once overlapping another, and t
   });
   expect(stepText(rare)).toBe('');
   expect(scripts.filter(({ shape }) => shape.shards > 0).length).toBeGreaterThanOrEqual(3);
+});
+
+test('an event that did not take effect is drawn again, in other seeds', () => {
+  const scripts = coveringScripts(4);
+  expect(coveringScripts(4, scripts)).toEqual([]);
+  const played = scripts.map((script) => ({
+    ...script,
+    steps: script.steps.map((step) => step.filter(({ name }) => name !== 'rollback')),
+  }));
+  const again = coveringScripts(4, played).flatMap(({ steps }) => steps.flat());
+  expect(again.filter(({ name }) => name === 'rollback').length).toBeGreaterThanOrEqual(2);
+});
+
+test('consecutive configurations have every build, and options other than the defaults', () => {
+  const configurations = ALL_BUILDS.map((_, index) => drawConfiguration(index + 1));
+  expect(configurations.map(({ version }) => version).sort()).toEqual(ALL_BUILDS);
+  expect(configurations.filter(({ options }) => Object.keys(options).length === 0)).toEqual([]);
 });
 
 test('an event that the database cannot have is refused', () => {

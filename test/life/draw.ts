@@ -40,7 +40,7 @@ function drawShape(seed: number, backupsOnly: boolean): Shape {
   const isOlder = rng.chance(0.65);
   return backupsOnly
     ? { shards: 0, storage, series: isOlder ? '6.0' : '7.0', ownerMembers: rng.pick([1, 3]) }
-    : { shards, storage, series: isOlder ? '7.0' : '8.0' };
+    : { shards, storage, series: isOlder ? '7.0' : '8.0', drawnOptions: true };
 }
 
 /** Each event has its own rank in a seed, so a new event changes only the seeds in which it occurs. */
@@ -68,7 +68,8 @@ export function draw(seed: number, length: number, backupsOnly = false): Script 
 
 /** Reads steps in the form `snapshot+kill-agent,undo`, for the database that the seed draws. */
 export function parseSteps(seed: number, text: string, overrides: Partial<Shape> = {}): Script {
-  const start = { ...drawShape(seed, overrides.ownerMembers !== undefined), ...overrides };
+  const { drawnOptions: _, ...drawn } = drawShape(seed, overrides.ownerMembers !== undefined);
+  const start = { ...drawn, ...overrides };
   let shape = start;
   const eventNamed = (name: string): Event => {
     const event = EVENTS.find((candidate) => candidate.name === name);
@@ -88,23 +89,42 @@ export const stepText = (step: Step, separator = '+'): string => step.map(({ nam
 
 /** The arguments of `npm run life` that repeat the script. */
 export const argumentsOf = ({ seed, shape, steps }: Script): string =>
-  `--seed ${seed} ${hasOwner(shape) ? `--owner-members ${shape.ownerMembers}` : `--shards ${shape.shards}`} --storage ${shape.storage} --series ${shape.series} --events ${steps.map((step) => stepText(step)).join(',')}`;
+  `--seed ${seed} ${hasOwner(shape) ? `--owner-members ${shape.ownerMembers}` : `--shards ${shape.shards}`} --storage ${shape.storage} --series ${shape.series}${shape.drawnOptions ? ' --drawn-options' : ''} --events ${steps.map((step) => stepText(step)).join(',')}`;
 
 const SEEDS_TO_SEARCH = 2_000;
 
-/** Few seeds in which every event occurs twice, at least once overlapping another. */
-export const coveringScripts = (length: number): readonly Script[] => [
-  ...cover(length, false),
-  ...cover(length, true),
+/**
+ * Few seeds in which every event occurs twice, at least once overlapping another. `played` are earlier scripts, with only the
+ * events that took effect.
+ */
+export const coveringScripts = (length: number, played: readonly Script[] = []): readonly Script[] => [
+  ...cover(
+    length,
+    false,
+    played.filter(({ shape }) => !hasOwner(shape)),
+  ),
+  ...cover(
+    length,
+    true,
+    played.filter(({ shape }) => hasOwner(shape)),
+  ),
 ];
 
 /** With `backupsOnly`, only the owner's events count. */
-function cover(length: number, backupsOnly: boolean): readonly Script[] {
+function cover(length: number, backupsOnly: boolean, played: readonly Script[]): readonly Script[] {
   const candidates = Array.from({ length: SEEDS_TO_SEARCH }, (_, index) =>
     draw(index + 1, length, backupsOnly),
-  );
+  ).filter(({ seed }) => !played.some((script) => script.seed === seed));
   const occurrences = new Map(EVENTS.map((event) => [event, 0]));
   const overlapped = new Set<Event>();
+  const count = ({ steps }: Script): void => {
+    for (const step of steps)
+      for (const event of step) {
+        occurrences.set(event, occurrences.get(event)! + 1);
+        if (step.length > 1) overlapped.add(event);
+      }
+  };
+  played.forEach(count);
   const isWanted = (event: Event, step: Step): boolean =>
     isOwners(event) === backupsOnly &&
     (occurrences.get(event)! < 2 || (step.length > 1 && !overlapped.has(event)));
@@ -115,10 +135,6 @@ function cover(length: number, backupsOnly: boolean): readonly Script[] {
     const best = candidates.reduce((a, b) => (gain(b) > gain(a) ? b : a));
     if (gain(best) === 0) return chosen;
     chosen.push(...candidates.splice(candidates.indexOf(best), 1));
-    for (const step of best.steps)
-      for (const event of step) {
-        occurrences.set(event, occurrences.get(event)! + 1);
-        if (step.length > 1) overlapped.add(event);
-      }
+    count(best);
   }
 }

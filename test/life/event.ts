@@ -9,6 +9,8 @@ export interface Shape {
   readonly series: '6.0' | '7.0' | '8.0';
   /** The members of a replica set that its owner runs, and that Belay only backs up. Absent if Belay manages the database. */
   readonly ownerMembers?: number;
+  /** A managed database gets the server options that its seed draws. */
+  readonly drawnOptions?: true;
 }
 
 interface Common {
@@ -36,6 +38,9 @@ export interface Fault extends Common {
 }
 
 export type Event = (Change | Fault) & { readonly name: string; readonly group: string };
+
+/** An event throws this at its end if it did not happen, usually because of the one that overlaps it. */
+export class NoEffect extends Error {}
 
 export const isFault = (event: Event): event is Event & Fault => 'cause' in event;
 

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MINUTE, SECOND } from '../../src/base/units.ts';
 import type { MemberStatus } from '../../src/model/kinds/mongodbStatus.ts';
+import { NoEffect } from './event.ts';
 import { memberIn } from './requests.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -43,20 +44,21 @@ export async function failOverWithWrites(
   primary = memberIn(scenario, 'PRIMARY'),
 ): Promise<void> {
   const { shop } = scenario;
-  if (primary === undefined) return;
+  if (primary === undefined) throw new NoEffect('the database has no member');
   const others = shop.status.members?.filter(({ name }) => name !== primary.name) ?? [];
   const [collection, history] = [scenario.newName('unreplicated'), shop.ledger.currentHistory];
   const releases: (() => void)[] = [];
   const stopOthers = (): void => void releases.push(...others.map((member) => hold(scenario, member)));
   const ids = await writeAlone(scenario, collection, stopOthers).catch(() => []);
-  scenario.unreplicated.push({
-    collection,
-    ids,
-    history,
-    version: shop.status.version ?? String(shop.spec['version']),
-  });
+  const version = shop.status.version ?? String(shop.spec['version']);
+  if (ids.length > 0) scenario.unreplicated.push({ collection, ids, history, version });
   const releasePrimary = hold(scenario, primary);
   for (const release of releases) release();
-  await scenario.within(2 * MINUTE, () => (shop.status.primary ?? primary.name) !== primary.name);
+  const hasFailedOver = await scenario.within(
+    2 * MINUTE,
+    () => (shop.status.primary ?? primary.name) !== primary.name,
+  );
   releasePrimary();
+  if (ids.length === 0) throw new NoEffect('the primary accepted no write of its own');
+  if (!hasFailedOver) throw new NoEffect('no other member was elected');
 }

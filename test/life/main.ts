@@ -1,11 +1,18 @@
 /** `npm run life`: plays seeded scenarios on real servers. docs/development/scenarios.md describes them. */
 import { parseArgs } from 'node:util';
+import { buildBelay } from '../support/build.ts';
 import { installMongodb } from '../support/installMongodb.ts';
 import { installRelease, type Release } from '../support/release.ts';
+import { type Configuration, describeOptions, drawConfiguration } from './configuration.ts';
 import { argumentsOf, coveringScripts, draw, parseSteps, type Script } from './draw.ts';
 import type { Shape } from './event.ts';
+import { Violation } from './judge/violation.ts';
 import { play } from './play.ts';
+import { playConfiguration, startInstallation } from './shortScenario.ts';
 import { buildsFor } from './site/builds.ts';
+
+/** How often `--cover` draws further seeds for the events that did not take effect. */
+const COVER_ROUNDS = 3;
 
 const { values } = parseArgs({
   options: {
@@ -13,6 +20,8 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '1' },
     steps: { type: 'string', default: '4' },
     cover: { type: 'boolean' },
+    configurations: { type: 'string' },
+    'drawn-options': { type: 'boolean' },
     'backups-only': { type: 'boolean' },
     'owner-members': { type: 'string' },
     events: { type: 'string' },
@@ -37,23 +46,74 @@ function selectScripts(): readonly Script[] {
     ...(ownerMembers && { ownerMembers: Number(ownerMembers) }),
     ...(storage && { storage }),
     ...(series && { series }),
+    ...(values['drawn-options'] && { drawnOptions: true }),
   };
   return [parseSteps(seed, events, shape as Partial<Shape>)];
 }
 
-async function passes(script: Script): Promise<boolean> {
-  await installMongodb(...buildsFor(script.shape));
-  const executable = values.release && (await installRelease(values.release as Release));
-  try {
-    await play(script, { say: console.log, ...(executable && { executable }) });
-    console.log(`PASSED ${argumentsOf(script)}`);
-    return true;
-  } catch (error) {
-    console.log(`FAILED ${(error as Error).message}`);
-    return false;
+const releasedExecutable = (): Promise<string> | undefined =>
+  values.release === undefined ? undefined : installRelease(values.release as Release);
+
+function fail(message: string): void {
+  console.log(`FAILED ${message}`);
+  process.exitCode = 1;
+}
+
+/** Returns the scripts that passed, with only the events that took effect. */
+async function playScripts(scripts: readonly Script[]): Promise<readonly Script[]> {
+  const played: Script[] = [];
+  for (const script of scripts) {
+    await installMongodb(...buildsFor(script.shape));
+    const executable = await releasedExecutable();
+    try {
+      const { steps } = await play(script, { say: console.log, ...(executable && { executable }) });
+      played.push({ ...script, steps });
+      console.log(`PASSED ${argumentsOf(script)}`);
+    } catch (error) {
+      fail((error as Error).message);
+    }
+  }
+  return played;
+}
+
+async function playUntilCovered(): Promise<void> {
+  const played: Script[] = [];
+  for (let round = 0; process.exitCode === undefined; round++) {
+    const scripts = coveringScripts(Number(values.steps), played);
+    if (scripts.length === 0) return;
+    if (round > COVER_ROUNDS)
+      return fail(`some events keep having no effect; try ${argumentsOf(scripts[0]!)}`);
+    played.push(...(await playScripts(scripts)));
   }
 }
 
-for (const script of selectScripts())
-  if (values.list) console.log(argumentsOf(script));
-  else if (!(await passes(script))) process.exitCode = 1;
+const describe = ({ seed, version, options }: Configuration): string =>
+  `--seed ${seed} --configurations 1 (${version} with ${describeOptions(options)})`;
+
+async function playConfigurations(configurations: readonly Configuration[]): Promise<void> {
+  await installMongodb(...configurations.map(({ version }) => version));
+  const stack = await startInstallation((await releasedExecutable()) ?? `${await buildBelay()}/bin/belay`);
+  const waiting = [...configurations];
+  const playWaiting = async (): Promise<void> => {
+    for (let next = waiting.shift(); next !== undefined; next = waiting.shift())
+      try {
+        console.log(`PASSED ${describe(next)}: ${await playConfiguration(stack, next)}`);
+      } catch (error) {
+        fail(`${describe(next)}: ${error instanceof Violation ? error.message : (error as Error).stack}`);
+      }
+  };
+  // A configuration spends much of its time waiting, so two run at once.
+  await Promise.all([playWaiting(), playWaiting()]).finally(() => stack.stop());
+}
+
+if (values.configurations !== undefined) {
+  const seeds = Array.from(
+    { length: Number(values.configurations) },
+    (_, index) => Number(values.seed) + index,
+  );
+  const configurations = seeds.map(drawConfiguration);
+  if (values.list) console.log(configurations.map(describe).join('\n'));
+  else await playConfigurations(configurations);
+} else if (values.list) console.log(selectScripts().map(argumentsOf).join('\n'));
+else if (values.cover) await playUntilCovered();
+else await playScripts(selectScripts());

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SECOND } from '../../src/base/units.ts';
 import { argumentsOf, type Script, type Step, stepText } from './draw.ts';
-import { type Change, isFault } from './event.ts';
+import { type Change, type Event, isFault, NoEffect } from './event.ts';
 import { checkLatest, checkLiveData, checkPosition, checkTime } from './judge/exact.ts';
 import { checkHealth, followLimitRemedies } from './judge/healthy.ts';
 import { checkDeletion, checkOwnerInCharge } from './judge/ownerInCharge.ts';
@@ -15,6 +15,8 @@ import { Scenario, type ScenarioOptions } from './scenario.ts';
 export interface Result {
   readonly acknowledgedWrites: number;
   readonly comparedRestores: number;
+  /** Without the events that did not take effect. */
+  readonly steps: readonly Step[];
 }
 
 /** A change that a fault has defeated must work once that fault has ended. */
@@ -31,15 +33,23 @@ async function runChange(scenario: Scenario, change: Change, faultsEnded: Promis
   }
 }
 
-async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promise<void> {
+/** Returns the events that took effect. */
+async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promise<Step> {
   const { rng, shop, other } = scenario;
   const period = scenario.beginStep(step);
   const starts = step.map((_, index) => sleep(index * (1 + rng.below(6)) * SECOND));
+  const missed = new Set<Event>();
+  const happen = (index: number, action: () => Promise<void>): Promise<void> =>
+    starts[index]!.then(action).catch((error: unknown) => {
+      if (!(error instanceof NoEffect)) throw error;
+      missed.add(step[index]!);
+      scenario.say(`${step[index]!.name} did not take effect: ${error.message}`);
+    });
   const faultsEnded = Promise.all(
-    step.map((event, index) => isFault(event) && starts[index]!.then(() => event.cause(scenario))),
+    step.map((event, index) => isFault(event) && happen(index, () => event.cause(scenario))),
   );
   const changes = step.map(
-    (event, index) => !isFault(event) && starts[index]!.then(() => runChange(scenario, event, faultsEnded)),
+    (event, index) => !isFault(event) && happen(index, () => runChange(scenario, event, faultsEnded)),
   );
   await Promise.all([faultsEnded, ...changes]);
   scenario.say('the events have ended');
@@ -55,19 +65,21 @@ async function playStep(scenario: Scenario, step: Step, isLast: boolean): Promis
   period.until = Date.now();
   checkProtection(scenario);
   checkHealth(scenario);
+  return step.filter((event) => !missed.has(event));
 }
 
 /** Throws if a promise is broken. The message has the arguments that repeat the script. */
 export async function play(script: Script, options: ScenarioOptions): Promise<Result> {
   const scenario = await Scenario.start(script, options);
   let place = 'the set-up';
+  const steps: Step[] = [];
   try {
     await scenario.createDatabases();
     await Promise.all([scenario.shop, scenario.other].map((subject) => untilRecovered(scenario, subject)));
     for (const [index, step] of script.steps.entries()) {
       place = `step ${index + 1}, ${stepText(step)}`;
       scenario.say(place);
-      await playStep(scenario, step, index === script.steps.length - 1);
+      steps.push(await playStep(scenario, step, index === script.steps.length - 1));
     }
     place = 'the end';
     await untilJudged(scenario);
@@ -75,7 +87,7 @@ export async function play(script: Script, options: ScenarioOptions): Promise<Re
     await untilAlertsResolve(scenario);
     await checkDeletion(scenario);
     const acknowledgedWrites = scenario.shop.ledger.acknowledged().length;
-    return { acknowledgedWrites, comparedRestores: scenario.comparedRestores };
+    return { acknowledgedWrites, comparedRestores: scenario.comparedRestores, steps };
   } catch (error) {
     const text = error instanceof Violation ? error.message : (error as Error).stack;
     throw new Error(`${argumentsOf(script)}\nat ${place}: ${text}\n${scenario.shop.summary()}`);

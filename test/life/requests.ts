@@ -9,6 +9,7 @@ import type { Fields } from '../support/database.ts';
 import { compare, latestTarget } from './judge/exact.ts';
 import type { Expectation } from './judge/ledger.ts';
 import { untilClientWrites, untilReady } from './judge/recovery.ts';
+import { checkFallback } from './judge/selective.ts';
 import { Refusal, Violation } from './judge/violation.ts';
 import type { Scenario } from './scenario.ts';
 import { readIds } from './site/application.ts';
@@ -34,6 +35,8 @@ export async function untilSucceeded(scenario: Scenario, plural: string, name: s
   const text = `${plural}/${name} ${outcome?.state}: ${outcome?.message}`;
   if (outcome?.state !== 'Succeeded') throw new Refusal(text);
   scenario.say(text);
+  // The snapshot may be from before an upgrade, so the build is the one with which the scenario began.
+  if (scenario.damagedAt === undefined) checkFallback(text, scenario.firstVersion);
 }
 
 /** Runs a command that creates a named object, and waits for its result. Returns the name. */

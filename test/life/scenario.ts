@@ -4,9 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { makeRng, type Rng } from '../../src/base/rng.ts';
 import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
+import { withOptions } from '../../src/mongodb/plan/protection/backup/fileLayout.ts';
 import type { Fields } from '../support/database.ts';
 import { user } from '../support/documents.ts';
 import { type Receiver, startReceiver } from '../support/receiver.ts';
+import { describeOptions, drawOptions } from './configuration.ts';
 import { type Script, type Step, shapeAfter } from './draw.ts';
 import { hasOwner, isFault, isOnS3, type Shape } from './event.ts';
 import type { Period } from './judge/protection.ts';
@@ -60,6 +62,7 @@ export class Scenario {
   readonly other: Subject;
   /** Who runs `shop`, if Belay only backs it up. */
   readonly owner: Owner | undefined;
+  readonly firstVersion: string;
   readonly periods: Period[] = [];
   readonly unreplicated: UnreplicatedWrites[] = [];
   readonly say: (line: string) => void;
@@ -82,18 +85,17 @@ export class Scenario {
     this.site = site;
     this.owner = owner;
     this.shape = shape;
+    this.firstVersion = VERSIONS[shape.series];
     this.#receiver = receiver;
     this.rng = makeRng(seed).fork('play');
     this.say = (line) => say(`${new Date().toISOString().slice(11, 19)} ${line}`);
     this.alerts = new Alerts(receiver, this.say);
     const security = { tls: { mode: this.rng.pick(['requireTLS', 'disabled']) } };
     const needed = steps.flat().map(({ spec }) => spec);
-    this.shop = new Subject(
-      site.stack,
-      'shop',
-      Object.assign({ ...specOf(shape, 3), security }, ...needed),
-      owner,
-    );
+    const spec: Fields = Object.assign({ ...specOf(shape, 3), security }, ...needed);
+    const options = shape.drawnOptions ? drawOptions(seed) : {};
+    this.say(`shop has ${describeOptions(options)}`);
+    this.shop = new Subject(site.stack, 'shop', withOptions(spec, options), owner);
     this.other = new Subject(site.stack, 'other', specOf({ ...shape, shards: 0, storage: 'spare' }, 1));
   }
 

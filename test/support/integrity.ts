@@ -1,7 +1,8 @@
 /** Damages a member's index, and reads the files that Belay has preserved. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, globSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, globSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
 import { BSON, type Document, MongoClient } from 'mongodb';
 import { KIB } from '../../src/base/units.ts';
@@ -66,11 +67,14 @@ export async function preservedDocuments(
   { code, details }: StatusProblem,
   namespace: string,
   version: string,
+  storageOptions: Document = {},
 ): Promise<readonly Document[]> {
   const directory = details?.path ?? '';
   if (code === 'RolledBack') return globSync(`${directory}/${namespace}/*.bson`).flatMap(readBsonFile);
   const [port] = await freePorts(1);
-  const options = ['--dbpath', directory, '--port', `${port}`, '--nounixsocket'];
+  const config = path.join(os.tmpdir(), `belay-preserved-${port}.conf`);
+  writeFileSync(config, JSON.stringify({ storage: { ...storageOptions, dbPath: directory } }));
+  const options = ['--config', config, '--port', `${port}`, '--nounixsocket'];
   const recovery = ['--setParameter', 'recoverFromOplogAsStandalone=true'];
   const server = spawn(`${MONGODB_DIR}/${version}/bin/mongod`, [...options, ...recovery], {
     stdio: 'ignore',
@@ -84,6 +88,7 @@ export async function preservedDocuments(
     await client.close();
     server.kill();
     await exited;
+    rmSync(config);
   }
 }
 

@@ -18,8 +18,10 @@ export const withFeaturesOf9 = (more: object = {}): Record<string, unknown> => (
 export const MONGODB_8 = '8.0.23';
 export const MONGODB_7 = '7.0.34';
 export const MONGODB_6 = '6.0.16';
-/** Only as the start of an automatic patch. */
+/** The start of an automatic patch. It lacks server parameters that later releases have. */
 export const MONGODB_6_EARLIER = '6.0.12';
+/** The oldest release that conda-forge has. It has only one of each later series. */
+export const MONGODB_6_OLDEST = '6.0.0';
 /** Only as the source of a migration. */
 export const MONGODB_5 = '5.0.3';
 

@@ -1,6 +1,7 @@
 /** The promise "Safe remedies": each acknowledged write is in the database or in files that the status names. */
 import { MINUTE } from '../../../src/base/units.ts';
 import type { StatusProblem } from '../../../src/model/kinds/statusProblem.ts';
+import { mapAt } from '../../../src/model/schema/paths.ts';
 import { preservedDocuments, problemsWith } from '../../support/integrity.ts';
 import type { Scenario } from '../scenario.ts';
 import { readIds } from '../site/application.ts';
@@ -20,6 +21,7 @@ export interface UnreplicatedWrites {
 
 export async function checkSafeRemedies(scenario: Scenario): Promise<void> {
   const { shop } = scenario;
+  const storage = mapAt(shop.spec, 'additionalMongodConfig', 'storage');
   for (const { collection, ids, history, version } of scenario.unreplicated) {
     if (history !== shop.ledger.currentHistory) continue;
     const found = new Set(await scenario.asAdmin((client) => readIds(client, collection)));
@@ -31,7 +33,7 @@ export async function checkSafeRemedies(scenario: Scenario): Promise<void> {
       for (const problem of named()) {
         if (lost().length === 0 || opened.has(problem.subject)) continue;
         opened.add(problem.subject);
-        for (const { _id } of await preservedDocuments(problem, `live.${collection}`, version))
+        for (const { _id } of await preservedDocuments(problem, `live.${collection}`, version, storage))
           found.add(_id);
       }
       return lost().length === 0;

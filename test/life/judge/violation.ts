@@ -1,6 +1,7 @@
 export type PromiseName =
   | 'Exact'
   | 'Protected or told'
+  | 'Selective'
   | 'Contained'
   | 'Recovers'
   | 'Healthy or told'

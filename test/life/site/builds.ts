@@ -1,8 +1,22 @@
 /** The MongoDB builds that a scenario runs. */
-import { MONGODB_6, MONGODB_6_EARLIER, MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import {
+  MONGODB_6,
+  MONGODB_6_EARLIER,
+  MONGODB_6_OLDEST,
+  MONGODB_7,
+  MONGODB_8,
+  MONGODB_8_3,
+} from '../../support/mongodb.ts';
 import type { Shape } from '../event.ts';
 
 export const VERSIONS = { '6.0': MONGODB_6, '7.0': MONGODB_7, '8.0': MONGODB_8 } as const;
+
+export const ALL_BUILDS: readonly string[] = [
+  MONGODB_6_OLDEST,
+  MONGODB_6_EARLIER,
+  ...Object.values(VERSIONS),
+  MONGODB_8_3,
+];
 
 export const buildsFor = ({ series, ownerMembers }: Shape): readonly string[] => [
   ...new Set([VERSIONS[series], MONGODB_7, MONGODB_8]),

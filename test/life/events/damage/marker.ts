@@ -1,11 +1,13 @@
 /** Deletes the storage's marker file, which Belay must put back. */
 import { globSync, rmSync } from 'node:fs';
-import { type Fault, isOnDisk } from '../../event.ts';
+import { type Fault, isOnDisk, NoEffect } from '../../event.ts';
 
 export default {
   needs: isOnDisk,
   allows: 'delay',
   async cause({ site }) {
-    for (const file of globSync(`${site.disk.files}/.belay-storage-*`)) rmSync(file);
+    const markers = globSync(`${site.disk.files}/.belay-storage-*`);
+    if (markers.length === 0) throw new NoEffect('the storage has no marker');
+    for (const file of markers) rmSync(file);
   },
 } satisfies Fault;

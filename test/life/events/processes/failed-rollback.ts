@@ -13,7 +13,11 @@ export default {
       primary?.port ?? 0,
       '--setParameter rollbackTimeLimitSecs=1',
     );
-    await failOverWithWrites(scenario, primary);
-    await untilReady(scenario, scenario.shop).finally(endLimit);
+    try {
+      await failOverWithWrites(scenario, primary);
+      await untilReady(scenario, scenario.shop);
+    } finally {
+      endLimit();
+    }
   },
 } satisfies Fault;

@@ -1,7 +1,7 @@
 /** Builds an index while a secondary is down. An alert must name the build, and its remedy must finish it. */
 import { MINUTE } from '../../../../src/base/units.ts';
 import { runQuotedCommand } from '../../../support/statusProblems.ts';
-import { type Fault, isManagedReplicaSet } from '../../event.ts';
+import { type Fault, isManagedReplicaSet, NoEffect } from '../../event.ts';
 import { Violation } from '../../judge/violation.ts';
 import { memberIn } from '../../requests.ts';
 import type { Scenario } from '../../scenario.ts';
@@ -24,7 +24,7 @@ async function buildAndFollowAlert(scenario: Scenario): Promise<void> {
     if (!(await scenario.within(5 * MINUTE, () => hasEnded || alert() !== undefined)))
       throw new Violation('Recovers', `no alert names the index build on ${name}, which waits for a member`);
     const stuck = alert();
-    if (hasEnded || stuck === undefined) return;
+    if (hasEnded || stuck === undefined) throw new NoEffect('the index build has ended by itself');
     await runQuotedCommand((database, command) => client.db(database).command(command), stuck);
     await scenario.until('the end of the index build', () => hasEnded);
   } finally {
