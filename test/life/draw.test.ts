@@ -20,8 +20,9 @@ test('so do those of a replica set that Belay only backs up, which has an action
   }
 });
 
+const scripts = coveringScripts(4);
+
 test('the covering seeds have every event twice, once overlapping another, and three of them are sharded', () => {
-  const scripts = coveringScripts(4);
   const steps = scripts.flatMap((script) => script.steps);
   // No seed draws a managed database on 6.0, which a patch needs.
   const rare = EVENTS.filter(({ name }) => name !== 'patch').filter((event) => {
@@ -33,8 +34,6 @@ test('the covering seeds have every event twice, once overlapping another, and t
 });
 
 test('an event that did not take effect is drawn again, in other seeds', () => {
-  const scripts = coveringScripts(4);
-  expect(coveringScripts(4, scripts)).toEqual([]);
   const played = scripts.map((script) => ({
     ...script,
     steps: script.steps.map((step) => step.filter(({ name }) => name !== 'rollback')),

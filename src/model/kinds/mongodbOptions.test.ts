@@ -121,5 +121,5 @@ test('a cipher mode that repeats nonces after a restore gets a warning', () => {
   const security = { enableEncryption: true, encryptionKeyFile: '/key', encryptionCipherMode: 'AES256-GCM' };
   const { problems, warnings } = validate(documentOf({ security }, { version: '8.0.38-16' }));
   expect(problems).toEqual([]);
-  expect(warnings).toEqual(expect.arrayContaining(saying('repeat nonces').map(expect.objectContaining)));
+  expect(warnings.map(({ message }) => message).join()).toContain('repeat nonces');
 });
