@@ -35,7 +35,7 @@ export async function untilSucceeded(scenario: Scenario, plural: string, name: s
   const text = `${plural}/${name} ${outcome?.state}: ${outcome?.message}`;
   if (outcome?.state !== 'Succeeded') throw new Refusal(text);
   scenario.say(text);
-  // The snapshot may be from before an upgrade, so the build is the one with which the scenario began.
+  // The snapshot may be from before an upgrade.
   if (scenario.damagedAt === undefined) checkFallback(text, scenario.firstVersion);
 }
 

@@ -65,7 +65,7 @@ async function untilCreated(db: Database): Promise<void> {
   });
   await db.stack.until(async () => {
     const { phase, message } = await db.status();
-    if (phase === 'Blocked' || phase === 'Failed') throw new Refusal(message);
+    if (phase === 'Failed') throw new Refusal(message);
     return phase === 'Ready';
   }, `${db.name} is Ready`);
 }
