@@ -1,5 +1,6 @@
 import { EventSourceParserStream } from 'eventsource-parser/stream';
 import { type Client, client, type Rest, urlOf } from '../../../api/client.ts';
+import type { Readiness } from '../../../api/health.ts';
 import type { ApiList, ApiObject } from '../../../api/objects.ts';
 import type { ProblemDocument } from '../../../api/problem.ts';
 import type { Plurals } from '../../../api/resources.ts';
@@ -25,7 +26,12 @@ export type WatchEvent =
   | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'; readonly object: ApiObject }
   | { readonly type: 'LISTED' };
 
-type RequestOptions = { readonly body?: unknown; readonly signal?: AbortSignal };
+interface RequestOptions {
+  readonly body?: unknown;
+  readonly signal?: AbortSignal;
+  /** A status whose response is not a problem document. */
+  readonly accepts?: number;
+}
 type Query = Readonly<Record<string, string | undefined>>;
 
 /** The timeout of requests other than watches. */
@@ -71,6 +77,13 @@ export class ApiClient {
     const answer = await this.json(method, url, input);
     return input.query?.['dryRun'] === 'plan' ? translateReleased('plan', answer) : answer;
   });
+
+  /** The code of the error with which the control plane's store fails. Null if it works, or if that is unknown. */
+  async storeFailure(): Promise<string | null> {
+    const answer = await this.json('GET', '/readyz', { accepts: 503 }).catch(() => undefined);
+    const { store = 'ok' } = (answer ?? {}) as Partial<Readiness>;
+    return store === 'ok' ? null : store;
+  }
 
   /** Returns the JSON response, or undefined if it has no body. */
   protected async json(method: string, path: string, options: RequestOptions): Promise<unknown> {
@@ -162,7 +175,7 @@ export class ApiClient {
     } catch (cause) {
       throw unreachable(this.url, cause);
     }
-    if (!response.ok) throw await problemOf(response, this.url);
+    if (!response.ok && response.status !== options.accepts) throw await problemOf(response, this.url);
     return response;
   }
 }

@@ -50,15 +50,26 @@ export async function describe(context: Context, words: readonly string[]): Prom
     kind.kind === 'Secret'
       ? []
       : (await context.client.call(`GET ${path}/events`, { params, query: { limit: EVENTS } })).items;
-  if (structured(context)) return printData(context, { object, events });
+  const storeFailure = kind.kind === 'MongoDB' ? await context.client.storeFailure() : null;
+  if (structured(context)) {
+    if (storeFailure !== null) context.terminal.err(`warning: ${outdatedText(storeFailure)}`);
+    return printData(context, { object, events });
+  }
   context.terminal.outRaw(
     await describeText(kind.kind, object, events, context.now(), {
       memberLocks: await memberLocksOf(context, kind.kind, object),
       hostLock: await hostLockOf(context, kind.kind, object),
       incidents: kind.kind === 'MongoDB' ? await incidentFields(context, name) : [],
       paint: await painter(context.terminal),
+      storeFailure,
     }),
   );
+}
+
+function outdatedText(storeFailure: string): string {
+  return storeFailure === 'StoreFull'
+    ? "the control plane's disk is full, so this status is outdated; members on that disk may have stopped. Free space there, or enlarge it"
+    : `the control plane's store fails with ${storeFailure}, so this status is outdated; read the control plane's log`;
 }
 
 /** The maintenance lock of each member that has one. */
@@ -87,6 +98,8 @@ interface DescribeOptions {
   readonly hostLock?: string | null;
   readonly incidents?: readonly Field[];
   readonly paint?: (label: string) => string;
+  /** The error that keeps the control plane from writing a current status. */
+  readonly storeFailure?: string | null;
 }
 
 /** Control characters in the object are escaped. */
@@ -103,7 +116,9 @@ export async function describeText(
   const advice = adviceLines(kind, object, status, events, hostLock !== null);
   const urgent = summary !== null && needsAttention(summary.label);
   const rest = [
-    ...fieldLines(phaseFields(kind, object, summary, now)),
+    ...fieldLines(
+      options.storeFailure ? [['Last phase', status.phase]] : phaseFields(kind, object, summary, now),
+    ),
     ...(urgent ? advice : []),
     ...fieldLines([...detailFields(status, summary), ...backupFields(object, now)]),
     ...(hasKind(object, 'Rehearsal') ? [...rehearsalLines(object), ''] : []),
@@ -122,7 +137,11 @@ export async function describeText(
   ];
   return [
     ...fieldLines(headFields(kind, object, status, now)),
-    ...(summary === null ? [] : [statusLine(object, summary, paint)]),
+    ...(options.storeFailure
+      ? [`${fieldLine('Status', '')}${paint('Unknown')}: ${inLine(outdatedText(options.storeFailure))}`]
+      : summary === null
+        ? []
+        : [statusLine(object, summary, paint)]),
     ...rest.map(inBlock),
   ].join('\n');
 }
