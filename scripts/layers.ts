@@ -317,6 +317,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['features/backup/session.ts', 'drives the methods and the queue'],
     ['features/backup/snapshots/', 'taking snapshots'],
     ['features/backup/archive/', 'archiving the oplog'],
+    ['features/backup/comparison/', 'comparing a new primary with its storage'],
     ['features/backup/pbm/', 'pbm-agent, its backups and restores, and its oplog chunks'],
     ['features/backup/methods.ts', 'the list of methods'],
     ['features/snapshotRestore/', 'restoring a snapshot, or collections of it'],

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { archiveFacts, archiveGoal } from './archive.ts';
 import { BACKUP_STATES, backupInfo } from './backupInfo.ts';
+import { comparisonFacts } from './comparison.ts';
 import { type ExistingPbm, pbmCommands } from './pbm/commands.ts';
 import { pbmFactsFields, pbmGoalFields, pbmJobs } from './pbm/contract.ts';
 import { clusterSettings } from './recordedSettings.ts';
@@ -100,6 +101,8 @@ export const backupFacts = object({
   resharding: flag.exactOptional(),
   archive: archiveFacts.exactOptional(),
   previousArchive: archiveFacts.exactOptional(),
+  /** Of a primary with an archive. Absent for older agents. */
+  comparison: comparisonFacts.exactOptional(),
   ...pbmFactsFields,
 });
 export type BackupFacts = z.output<typeof backupFacts>;

@@ -190,6 +190,7 @@ const BACKUP_READY = group({ source: 'BackupReady', category: 'Backup', severity
   PbmTooOld: ['PBM cannot restore these backups.', FAULT],
   BaseBackupFailed: ['Several base backups in a row have failed.', FAULT],
   ArchiveUploadFailing: ['Uploads to the oplog archive fail.', { ...ARCHIVE_BEHIND, delay: MINUTE }],
+  CommitPointStalled: ['The oplog archive does not advance, because too few members acknowledge writes.', { ...ARCHIVE_BEHIND, delay: 30 * SECOND }],
   ArchiveUploadLate: ['The oplog archive has not advanced for six intervals and a minute.', { ...ARCHIVE_BEHIND, delay: 30 * SECOND }],
   ArchiveStarting: ['The oplog archive is starting.', STARTING],
   BaseSnapshotWaiting: ['The snapshot that would begin a restorable range cannot start.', { ...MEMBER_FAULT, reason: 'SnapshotWaiting' }],
@@ -225,6 +226,7 @@ const CERTIFICATE = { source: 'TLSCertificate', alert: 'CertificateExpiring', de
 // biome-ignore format: one row for each code
 const OTHER_FAULTS = group({ source: 'List', category: 'Security', severity: 'warning' }, {
   AgentSilent: ["A member's agent is not connected while the database needs it.", { category: 'Availability', reason: 'AgentNotConnected' }],
+  BackupMemberAhead: ['Only the member of a backups-only adoption is left, and its oplog ends after the archive.', { category: 'Backup' }],
   NoSpaceLeft: ["A member's disk is full.", { category: 'Disk', severity: 'critical', reason: 'DiskFull' }],
   DiskSpaceLow: ['A volume or disk has little free space.', { source: 'DiskSpace', category: 'Disk', reason: 'Low', event: 'DiskSpaceLow', alert: 'DiskSpaceLow', delay: MINUTE }],
   CertificateExpired: ['A certificate has expired.', { ...CERTIFICATE, reason: 'Expired', severity: 'critical', delay: MINUTE }],
@@ -242,6 +244,7 @@ const OTHER_FAULTS = group({ source: 'List', category: 'Security', severity: 'wa
 // biome-ignore format: one row for each code
 const DATA_MISSING = group({ source: 'DataMissing', category: 'Backup', severity: 'critical', event: true, alert: 'DataMissing', delay: 0 }, {
   StartedEmpty: 'The database started empty, although its earlier data is backed up.',
+  StartedOutdated: 'The members started from outdated data, and the storage has writes that they lack.',
   StartedFromOtherData: 'The database started from spec.dataSource, although its earlier data is backed up.',
 });
 
@@ -257,6 +260,7 @@ const WARNINGS = {
     ClockSkew: ['Recent writes cannot be restored by their time, because a clock was wrong.', { alert: 'ClockSkew', delay: 0 }],
     ReplacedDataKept: 'Many backups of replaced data do not expire.',
     EarlierDataUnknown: 'The search for backups of earlier data failed.',
+    StorageNotCompared: 'The comparison of the members with the storage failed, so they may lack writes that it has.',
     StorageSearchFailed: "The search for backups that are newer than the control plane's restored state failed.",
     DataSourceIgnored: 'spec.dataSource was not restored, because the volumes have data.',
     BackupsUnencrypted: 'Some backups are not encrypted, although their storage has a password.',

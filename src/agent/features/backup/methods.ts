@@ -1,5 +1,6 @@
 /** The list of backup methods. No other file of the agent imports PBM's folder. */
 import { MemberArchive } from './archive/memberArchive.ts';
+import { MemberComparison } from './comparison/memberComparison.ts';
 import type { BackupMember, BackupMethod } from './method.ts';
 import { MemberPbm } from './pbm/memberPbm.ts';
 import { MemberSnapshots } from './snapshots/memberSnapshots.ts';
@@ -17,5 +18,6 @@ export const BACKUP_DIRECTORY = 'pbm';
 export const backupMethods = (member: BackupMember): readonly BackupMethod[] => [
   new MemberSnapshots(member),
   new MemberArchive(member),
+  new MemberComparison(member),
   new MemberPbm(member),
 ];

@@ -363,6 +363,9 @@ function cloneWarnings(
       warnings.push(
         `the clone stops at ${formatMoment(end)}, and may differ from the current data of ${source.name}: ${cause}`,
       );
+    const onlyCopy = database.status?.problems?.find(({ code }) => code === 'BackupMemberAhead');
+    if (onlyCopy)
+      warnings.push([onlyCopy.message, ...onlyCopy.remedies.map((step) => step.description)].join('; '));
   }
   if (
     (options['members'] ?? options['filename']) === undefined &&

@@ -13,7 +13,7 @@ import { discardedBuffers } from '../../../../internals/v8.ts';
 
 const BOUNDED = { timeoutMS: MINUTE, readPreference: 'primaryPreferred' } as const;
 export const LOCAL = { ...BOUNDED, readConcern: { level: 'local' } } as const;
-const POSITION = { ...LOCAL, projection: { ts: 1, t: 1 } } as const;
+export const POSITION = { ...LOCAL, projection: { ts: 1, t: 1 } } as const;
 const BATCH_BYTES: Bytes = 2 * MIB;
 /** The server limits a batch only by its number of entries, and to 16 MiB. */
 const FIRST_BATCH = 100;

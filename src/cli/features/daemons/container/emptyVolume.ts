@@ -16,6 +16,7 @@ import { stateOf } from '../../../../server/objects/scene.ts';
 import type { Context } from '../../../core/context.ts';
 import { create, jobDocument } from '../../../core/jobs.ts';
 import { databaseKey, servedDatabase } from './declaration.ts';
+import { outdatedProblem } from './health.ts';
 import { START_POLL } from './limits.ts';
 
 /** The values of `--start-from`, besides the name of a backup. */
@@ -232,6 +233,7 @@ async function untilFirstSnapshot(progress: Progress): Promise<void> {
     const { namespace, name } = database.metadata;
     if (database.status?.backup?.lastSuccessful !== undefined || database.spec.migration !== undefined)
       return;
+    if (outdatedProblem(database) !== undefined) return;
     const storage = await store.get({ kind: 'BackupStorage', namespace, name: policy.storage });
     if (performance.now() > deadline || storage?.status?.phase === 'Failed')
       return context.terminal.err(

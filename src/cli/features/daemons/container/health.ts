@@ -1,23 +1,29 @@
 /** Decides whether the application can write. A passing answer always comes from the member itself, not from a stored status. */
+import { statfs } from 'node:fs/promises';
 import path from 'node:path';
 import { type ProbedUser, WriteProbe } from '../../../../agent/core/database/writeProbe.ts';
 import { layoutOf } from '../../../../agent/core/layout.ts';
 import { asBelayError } from '../../../../base/error.ts';
+import { type Millis, SECOND } from '../../../../base/units.ts';
 import { decodeGoalConfig } from '../../../../channel/index.ts';
 import { listAll } from '../../../../engine/listAll.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
-import { summarize } from '../../../../model/display/summary.ts';
+import { nextStepText, summarize } from '../../../../model/display/summary.ts';
 import { DEFAULT_PORT } from '../../../../model/index.ts';
 import { problemInfo } from '../../../../model/kinds/problemTable.ts';
 import type { StatusProblem } from '../../../../model/kinds/statusProblem.ts';
+import { outdatedDataIn } from '../../../../mongodb/plan/protection/backup/catalog/outdatedData.ts';
+import { desiredFrom } from '../../../../mongodb/plan/spec/desired.ts';
 import type { ControlPlane } from '../../../../server/controlplane.ts';
 import { findLogin } from '../../../../server/features/connections/service.ts';
+import { stateOf } from '../../../../server/objects/scene.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { readJson } from '../../../../system/files.ts';
 import { readApplied } from '../startupFile/appliedObjects.ts';
+import type { Local } from '../up.ts';
 import { servedDatabase } from './declaration.ts';
 import type { HealthAnswer } from './healthSocket.ts';
-import { CHECK_LIMIT, LOGIN_REUSE } from './limits.ts';
+import { CHECK_LIMIT, COMPARISON_WAIT, FULL_VOLUME, LOGIN_REUSE } from './limits.ts';
 
 type Database = StoredObject<'MongoDB'>;
 type User = StoredObject<'MongoDBUser'>;
@@ -30,11 +36,27 @@ export interface Health extends HealthAnswer {
 
 export const unhealthy = (message: string): Health => ({ healthy: false, message });
 
+/** Each write to outdated data would be lost by the restore of the later data. */
+export const outdatedProblem = ({ status }: Database): StatusProblem | undefined =>
+  status?.problems?.find(({ code }) => code === 'StartedOutdated');
+
+/** Names a full volume. The status cannot, because the store is on that volume too. */
+export async function withFullVolume(answer: HealthAnswer, dataDir: string): Promise<HealthAnswer> {
+  const space = await bounded(systemClock, statfs(dataDir), SECOND).catch(() => null);
+  if (space === null || space.blocks === 0 || space.bavail * space.bsize >= FULL_VOLUME) return answer;
+  const full = `the volume at ${dataDir} is full; enlarge it, or free space on its disk`;
+  const lines = answer.healthy ? [answer.message, `warning: ${full}`] : [full, answer.message];
+  return { healthy: answer.healthy, message: lines.join('\n') };
+}
+
 /** Why an application must not use the database yet, even if a write would succeed. */
 function unavailability(database: Database): string | null {
   const { health, members } = database.status ?? {};
   const restore = health?.problems.find(({ cause }) => cause === 'Restoring');
   if (restore !== undefined) return restore.message;
+  const outdated = outdatedProblem(database);
+  if (outdated !== undefined)
+    return [outdated.message, ...outdated.remedies.map((step) => nextStepText(step))].join('\n');
   const member = members?.find(({ port }) => port === DEFAULT_PORT);
   if (health === undefined || health.state === 'Inactive' || health.writes === 'Unavailable') {
     const { label, message } = summarize({ metadata: database.metadata, status: database.status ?? {} });
@@ -56,13 +78,17 @@ export function warningsOf(database: Database | undefined): readonly StatusProbl
 
 export class HealthCheck {
   readonly #controlPlane: ControlPlane;
+  readonly #agent: Local['agent'];
   readonly #dataDir: string;
   readonly #probe = new WriteProbe(systemClock);
   #loggedInAt = performance.now();
   #running: Promise<Health> | null = null;
+  /** Set when the member first accepts writes. */
+  #comparisonDeadline: Millis | undefined;
 
-  constructor(controlPlane: ControlPlane, dataDir: string) {
-    this.#controlPlane = controlPlane;
+  constructor({ server, agent }: Local, dataDir: string) {
+    this.#controlPlane = server.controlPlane;
+    this.#agent = agent;
     this.#dataDir = dataDir;
   }
 
@@ -105,8 +131,24 @@ export class HealthCheck {
     const { name } = database.metadata;
     if (writers.length === 0)
       return unhealthy(`no user may write to ${name}; declare a MongoDBUser with a role such as readWrite`);
+    if (await this.#awaitsComparison(database)) return unhealthy(`comparing ${name} with its backups`);
     const names = writers.map(({ spec }) => spec.username).join(', ');
     return { healthy: true, message: `${names} can write to ${name}`, database, writers };
+  }
+
+  /** After a start, until the storage is known to have no later writes or the status reports them. */
+  async #awaitsComparison(database: Database): Promise<boolean> {
+    this.#comparisonDeadline ??= performance.now() + COMPARISON_WAIT;
+    if (performance.now() >= this.#comparisonDeadline) return false;
+    const name = database.status?.members?.find(({ port }) => port === DEFAULT_PORT)?.name ?? '';
+    const { archive, comparison } = this.#agent.members().get(name)?.backup ?? {};
+    if (archive !== undefined && archive.state !== 'stopped') {
+      if (comparison === undefined || comparison.state === 'pending') return true;
+      const state = await stateOf(this.#controlPlane, desiredFrom(database));
+      if (state.earlierData?.outdated ?? outdatedDataIn(state, [comparison])) return true;
+    }
+    this.#comparisonDeadline = 0;
+    return false;
   }
 
   /** The users of the file or, if no file was ever accepted, all. */

@@ -1,4 +1,4 @@
-import { type Bytes, GIB, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { type Bytes, GIB, MIB, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 
 /** The image has this directory, owned by its user. */
 export const DATA_DIRECTORY = '/var/lib/belay';
@@ -16,6 +16,10 @@ export const RESOLVE_LIMIT: Millis = 10 * SECOND;
 /** The limit of one health check, and of the command that waits for it. */
 export const CHECK_LIMIT: Millis = 5 * SECOND;
 export const ANSWER_LIMIT: Millis = 7 * SECOND;
+/** How long a start waits for the comparison with a storage that does not answer. */
+export const COMPARISON_WAIT: Millis = 30 * SECOND;
+/** With less free space, mongod or the control plane's store cannot write. */
+export const FULL_VOLUME: Bytes = MIB;
 /** How often the log follows the first health check, and how often new builds are looked for. */
 export const START_POLL: Millis = SECOND;
 export const BUILD_POLL: Millis = 5 * SECOND;

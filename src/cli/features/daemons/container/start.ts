@@ -18,7 +18,7 @@ import { buildsIn, keepBuilds, membersIn, reviewBuilds } from './builds.ts';
 import { connectionLines } from './connectionStrings.ts';
 import { checkDeclaration } from './declaration.ts';
 import { untilRestorable, withEarlierData } from './emptyVolume.ts';
-import { type Health, HealthCheck, unhealthy, warningsOf } from './health.ts';
+import { type Health, HealthCheck, unhealthy, warningsOf, withFullVolume } from './health.ts';
 import { serveHealth } from './healthSocket.ts';
 import {
   ADVISED_MEMORY,
@@ -65,7 +65,7 @@ export async function runContainer(options: UpOptions, io: Io): Promise<void> {
   const container: Container = { options, io, terminal, dataDir, signal, health: failing('starting') };
   await serveHealth(async () => {
     const { healthy, message } = await (signal.aborted ? failing('stopping') : container.health)();
-    return { healthy, message };
+    return withFullVolume({ healthy, message }, dataDir);
   });
   // A closed log must not end the process, nor a repeated signal interrupt the shutdown.
   io.outliveOutput?.();
@@ -132,7 +132,7 @@ async function start({ options, io, terminal, dataDir, signal }: Container): Pro
 async function serve(container: Container, local: Local): Promise<void> {
   const { io, terminal, dataDir, signal } = container;
   const failures = await applyAtStart(container, local);
-  const check = new HealthCheck(local.server.controlPlane, dataDir);
+  const check = new HealthCheck(local, dataDir);
   let logged: readonly string[] = [];
   container.health = async () => {
     const health = await check.run();

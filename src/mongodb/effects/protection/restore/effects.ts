@@ -1,6 +1,6 @@
 import { BelayError, check } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
-import { parseDirectory } from '../../../plan/core/backupDirectory.ts';
+import { parseDirectory } from '../../../../protocol/backupDirectory.ts';
 import type { StepOf } from '../../../plan/core/decisions.ts';
 import { safetySource, safetyType } from '../../../plan/protection/restore/kept.ts';
 import { safetyBackupOf } from '../../../plan/protection/restore/state.ts';

@@ -56,6 +56,10 @@ export interface Availability {
 
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1;
 
+/** MongoDB's `writeMajorityCount`. Arbiters raise the majority, but not above the data-bearing voters. */
+export const writeMajority = (voters: number, dataVoters: number): number =>
+  Math.min(majority(voters), dataVoters);
+
 export const isVoter = (member: MemberTraits): boolean => member.votes === 1 && !member.newlyAdded;
 
 /** The availability of `set` while the members named in `stopping` are down. */
@@ -120,11 +124,8 @@ function writeProblemOf(set: ReplicaSetModel, remaining: readonly SetMember[]): 
   if (remaining.some((m) => m.primary && m.fsyncLocked)) return 'the primary is under fsyncLock';
   const prompt = remaining.filter((m) => !m.arbiter && !m.delayed && !m.fsyncLocked && !m.syncBlocked);
   const voters = set.members.filter(isVoter);
-  // MongoDB's writeMajorityCount: arbiters raise the majority, but not above the data-bearing voters.
-  const writeMajority = Math.min(majority(voters.length), voters.filter((m) => !m.arbiter).length);
-  return (
-    shortfall('majority', writeMajority, prompt.filter(isVoter).length) ?? defaultWriteProblem(set, prompt)
-  );
+  const needed = writeMajority(voters.length, voters.filter((m) => !m.arbiter).length);
+  return shortfall('majority', needed, prompt.filter(isVoter).length) ?? defaultWriteProblem(set, prompt);
 }
 
 /** Unlike `w: majority`, numeric and custom write concerns count non-voting members too. */

@@ -23,6 +23,8 @@ export interface Service {
   readonly outage?: OutageCause;
   /** The members that the outage lacks. */
   readonly missing?: readonly string[];
+  /** Of stalled writes. The default write concern can then be w:1, which needs only the primary. */
+  readonly hasArbiter?: boolean;
   /** It rests on heartbeats, which may be outdated or cut by a network partition. */
   readonly inferred?: boolean;
   /** Writes work, and would survive the failure of any one member. */
@@ -172,7 +174,14 @@ function withPrimary({ model, views }: ServingSet, rows: readonly Row[]): Servic
   if (writeProblem !== null) {
     const missing = replicating.filter(({ healthy, fsyncLocked }) => !healthy || fsyncLocked);
     const names = missing.map(({ name }) => name);
-    return { reads: 'Available', writes: 'Stalled', outage: 'WriteConcernUnsatisfiable', missing: names };
+    const hasArbiter = rows.some(({ arbiter }) => arbiter);
+    return {
+      reads: 'Available',
+      writes: 'Stalled',
+      outage: 'WriteConcernUnsatisfiable',
+      missing: names,
+      hasArbiter,
+    };
   }
   const prompt = rows.map((row) => ({ ...row, healthy: row.healthy && REPLICATING.includes(row.state) }));
   const delayed = checkAvailability({ ...model, members: prompt }).writeProblem !== null;

@@ -70,7 +70,7 @@ function effectOf({ reads, writes }: Health, services: readonly NamedService[], 
     case 'Unknown':
       return `it is unknown whether reads and writes work${where}`;
     case 'Stalled':
-      return `writes are not acknowledged${where}`;
+      return `${worst.every(({ hasArbiter }) => hasArbiter) ? 'majority ' : ''}writes are not acknowledged${where}`;
     case 'Unavailable': {
       if (worst.every(({ outage }) => outage === 'ClientsRefused')) return 'new clients cannot write';
       const what = reads === 'Available' ? 'writes and primary reads' : 'reads and writes';

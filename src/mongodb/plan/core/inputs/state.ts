@@ -219,7 +219,7 @@ export interface State extends ExposureState {
   /** The directory for the backups of the current data. */
   readonly backupPrefix: string;
   readonly backup?: BackupState;
-  /** In pods and containers: present until it is known that the database lacks no data that was backed up under its name. */
+  /** Present while the database lacks data that was backed up under its name. A new one in pods or a container has it until that is known. */
   readonly earlierData?: EarlierData;
   readonly phase: 'creating' | 'running' | 'suspended' | 'deleting';
   /** Incremented for every new goal. */

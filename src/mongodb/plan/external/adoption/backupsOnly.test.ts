@@ -10,7 +10,7 @@ import {
 import { MINUTE } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
 import type { ExternalMemberFacts } from '../../../../protocol/external.ts';
-import type { ConfigMember, DatabaseFacts, MemberFacts } from '../../../../protocol/facts.ts';
+import type { ConfigMember, DatabaseFacts, MemberFacts, PeerFacts } from '../../../../protocol/facts.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import type { OperationRequest } from '../../core/operations/types.ts';
 import { withViews } from '../../core/planner.ts';
@@ -20,6 +20,7 @@ import { operationRefusal } from '../../operations.ts';
 import { plan } from '../../plan.ts';
 import { preview } from '../../preview/preview.ts';
 import { primaryObstacle } from '../../protection/backup/agents.ts';
+import { backupMemberAhead, commitStall } from '../../protection/backup/archive/commitPoint.ts';
 import { status } from '../../status/status.ts';
 import { applyOutcome, guard, startStep } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
@@ -367,3 +368,42 @@ test('a resync ends before a takeover that was requested meanwhile', () => {
     expect.arrayContaining(['resetData', 'movePrimary']),
   ]);
 });
+
+const DOWN = { healthy: false, state: 'DOWN' } as const;
+
+/** The heartbeats of all members, with these changes to some. */
+const peersWith = (change: Partial<PeerFacts>, ...changed: readonly ConfigMember[]): readonly PeerFacts[] =>
+  [...OWNERS, OWN].map((row) => ({
+    ...healthyPeer(row._id, row.host, row === PRIMARY),
+    ...(row === ARBITER && { state: 'ARBITER' }),
+    ...(changed.includes(row) && change),
+  }));
+
+const inputOf = (db: BackedUp) => withViews({ ...db, observed: db.observed() });
+
+test.each<[Partial<PeerFacts>, ConfigMember, string | undefined]>([
+  [DOWN, SECONDARY, 'old1:27017 is unreachable'],
+  [{ state: 'RECOVERING' }, SECONDARY, 'old1:27017 is in the state RECOVERING'],
+  [{ lagMillis: MINUTE }, SECONDARY, 'old1:27017 lags behind the primary'],
+  [{ lagMillis: 5000 }, SECONDARY, undefined],
+  [DOWN, ARBITER, undefined],
+  [DOWN, OWN, undefined],
+])('a stalled commit point is blamed on the data-bearing voter: case %#', (change, row, cause) => {
+  const db = new BackedUp();
+  db.owners = { peers: peersWith(change, row) };
+  expect(commitStall(inputOf(db), 'orders')?.split(/because |;/)[1]).toBe(cause);
+});
+
+test.each([
+  [[PRIMARY, SECONDARY], MINUTE, 'BackupMemberAhead'],
+  [[PRIMARY, SECONDARY], 3 * MINUTE, undefined],
+  [[PRIMARY, ARBITER], MINUTE, undefined],
+])(
+  "the member's data is offered if it is the only copy, and later than the archive: case %#",
+  (down, archived, code) => {
+    const db = new BackedUp();
+    db.owners = 'gone';
+    db.own = { primary: null, peers: peersWith(DOWN, ...down), lastAppliedAt: 2 * MINUTE };
+    expect(backupMemberAhead(inputOf(db), archived)?.code).toBe(code);
+  },
+);

@@ -52,6 +52,12 @@ function ownerWarnings({ reference, servers }: Survey): readonly Finding[] {
       "before you replace the key, make sure that Belay runs, or remove Belay's member with rs.remove()",
     ],
     [
+      reference.config.members.some(({ arbiterOnly }) => arbiterOnly),
+      'ArbiterStallsBackups',
+      'an arbiter can keep the primary elected while too few data-bearing members are left for a majority; writes with w:1 then succeed, but none is backed up until a member returns',
+      'replace the arbiter with a data-bearing member, or have applications write with w:majority',
+    ],
+    [
       servers.some(({ details }) => details?.options.get('security.transitionToAuth')),
       'AnonymousClients',
       'with security.transitionToAuth, the replica set accepts clients without a password',

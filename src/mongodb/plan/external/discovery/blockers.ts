@@ -9,7 +9,7 @@ import { resolveVersion } from '../../../../model/mongodb/catalog.ts';
 import { SUPPORTED_SERIES, seriesOf } from '../../../../model/mongodb/series.ts';
 import { textAt } from '../../../../model/schema/paths.ts';
 import type { ConnectionFailure } from '../../../../protocol/external.ts';
-import { majority } from '../../core/availability/check.ts';
+import { writeMajority } from '../../core/availability/check.ts';
 import { certifiedHosts, memberCount, secretNames, tlsModeOf, usesX509 } from './document.ts';
 import type { DiscoveryInput, Survey, SurveyedServer } from './types.ts';
 
@@ -125,14 +125,14 @@ function serverFindings(server: SurveyedServer, survey: Survey | null): Finding[
     : [blocker('MemberDown', `${down}, and the others cannot acknowledge majority writes`, repair)];
 }
 
-/** A takeover begins with such writes. Arbiters raise the majority, but not above the data-bearing voters. */
+/** A takeover begins with such writes. */
 function takesMajorityWrites({ reference: { config }, servers }: Survey): boolean {
   const voters = config.members.filter(({ votes }) => votes === 1);
   const bearing = voters.filter(({ arbiterOnly }) => !arbiterOnly);
   const prompt = bearing.filter(
     (row) => !row.secondaryDelaySecs && !servers.some(({ host, failure }) => host === row.host && failure),
   );
-  return prompt.length >= Math.min(majority(voters.length), bearing.length);
+  return prompt.length >= writeMajority(voters.length, bearing.length);
 }
 
 /** Applies to watching too. */

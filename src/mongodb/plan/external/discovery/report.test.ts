@@ -264,7 +264,7 @@ test('backups only: the document has one member and a policy, and no finding is 
     details: () => ({ settings, parameters: { ...PARAMETERS, authenticationMechanisms: ['PLAIN'] } }),
     input: BACKUPS_ONLY,
   });
-  expect(codesOf(result)).toEqual(['FullAccess', 'MemberMayBeRemoved']);
+  expect(codesOf(result)).toEqual(['FullAccess', 'MemberMayBeRemoved', 'ArbiterStallsBackups']);
   expect(result.document?.['spec']).toEqual({
     type: 'ReplicaSet',
     version: '8.0',

@@ -1,9 +1,9 @@
 /** Keeps one member for each listed process. Pods have fixed names, and come and go without Belay's consent. */
 
+import { nextDirectory } from '../../../../protocol/backupDirectory.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { asPredecessor, withClientsOf } from '../../core/activity/clients.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
-import { nextDirectory } from '../../core/backupDirectory.ts';
 import { isOnConnectedHost } from '../../core/damage.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, primaryOf, views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';

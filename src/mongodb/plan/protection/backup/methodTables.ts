@@ -9,6 +9,7 @@ import { updateArchive } from './archive/continuous.ts';
 import { archiveProblems } from './archive/coverage.ts';
 import { ARCHIVE } from './archive/method.ts';
 import { ARCHIVE_STEPS, archivePruning } from './archive/retention.ts';
+import { recordOutdatedData } from './catalog/outdatedData.ts';
 import type { BackupMethod } from './method.ts';
 import { methodFor } from './methods.ts';
 import { PBM_JOBS, pbmTasks } from './pbm/jobs.ts';
@@ -19,7 +20,11 @@ import { PBM_UPDATES } from './pbm/update.ts';
 import { snapshotProblems } from './snapshots/problems.ts';
 import type { BackupStep, JobTask, QueuedBackup } from './types.ts';
 
-export const METHOD_UPDATES: readonly ((input: PlannerInput) => State)[] = [updateArchive, ...PBM_UPDATES];
+export const METHOD_UPDATES: readonly ((input: PlannerInput) => State)[] = [
+  recordOutdatedData,
+  updateArchive,
+  ...PBM_UPDATES,
+];
 
 export const METHOD_STEPS = { ...ARCHIVE_STEPS, ...PBM_STEPS };
 

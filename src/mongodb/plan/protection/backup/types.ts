@@ -306,6 +306,22 @@ export interface EarlierData {
   readonly source?: { readonly directory: string; readonly database: string };
   /** The data that the database lacks, likeliest first. Absent until the storages have been searched. */
   readonly missing?: readonly RecoveryPoint[];
+  /** Present if the members have started from older data than the storage has. */
+  readonly outdated?: OutdatedData;
+}
+
+/** A directory with later data. In the database's own, a backup has that data if it begins `before` one time and `reaches` another. */
+export interface LaterData {
+  readonly directory: string;
+  readonly before?: Millis;
+  readonly reaches?: Millis;
+}
+
+export interface OutdatedData {
+  /** Newest first. */
+  readonly directories: readonly LaterData[];
+  /** The election term of the lost writes, which running applications remember. */
+  readonly term?: number;
 }
 
 /** What a member's agent is to run. Each method sets its own fields. */

@@ -1,9 +1,9 @@
 /** State updates for the result of a restore: holds, the kept data's expiry, and the release of the locks. */
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
+import { parseDirectory } from '../../../../protocol/backupDirectory.ts';
 import { UNKNOWN } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
-import { parseDirectory } from '../../core/backupDirectory.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { withNewHistory } from '../backup/catalog/histories.ts';
@@ -139,7 +139,9 @@ function withHistory(state: State, { source, namespaces, undo }: ActiveRestore, 
     source === null
       ? (keptFor(state, undo)?.at ?? 0) >= parseDirectory(state.backupPrefix).since
       : source.prefix === state.backupPrefix;
-  return same ? state : withNewHistory(state, 'continued', now);
+  // Outdated data leaves its directory only when the search for a backup has ended.
+  const awaitsSearch = state.earlierData?.outdated !== undefined && state.earlierData.missing === undefined;
+  return same && !awaitsSearch ? state : withNewHistory(state, 'continued', now);
 }
 
 export function finish(before: State, restore: ActiveRestore, outcome: RestoreOutcome): State {

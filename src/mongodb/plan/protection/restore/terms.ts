@@ -3,6 +3,7 @@
 
 import { DAY, formatList, formatMoment, MINUTE, type Millis } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
+import { parseDirectory } from '../../../../protocol/backupDirectory.ts';
 import { EPOCH_STEP } from '../../../../protocol/dataDirectory.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import {
@@ -15,7 +16,6 @@ import {
   withTermAbove,
 } from '../../core/activity/clients.ts';
 import { awaitsClone, isSwitchingData } from '../../core/activity/restore.ts';
-import { parseDirectory } from '../../core/backupDirectory.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { guardPrimary } from '../../core/guard.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';

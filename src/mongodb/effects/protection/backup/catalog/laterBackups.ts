@@ -3,8 +3,8 @@
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import { keyOf } from '../../../../../engine/informer.ts';
 import { listAll } from '../../../../../engine/listAll.ts';
+import { parseDirectory } from '../../../../../protocol/backupDirectory.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
-import { parseDirectory } from '../../../../plan/core/backupDirectory.ts';
 import type { StepOf } from '../../../../plan/core/decisions.ts';
 import { isUnfinished, wasCompleted } from '../../../../plan/protection/backup/catalog/backups.ts';
 import {

@@ -14,6 +14,7 @@ import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { mountObstacle } from '../mounts.ts';
 import { backedUpSets, backupState, isContinuous } from '../state.ts';
 import type { ArchiveTarget, MemberArchives } from '../types.ts';
+import { backupMemberAhead, commitStall } from './commitPoint.ts';
 
 type ArchiveSummary = NonNullable<NonNullable<MongoDBStatus['backup']>['archive']>;
 
@@ -172,14 +173,18 @@ export function archiveLag(input: PlannerInput, location: string | undefined): P
       : { code: 'ArchiveStarting', message: 'the oplog archive is starting' };
   const { replicaSet, member, error, state } = stopped;
   const since = archivedUntil(stopped) > 0 ? ` after ${formatMoment(archivedUntil(stopped))}` : '';
+  const effect = `the oplog of ${replicaSet} is not archived${since}`;
+  if (error !== undefined) return { code: 'ArchiveUploadFailing', message: `${effect}: ${member}: ${error}` };
+  const stall = commitStall(input, replicaSet);
+  if (stall !== null) return { code: 'CommitPointStalled', message: `${effect}: ${stall}` };
   const cause =
-    error ??
-    (state === 'active' ? 'the upload is slow or hangs, or the clock is wrong' : 'no member is uploading');
-  return {
-    code: error === undefined ? 'ArchiveUploadLate' : 'ArchiveUploadFailing',
-    message: `the oplog of ${replicaSet} is not archived${since}: ${member}: ${cause}`,
-  };
+    state === 'active' ? 'the upload is slow or hangs, or the clock is wrong' : 'no member is uploading';
+  return { code: 'ArchiveUploadLate', message: `${effect}: ${member}: ${cause}` };
 }
+
+/** Offers the data of a backups-only adoption's member, if the archive lacks some of it and no other member is left. */
+export const unarchivedOnlyCopy = (input: PlannerInput): ProblemDraft | null =>
+  backupMemberAhead(input, archivedUntil(currentReports(input)[0] ?? {}));
 
 /** Ignores an archive that is only starting. */
 export const failureIn = (lag: ProblemDraft | null): ProblemDraft | null =>

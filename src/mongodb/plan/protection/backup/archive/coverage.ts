@@ -16,6 +16,7 @@ import {
   isArchivedTo,
   mainLocation,
   oplogRunningOut,
+  unarchivedOnlyCopy,
 } from './archive.ts';
 
 export const locationOf = (input: PlannerInput, { status }: BackupRequest): string | undefined =>
@@ -114,6 +115,7 @@ export function archiveProblems(input: PlannerInput, isRunning: boolean): readon
   return [
     backlog,
     missingPassword(input),
+    unarchivedOnlyCopy(input),
     isRunning && lag?.code === 'ArchiveStarting' ? lag : null,
     ...coverageProblems(input),
   ].filter((each) => each !== null);

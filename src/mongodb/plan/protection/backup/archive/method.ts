@@ -3,7 +3,7 @@ import { HOUR, type Millis } from '../../../../../base/units.ts';
 import { hasBackupMember, hasTakenOver, isBackupsOnly } from '../../../core/activity/adoption.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { ProblemDraft } from '../../../core/problems.ts';
-import { primaryObstacle, takeoverObstacle } from '../agents.ts';
+import { primaryObstacle, starting, takeoverObstacle } from '../agents.ts';
 import {
   BASE_RETRY,
   isSnapshot,
@@ -14,6 +14,7 @@ import {
   unfinishedBackups,
   waitedFor,
 } from '../catalog/backups.ts';
+import { isComparing } from '../catalog/outdatedData.ts';
 import type { BackupMethod } from '../method.ts';
 import { prefersSnapshots, SNAPSHOT_PATIENCE } from '../snapshots/snapshots.ts';
 import { backupState, isContinuous, policyOf } from '../state.ts';
@@ -41,8 +42,11 @@ function nextBaseType(input: PlannerInput, storage: string): 'snapshot' | null {
 
 /** The archive must begin before the snapshot that it is to continue. If it does not, a snapshot alone is better than none. */
 function archiveWait(input: PlannerInput, backup: BackupRequest): ProblemDraft | null {
+  if (waitedFor(input, backup) > SNAPSHOT_PATIENCE) return null;
   const begun = reportedArchive(input, storageOf(input, policyOf(input)?.storage)?.location) !== undefined;
-  return begun || waitedFor(input, backup) > SNAPSHOT_PATIENCE ? null : archiveObstacle(input);
+  if (!begun) return archiveObstacle(input);
+  // A snapshot of outdated data would become the newest backup of its directory.
+  return isComparing(input) ? starting('the members are being compared with the storage') : null;
 }
 
 export const ARCHIVE: BackupMethod = {

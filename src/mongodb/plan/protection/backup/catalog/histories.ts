@@ -1,7 +1,7 @@
 /** Moves the backups to a new directory when a database continues with other data. Retention works within one directory. */
 import { formatBytes, formatCount, type Millis } from '../../../../../base/units.ts';
+import { type HistoryKind, nextDirectory, parseDirectory } from '../../../../../protocol/backupDirectory.ts';
 import { restoreStopsBackups } from '../../../core/activity/restore.ts';
-import { type HistoryKind, nextDirectory, parseDirectory } from '../../../core/backupDirectory.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
 import { backupState, withBackup } from '../state.ts';
@@ -11,9 +11,12 @@ import { timeOf } from './restorePoints.ts';
 /** More suggest a routine, such as a nightly restore from production, that would fill the storage. */
 const HISTORIES_WITHOUT_WARNING = 5;
 
-/** No job may be running. */
-export const withNewHistory = (state: State, kind: HistoryKind, now: Millis): State =>
-  withDirectory(state, nextDirectory(state.backupPrefix, now, kind));
+/** No job may be running. The new directory follows those with later data, even if their clock was ahead. */
+export function withNewHistory(state: State, kind: HistoryKind, now: Millis): State {
+  const later = state.earlierData?.outdated?.directories ?? [];
+  const since = Math.max(now, ...later.map(({ directory }) => parseDirectory(directory).since + 1));
+  return withDirectory(state, nextDirectory(state.backupPrefix, since, kind));
+}
 
 /** A user has chosen the data of a `continued` history, so no earlier data is missing from it. */
 export function withDirectory({ earlierData, ...state }: State, backupPrefix: string): State {

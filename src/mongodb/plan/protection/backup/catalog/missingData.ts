@@ -1,22 +1,23 @@
-/** Reports a database in pods or a container that began without the data that was backed up under its name. */
+/** Reports a database that began without the data that was backed up under its name, or with an outdated copy of it. */
 
 import { formatMoment, type Millis } from '../../../../../base/units.ts';
 import { manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
 import { runningBackup } from '../../../core/activity/backup.ts';
+import { withTermAbove } from '../../../core/activity/clients.ts';
 import { ended, type OperationRule } from '../../../core/operations/rule.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { type ProblemDraft, problem } from '../../../core/problems.ts';
+import { type PlainCode, type ProblemDraft, problem } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
 import { backupState } from '../state.ts';
-import type { BackupStep, RecoveryPoint } from '../types.ts';
+import type { BackupStep, EarlierData, RecoveryPoint } from '../types.ts';
 import { storageObstacle } from './backups.ts';
 import { withNewHistory } from './histories.ts';
 import { describeHistory } from './storageSource.ts';
 
 const ACCEPT: Remedy = {
   action: 'AcceptDataLoss',
-  description: 'if the earlier data is not needed, continue without it; its backups stay',
+  description: 'if the missing data is not needed, continue without it; its backups stay',
 };
 
 /** The main storage has the oplog, so the search waits for it. */
@@ -37,8 +38,8 @@ export function withSearchResult(
   missing: readonly RecoveryPoint[],
   now: Millis,
 ): State {
-  if (missing.length > 0)
-    return { ...withNewHistory(state, 'unrestored', now), earlierData: { ...earlierData, missing } };
+  if (missing.length > 0 || earlierData?.outdated)
+    return withNewHistory({ ...state, earlierData: { ...earlierData, missing } }, 'unrestored', now);
   return earlierData?.source?.database === database ? withNewHistory(state, 'continued', now) : state;
 }
 
@@ -58,11 +59,36 @@ function rejectionOf({ observed }: PlannerInput, { uid = '' }: RecoveryPoint): s
   return storages.flatMap(({ findings = [] }) => findings).find((finding) => finding.uid === uid)?.problem;
 }
 
+function describeStart(
+  name: string,
+  { source, outdated, missing = [] }: EarlierData,
+): { readonly code: PlainCode; readonly text: string } {
+  const histories = missing.map(describeHistory).join(' and ');
+  if (outdated !== undefined) {
+    const places = histories || outdated.directories.map(({ directory }) => directory).join(' and ');
+    const text = `${name} started from outdated data, and lacks writes that are backed up in ${places}`;
+    return { code: 'StartedOutdated', text };
+  }
+  const start = source ? `from a backup in ${source.directory}` : 'empty';
+  const text = `${name} started ${start}, although its earlier data is backed up in ${histories}`;
+  return { code: source ? 'StartedFromOtherData' : 'StartedEmpty', text };
+}
+
+function nextStep({ missing }: EarlierData): string {
+  if (missing === undefined) return 'the storage is being searched for a backup that restores them';
+  return missing.length === 0
+    ? 'no complete backup there can restore them'
+    : 'restore it or accept the loss, as status.remedies shows';
+}
+
+export const isDataMissing = ({ earlierData }: State): boolean =>
+  (earlierData?.missing ?? earlierData?.outdated) !== undefined;
+
 export function missingDataProblems(input: PlannerInput): readonly ProblemDraft[] {
   const { state, desired } = input;
-  const { source, missing } = state.earlierData ?? {};
-  if (missing === undefined) return [];
-  const start = source ? `from a backup in ${source.directory}` : 'empty';
+  if (!isDataMissing(state)) return [];
+  const { earlierData = {} } = state;
+  const { missing = [] } = earlierData;
   const rejections = missing.flatMap((point) => {
     const cause = rejectionOf(input, point);
     return cause === undefined ? [] : `backup ${point.backup} cannot be restored: ${cause}`;
@@ -78,12 +104,12 @@ export function missingDataProblems(input: PlannerInput): readonly ProblemDraft[
       description: `replace the current data with the data in ${describeHistory(point)}`,
     }),
   );
-  const next = rejections[0] ?? 'restore it or accept the loss, as status.remedies shows';
+  const { code, text } = describeStart(desired.name, earlierData);
   return [
     {
       conditionStatus: 'True',
-      code: source ? 'StartedFromOtherData' : 'StartedEmpty',
-      message: `${desired.name} started ${start}, although its earlier data is backed up in ${missing.map(describeHistory).join(' and ')}; ${next}`,
+      code,
+      message: `${text}; ${rejections[0] ?? nextStep(earlierData)}`,
       remedies: [...repairs, ...restores, ACCEPT],
     },
   ];
@@ -111,13 +137,18 @@ export const sourceWarnings = ({ state, desired }: PlannerInput): readonly strin
 
 export const ACCEPT_DATA_LOSS: OperationRule = {
   refuse: (input) =>
-    input.state.earlierData?.missing || searchWarnings(input).length > 0
+    isDataMissing(input.state) || searchWarnings(input).length > 0
       ? null
       : `no earlier data of ${input.desired.name} is missing`,
   waitFor: ({ state }) => backupState(state).job && `${runningBackup(state) ?? 'a backup task'} is running`,
-  begin: ({ state, now }) => ({
-    work: { kind: 'AcceptDataLoss' },
-    state: withNewHistory(state, 'continued', now),
-  }),
+  begin: ({ state, now }) => {
+    const continued = withNewHistory(state, 'continued', now);
+    // Running applications ignore a primary whose term is lower than the one that they have seen.
+    const lostTerm = state.earlierData?.outdated?.term;
+    return {
+      work: { kind: 'AcceptDataLoss' },
+      state: lostTerm === undefined ? continued : withTermAbove(continued, lostTerm, now),
+    };
+  },
   progress: () => ended('Succeeded', 'the database continues with its current data'),
 };

@@ -27,7 +27,8 @@ import {
   unfinishedBackups,
 } from './backups.ts';
 import { historyWarnings } from './histories.ts';
-import { missingDataProblems, searchWarnings, sourceWarnings } from './missingData.ts';
+import { isDataMissing, missingDataProblems, searchWarnings, sourceWarnings } from './missingData.ts';
+import { comparisonWarnings } from './outdatedData.ts';
 import { currentFailures, proofWarnings } from './proofs.ts';
 import { clockWarnings, hasOtherIcu } from './ranges.ts';
 import { nextRenewal, renewalReason } from './schedules.ts';
@@ -43,6 +44,7 @@ export const catalogProblems = (input: PlannerInput, isRunning: boolean): readon
   ...suspectProblems(goodBackups(input)),
   ...missingDataProblems(input),
   ...searchWarnings(input),
+  ...comparisonWarnings(input),
   ...problemsOf('DataSourceIgnored', sourceWarnings(input)),
   ...problemsOf('ClockSkew', clockWarnings(input)),
   ...problemsOf('ReplacedDataKept', historyWarnings(input)),
@@ -68,7 +70,7 @@ function noBackup(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state } = input;
   if (desired.deleting !== null || goodBackups(input).length > 0) return [];
   // The advice to take a backup would come before the restore of the data.
-  if (state.earlierData?.missing !== undefined || awaitsClone(state) || awaitsCutover(state)) return [];
+  if (isDataMissing(state) || awaitsClone(state) || awaitsCutover(state)) return [];
   const isScheduled = desired.backup?.pitr || desired.backup?.schedules.length;
   const message = `${desired.name} has no usable backup${isScheduled ? '' : ', and none is scheduled'}`;
   const remedy = {

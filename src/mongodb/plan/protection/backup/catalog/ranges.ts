@@ -15,6 +15,7 @@ import { oplogMethodOf } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import { allStoredBackups, goodBackups, hasArchive, isEarlier, storageOf } from './backups.ts';
+import { wasLeftByOutdatedData } from './outdatedData.ts';
 import { failedReplayAfter, hasFailedProof, unrestorable } from './proofs.ts';
 import {
   endedBy,
@@ -57,6 +58,7 @@ export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd
   // A shard that was added again has a gap since its removal.
   if (backup.status.rangeEndCode === 'ShardRemoved') return { ...range, ...SHARD_REMOVED };
   const end = timeOf(range.restorableUntil ?? backup.status.restoreTo);
+  if (wasLeftByOutdatedData(input, backup, end)) return { ...range, ...endedBy(knownEnd('OtherData')) };
   const restore = backupState(input.state).restores?.find((time) => time >= end);
   // A backup between the two began another range, and that is the one which the restore ended.
   const isBetween = ({ status }: BackupRequest): boolean =>

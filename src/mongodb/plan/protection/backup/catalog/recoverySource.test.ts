@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { HOUR, type Millis } from '../../../../../base/units.ts';
-import { nextDirectory } from '../../../core/backupDirectory.ts';
+import { nextDirectory } from '../../../../../protocol/backupDirectory.ts';
 import { chooseRecoverySource, isDirectoryOf } from './recoverySource.ts';
 import type { Candidate } from './selection.ts';
 

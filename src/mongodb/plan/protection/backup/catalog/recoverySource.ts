@@ -2,8 +2,8 @@
 
 import { err, ok, type Result } from '../../../../../base/result.ts';
 import { formatMoment } from '../../../../../base/units.ts';
+import { databaseOf, parseDirectory } from '../../../../../protocol/backupDirectory.ts';
 import type { StoredBackups } from '../../../../../protocol/storageCommands.ts';
-import { parseDirectory } from '../../../core/backupDirectory.ts';
 import { byReach, type Candidate, latestProblem, reachOf } from './selection.ts';
 import { describeHistory, latestHistories } from './storageSource.ts';
 
@@ -25,7 +25,7 @@ const MAX_CHOICES = 4;
 
 /** The directories of `shop-2` also begin with `shop-`. */
 export const isDirectoryOf = (namespace: string, name: string, directory: string): boolean =>
-  parseDirectory(directory).first.replace(/-[0-9a-f]{8}$/, '') === `${namespace}/${name}`;
+  databaseOf(directory) === `${namespace}/${name}`;
 
 /** A backup whose restore has failed may be tried again, because its files may have been repaired since. */
 const isUsable = ({ status: { problem } }: Candidate): boolean =>

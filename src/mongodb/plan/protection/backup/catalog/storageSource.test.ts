@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { type HistoryKind, nextDirectory } from '../../../core/backupDirectory.ts';
+import { type HistoryKind, nextDirectory } from '../../../../../protocol/backupDirectory.ts';
 import type { Candidate } from './selection.ts';
 import { selectInStorage } from './storageSource.ts';
 

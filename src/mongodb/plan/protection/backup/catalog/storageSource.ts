@@ -4,7 +4,7 @@ import { pointOf } from '../../../../../base/oplogPosition.ts';
 import { err, ok, type Result } from '../../../../../base/result.ts';
 import { formatMoment, type Millis } from '../../../../../base/units.ts';
 import type { StorageSource } from '../../../../../model/kinds/storageSource.ts';
-import { parseDirectory } from '../../../core/backupDirectory.ts';
+import { parseDirectory } from '../../../../../protocol/backupDirectory.ts';
 import {
   type Candidate,
   latestProblem,

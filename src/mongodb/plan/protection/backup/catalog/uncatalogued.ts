@@ -1,6 +1,6 @@
 /** Searches the storages for the backups that are missing after the control plane's store went back in time. */
 import type { Millis } from '../../../../../base/units.ts';
-import { parseDirectory } from '../../../core/backupDirectory.ts';
+import { parseDirectory } from '../../../../../protocol/backupDirectory.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
 import { backupState, withBackup, withUsedStorage } from '../state.ts';

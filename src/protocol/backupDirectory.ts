@@ -2,7 +2,7 @@
  * Each history of a database's data has its own directory on a storage. The name says when and how the history began, so
  * that a recovery can find the newest data from the storage alone.
  */
-import type { Millis } from '../../../base/units.ts';
+import type { Millis } from '../base/units.ts';
 
 /**
  * `continued`: a user chose this data to follow the earlier histories.
@@ -26,6 +26,10 @@ export function parseDirectory(directory: string): Directory {
   const [, first = directory, time = '0', kind] = LATER.exec(directory) ?? [];
   return { first, since: Number.parseInt(time, 36), kind: kind as HistoryKind | undefined };
 }
+
+/** The directory without the parts that differ between the databases and histories of one name. */
+export const databaseOf = (directory: string): string =>
+  parseDirectory(directory).first.replace(/-[0-9a-f]{8}$/, '');
 
 /** It sorts after `directory`, whatever the clock says. */
 export function nextDirectory(directory: string, now: Millis, kind?: HistoryKind): string {

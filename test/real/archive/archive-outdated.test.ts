@@ -1,0 +1,73 @@
+/** The volume of a member goes back in time, while its control plane does not. The tests build on each other. */
+import { execFileSync } from 'node:child_process';
+import { rmSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { MongoDBStatus } from '../../../src/model/index.ts';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { Backups } from '../../support/backups.ts';
+import { Database } from '../../support/database.ts';
+import { dataDirectoryOf, killHost } from '../../support/hosts.ts';
+import { contents, insert, ONE_MEMBER, restore } from '../../support/restores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
+import { SNAPSHOT } from '../../support/snapshots.ts';
+import type { Stack } from '../../support/stack.ts';
+
+let stack: Stack;
+let db: Database;
+let backups: Backups;
+
+beforeAll(async () => {
+  stack = await startWithoutPbm();
+  const spec = { ...ONE_MEMBER, maintenance: { interruption: 'Allowed' }, ...windowPolicy() };
+  db = await Database.create(stack, 'shop', spec);
+  backups = new Backups(db);
+});
+afterAll(() => stack?.stop());
+
+async function insertAndArchive(id: number): Promise<void> {
+  await insert(db, 'shop.orders', [id]);
+  const now = Date.now();
+  await backups.untilSummary(({ archive }) => Date.parse(archive?.savedUntil ?? '') > now);
+}
+
+/** Kills the host, changes the member's data directory, and starts the host again. */
+async function restartHost(change: (directory: string) => void): Promise<void> {
+  const directory = dataDirectoryOf(stack.mongods()[0]!);
+  await killHost(stack, 'local');
+  change(directory);
+  await stack.startAgent('local');
+}
+
+const restoreCommandOf = ({ remedies = [] }: MongoDBStatus): string | undefined =>
+  remedies.find(({ command }) => command?.includes('restore create'))?.command;
+
+test('a restore to an earlier time, its undo and a crash raise no alarm', async () => {
+  const base = await nextBackup(db);
+  const { prefix } = await backups.finished(base);
+  await insertAndArchive(1);
+  await restore(db, 'rewind', { backup: base });
+  await insertAndArchive(2);
+  await restore(db, 'forward', { undo: 'rewind' });
+  await insertAndArchive(3);
+  await restartHost((directory) => execFileSync('cp', ['-a', directory, `${stack.dir}/copy`]));
+  // A snapshot waits for the comparison, after which missing data would have moved it to another directory.
+  expect(await backups.take('later', SNAPSHOT)).toMatchObject({ prefix });
+});
+
+test('an older data directory is reported, and the remedy restores every archived write', async () => {
+  await insertAndArchive(4);
+  await restartHost((directory) => {
+    rmSync(directory, { recursive: true });
+    execFileSync('cp', ['-a', `${stack.dir}/copy`, directory]);
+  });
+  const status = await backups.untilDatabase((each) => restoreCommandOf(each) !== undefined);
+  expect(status.conditions).toContainEqual(
+    expect.objectContaining({ type: 'DataMissing', status: 'True', reason: 'StartedOutdated' }),
+  );
+  expect(await contents(db)).toEqual({ 'shop.orders': [1, 3] });
+  await backups.until('later', ({ rangeEndCode }) => rangeEndCode === 'OtherData');
+
+  await stack.run(...(restoreCommandOf(status) ?? '').split(' ').slice(1), '--yes');
+  await backups.untilDatabase(({ conditions }) => conditions.every(({ type }) => type !== 'DataMissing'));
+  expect(await contents(db)).toEqual({ 'shop.orders': [1, 3, 4] });
+});
