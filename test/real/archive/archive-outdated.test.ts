@@ -2,27 +2,33 @@
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { s3Files } from '../../../src/backup/storage/s3.ts';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
+import { nextDirectory } from '../../../src/protocol/backupDirectory.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
-import { Backups } from '../../support/backups.ts';
+import { applyS3Storage, Backups } from '../../support/backups.ts';
+import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
 import { dataDirectoryOf, killHost } from '../../support/hosts.ts';
 import { contents, insert, ONE_MEMBER, restore } from '../../support/restores.ts';
+import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
-import { SNAPSHOT } from '../../support/snapshots.ts';
+import { ENCRYPTION, SNAPSHOT } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
 
+let s3: TestS3;
 let stack: Stack;
 let db: Database;
 let backups: Backups;
 
 beforeAll(async () => {
-  stack = await startWithoutPbm();
-  const spec = { ...ONE_MEMBER, maintenance: { interruption: 'Allowed' }, ...windowPolicy() };
+  [s3, stack] = await Promise.all([startS3(), startWithoutPbm()]);
+  await applyS3Storage(stack, s3, 's3', ENCRYPTION);
+  const spec = { ...ONE_MEMBER, maintenance: { interruption: 'Allowed' }, ...windowPolicy('s3') };
   db = await Database.create(stack, 'shop', spec);
   backups = new Backups(db);
 });
-afterAll(() => stack?.stop());
+afterAll(() => stack?.stop().then(() => s3?.close()));
 
 async function insertAndArchive(id: number): Promise<void> {
   await insert(db, 'shop.orders', [id]);
@@ -31,23 +37,32 @@ async function insertAndArchive(id: number): Promise<void> {
 }
 
 /** Kills the host, changes the member's data directory, and starts the host again. */
-async function restartHost(change: (directory: string) => void): Promise<void> {
+async function restartHost(change: (directory: string) => unknown): Promise<void> {
   const directory = dataDirectoryOf(stack.mongods()[0]!);
   await killHost(stack, 'local');
-  change(directory);
+  await change(directory);
   await stack.startAgent('local');
+}
+
+/** Leaves the traces of a recovery by another installation that begins now. */
+async function recoverElsewhere(): Promise<string> {
+  await nextSecond();
+  const directory = nextDirectory('default/shop-0123abcd', Date.now(), 'continued');
+  await s3Files(s3.storage(), AbortSignal.timeout(60_000)).write(`${directory}/oplog/shop/key-1.age`, 'key');
+  return directory;
 }
 
 const restoreCommandOf = ({ remedies = [] }: MongoDBStatus): string | undefined =>
   remedies.find(({ command }) => command?.includes('restore create'))?.command;
 
-test('a restore to an earlier time, its undo and a crash raise no alarm', async () => {
+test('a restore to an earlier time, its undo, a trial recovery and a crash raise no alarm', async () => {
   const base = await nextBackup(db);
   const { prefix } = await backups.finished(base);
   await insertAndArchive(1);
   await restore(db, 'rewind', { backup: base });
   await insertAndArchive(2);
   await restore(db, 'forward', { undo: 'rewind' });
+  await recoverElsewhere();
   await insertAndArchive(3);
   await restartHost((directory) => execFileSync('cp', ['-a', directory, `${stack.dir}/copy`]));
   // A snapshot waits for the comparison, after which missing data would have moved it to another directory.
@@ -70,4 +85,14 @@ test('an older data directory is reported, and the remedy restores every archive
   await stack.run(...(restoreCommandOf(status) ?? '').split(' ').slice(1), '--yes');
   await backups.untilDatabase(({ conditions }) => conditions.every(({ type }) => type !== 'DataMissing'));
   expect(await contents(db)).toEqual({ 'shop.orders': [1, 3, 4] });
+});
+
+test('a recovery that began while the member was down is reported', async () => {
+  let directory = '';
+  await insertAndArchive(5);
+  await restartHost(async () => {
+    directory = await recoverElsewhere();
+  });
+  const { problems = [] } = await backups.untilProblem('StartedOutdated');
+  expect(problems.find(({ code }) => code === 'StartedOutdated')?.message).toContain(directory);
 });
