@@ -111,14 +111,13 @@ export async function describeText(
   options: DescribeOptions = {},
 ): Promise<string> {
   const { memberLocks = new Map(), hostLock = null, incidents = [], paint = (label) => label } = options;
+  const { storeFailure = null } = options;
   const status = statusOf(object);
   const summary = kind === 'MongoDB' ? summarize(object) : null;
   const advice = adviceLines(kind, object, status, events, hostLock !== null);
   const urgent = summary !== null && needsAttention(summary.label);
   const rest = [
-    ...fieldLines(
-      options.storeFailure ? [['Last phase', status.phase]] : phaseFields(kind, object, summary, now),
-    ),
+    ...fieldLines(storeFailure ? [['Last phase', status.phase]] : phaseFields(kind, object, summary, now)),
     ...(urgent ? advice : []),
     ...fieldLines([...detailFields(status, summary), ...backupFields(object, now)]),
     ...(hasKind(object, 'Rehearsal') ? [...rehearsalLines(object), ''] : []),
@@ -137,11 +136,7 @@ export async function describeText(
   ];
   return [
     ...fieldLines(headFields(kind, object, status, now)),
-    ...(options.storeFailure
-      ? [`${fieldLine('Status', '')}${paint('Unknown')}: ${inLine(outdatedText(options.storeFailure))}`]
-      : summary === null
-        ? []
-        : [statusLine(object, summary, paint)]),
+    ...(summary === null ? [] : [statusLine(object, summary, paint, storeFailure)]),
     ...rest.map(inBlock),
   ].join('\n');
 }
@@ -180,7 +175,14 @@ function headFields(kind: string, object: ApiObject, status: AnyStatus, now: num
   ];
 }
 
-function statusLine({ status }: ApiObject, summary: Summary, paint: (label: string) => string): string {
+function statusLine(
+  { status }: ApiObject,
+  summary: Summary,
+  paint: (label: string) => string,
+  storeFailure: string | null,
+): string {
+  if (storeFailure !== null)
+    return `${fieldLine('Status', '')}${paint('Unknown')}: ${inLine(outdatedText(storeFailure))}`;
   const { health }: Partial<MongoDBStatus> = status ?? {};
   const service =
     health === undefined || health.state === 'Inactive' || summary.label === 'Ready'

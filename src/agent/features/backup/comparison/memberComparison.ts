@@ -6,7 +6,6 @@ import { asBelayError } from '../../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { BackupFacts } from '../../../../protocol/backups.ts';
 import type { ComparisonFacts } from '../../../../protocol/comparison.ts';
-import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../../../core/database/mongo.ts';
 import type { BackupMember, BackupMethod, Convergence, Session } from '../method.ts';
@@ -41,12 +40,12 @@ export class MemberComparison implements BackupMethod {
     return subject === null ? {} : { comparison: this.#runOf(subject)?.facts ?? pending(subject) };
   }
 
-  async converge(session: Session, config: MemberGoalConfig): Promise<Convergence> {
+  async converge(session: Session): Promise<Convergence> {
     const subject = this.#subject(session);
     if (subject !== null && this.#runOf(subject) === undefined) {
       this.forget();
       this.#run = { subject, abort: new AbortController(), facts: pending(subject) };
-      void this.#repeatUntilDone(this.#run, session, config);
+      void this.#repeatUntilDone(this.#run, session);
     }
     return 'reached';
   }
@@ -73,12 +72,12 @@ export class MemberComparison implements BackupMethod {
   }
 
   /** Never rejects. */
-  async #repeatUntilDone(run: Run, session: Session, config: MemberGoalConfig): Promise<void> {
+  async #repeatUntilDone(run: Run, session: Session): Promise<void> {
     const { location } = run.subject;
     const signal = AbortSignal.any([run.abort.signal, session.signal]);
     for (let attempt = 1; !signal.aborted; attempt++) {
       try {
-        run.facts = { location, state: 'done', ...(await this.#compare(run, session, config, signal)) };
+        run.facts = { location, state: 'done', ...(await this.#compare(run, session, signal)) };
         return this.#member.changed();
       } catch (failure) {
         const error = session.queue.redactor.message(asBelayError(failure).message);
@@ -89,16 +88,10 @@ export class MemberComparison implements BackupMethod {
   }
 
   /** Uses the current goal and config, whose credentials may have changed since the last attempt. */
-  async #compare(
-    run: Run,
-    session: Session,
-    first: MemberGoalConfig,
-    signal: AbortSignal,
-  ): Promise<Differences> {
-    const goal = session.goal.archive;
-    if (goal === undefined || !equalValues(this.#subject(session), run.subject))
+  async #compare(run: Run, session: Session, signal: AbortSignal): Promise<Differences> {
+    const [goal, config] = [session.goal.archive, this.#member.config()];
+    if (goal === undefined || config === null || !equalValues(this.#subject(session), run.subject))
       throw new Error('the member is no longer the primary that archives there');
-    const config = this.#member.config() ?? first;
     const primary = openClient(endpointOf(config), internalLogin(config));
     return compareWithStorage({ goal, config, primary, term: run.subject.term, signal }).finally(() =>
       dropClient(primary),
