@@ -122,7 +122,9 @@ describe.runIf(canMount())('production', () => {
   });
 
   test('a state backup that fails is reported, and deletes nothing', async () => {
-    const before = await s3.keys('orders-backups/_control-plane/');
+    const stateBackups = async (): Promise<readonly string[]> =>
+      (await s3.keys('orders-backups/_control-plane/')).filter((key) => key.endsWith('.age'));
+    const before = await stateBackups();
     expect(before).toHaveLength(1);
     await succeed(
       `echo wrong:keys | belay init bad --storage-only --bucket ${s3.bucket} --endpoint-url ${s3.endpointUrl} --credentials-file - && belay apply -f bad-backups.secrets.yaml -f bad-backups.yaml`,
@@ -133,7 +135,7 @@ describe.runIf(canMount())('production', () => {
     });
     expect(await failures()).toMatchObject([{ id: 'state-backup' }]);
     await succeed('belay state schedule orders-backups');
-    expect(await s3.keys('orders-backups/_control-plane/')).toEqual([...before, expect.any(String)]);
+    expect(await stateBackups()).toEqual([...before, expect.any(String)]);
   });
 
   test('the bucket, the files of init and the master key restore the control plane, and no member restarts', async () => {

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../../../test/support/agent/scratch.ts';
@@ -44,7 +44,7 @@ test('a backup that cannot be read back is removed, and only a good one expires 
   const { path, files, put } = storage();
   for (const installation of ['a', 'b'])
     for (let at = 0; at < 25; at++) await files.write(backupName(installation, at, KEY), '');
-  const counts = (): number[] => ['a', 'b'].map((name) => readdirSync(join(path, name)).length);
+  const counts = (): number[] => ['a', 'b'].map((name) => globSync(join(path, name, '*.age')).length);
   const to: StorageFiles = {
     ...files,
     write: (key, data) => files.write(key, data).then(() => truncateSync(join(path, key), 70_000)),
@@ -71,4 +71,28 @@ test('latest never silently means an older backup, or that of another installati
   expect(await get('latest', ROTATED)).toBe('third');
   await put(4, 'other', { key: ROTATED, installation: 'b' });
   await expect(get('latest', ROTATED)).rejects.toThrow('several installations');
+});
+
+test('latest is the backup that was taken last, whatever the clock said', async () => {
+  const { path, files, put, get } = storage();
+  const ahead = await put(3 * HOUR, 'clock ahead');
+  const corrected = await put(1, 'clock corrected');
+  expect(await get('latest')).toBe('clock corrected');
+  truncateSync(join(path, corrected), 20);
+  await expect(get('latest')).rejects.toMatchObject({ fix: expect.stringContaining(ahead) });
+  for (let at = 2; at < 25; at++) await put(at, 'later');
+  expect([await files.read(ahead), await get('latest')]).toEqual([null, 'later']);
+});
+
+test('backups of earlier releases are ordered before an upgrade, and after a downgrade', async () => {
+  const { files, put, get } = storage();
+  const released: StorageFiles = {
+    ...files,
+    write: async (key, data) => (key.endsWith('.age') ? files.write(key, data) : undefined),
+  };
+  await put(3 * HOUR, 'released, clock ahead', { to: released });
+  await put(1, 'upgraded');
+  expect(await get('latest')).toBe('upgraded');
+  await put(2, 'downgraded', { to: released });
+  expect(await get('latest')).toBe('downgraded');
 });

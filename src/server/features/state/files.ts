@@ -19,6 +19,11 @@ const SCRYPT_WORK_FACTOR = 10;
 const KEPT_NEWEST = 24;
 /** INSTALLATION/TIME-KEYID.db.gz.age */
 const NAME = /^[^/]+\/\d{8}T\d{9}Z-[0-9a-f]+\.db\.gz\.age$/;
+/**
+ * Lists an installation's backups in the order in which they were taken, one name on each line. The times in the names come from a
+ * clock that may have been wrong. The names themselves stay as releases up to 0.5.0 read and write them.
+ */
+const SEQUENCE_FILE = 'sequence.txt';
 
 const suffixOf = (key: MasterKey): string => `-${keyId(key)}.db.gz.age`;
 const installationOf = (name: string): string => name.slice(0, name.indexOf('/') + 1);
@@ -33,10 +38,28 @@ export function expiredAmong(names: readonly string[], keepDays: number): readon
   return names.slice(0, -KEPT_NEWEST).filter((name) => !daily.has(name));
 }
 
+/**
+ * Orders one installation's backups, oldest first. One that the sequence lacks was written by an earlier release or just before a
+ * crash, or was put back after it had expired. Its time decides whether it precedes or follows the sequence.
+ */
+function inOrder(names: readonly string[], sequence: readonly string[]): readonly string[] {
+  const [stored, numbered] = [new Set(names), new Set(sequence)];
+  const known = sequence.filter((name) => stored.has(name));
+  const others = names.filter((name) => !numbered.has(name)).sort();
+  const last = known.at(-1) ?? '';
+  return [...others.filter((name) => name < last), ...known, ...others.filter((name) => name > last)];
+}
+
+/** Each installation's backups are oldest first. */
 async function namesIn(files: StorageFiles, directory: string): Promise<readonly string[]> {
-  const names: string[] = [];
-  for await (const { key } of files.list(directory)) if (NAME.test(key)) names.push(key);
-  return names.sort();
+  const listed: string[] = [];
+  for await (const { key } of files.list(directory)) if (NAME.test(key)) listed.push(key);
+  const ordered: string[] = [];
+  for (const [installation, names] of Map.groupBy(listed.sort(), installationOf)) {
+    const sequence = await files.read(installation + SEQUENCE_FILE);
+    ordered.push(...inOrder(names, sequence?.toString().split('\n') ?? []));
+  }
+  return ordered;
 }
 
 function inFolder<T>(
@@ -103,7 +126,9 @@ export async function storeBackup(
     await files.remove(name).catch(() => {});
     throw new Error(`${name} could not be read back: ${(error as Error).message}`);
   }
-  for (const old of expiredAmong([...earlier, name], keepDays)) await files.remove(old).then(advance);
+  const names = [...earlier, name];
+  await files.write(installationOf(name) + SEQUENCE_FILE, `${names.join('\n')}\n`);
+  for (const old of expiredAmong(names, keepDays)) await files.remove(old).then(advance);
   return files.size(name);
 }
 
@@ -141,7 +166,9 @@ export const downloadBackup = (
     const all = await namesIn(files, '');
     const name = choose(all, wanted, key);
     await decrypt(files, name, key, createWriteStream(file, { mode: 0o600 })).catch((error: Error) => {
-      const previous = all.findLast((other) => other < name && other.startsWith(installationOf(name)));
+      const previous = all
+        .slice(0, all.indexOf(name))
+        .findLast((other) => other.startsWith(installationOf(name)));
       throw permanent(
         'StorageUnavailable',
         new Redactor().add(folder).message(`cannot read ${name}: ${error.message}`),
