@@ -73,13 +73,12 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     { before, after }: ObjectChanged<'MongoDB'>,
     database: StoredObject<'MongoDB'>,
   ): void {
+    if (after !== null && useOf(before) === useOf(after)) return;
     for (const name of storageNamesOf(database))
-      if (useOf(before) !== useOf(after))
-        wake(informer.get({ kind: 'BackupStorage', namespace: database.metadata.namespace, name }));
-    if (after !== null) return;
+      wake(informer.get({ kind: 'BackupStorage', namespace: database.metadata.namespace, name }));
     for (const backup of backupIndex.backupsNaming(database.metadata)) {
-      wake(backup);
-      // It may be on an earlier storage, whose check must list the last writes.
+      if (after === null) wake(backup);
+      // It may be on an earlier storage, which may have lost its marker, or whose check must list the last writes.
       wake(informer.get(storageKeyOf(backup)));
     }
   }

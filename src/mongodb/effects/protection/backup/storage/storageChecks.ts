@@ -77,7 +77,7 @@ export class StorageChecks implements Reconciler {
   }
 
   async reconcile(uid: string): Promise<Millis | null> {
-    const { informer, store, clock, backupIndex, storages, fenceOf } = this.#deps;
+    const { informer, store, clock, backupIndex, storages, agents, fenceOf } = this.#deps;
     const object = informer.byUid(uid, 'BackupStorage');
     const fence = fenceOf(uid);
     if (object === null || fence === null) {
@@ -94,6 +94,12 @@ export class StorageChecks implements Reconciler {
           ? [user, informer.get(databaseKeyOf(user)) ?? user]
           : user,
       );
+    // After a start of the control plane, the last result stays while the agents reconnect.
+    const { until } = this.#deps.returning;
+    const keepsResult = object.status?.observedGeneration === generation && now < until;
+    // Only the hosts of a database can list its folder in a directory.
+    const awaitsHosts = (): boolean => storageHosts({ users }).some((host) => agents.host(host) === null);
+    if (keepsResult && object.spec.type === 'Filesystem' && awaitsHosts()) return until;
     const backups = backupsAmong(users).filter(
       (user) => user.metadata.deletionTimestamp === null && wasCompleted(user.status ?? {}),
     );
@@ -137,10 +143,7 @@ export class StorageChecks implements Reconciler {
       unreported = listings.flatMap((listing) => listing.unreported ?? []);
     } catch (failure) {
       const { code, message } = asBelayError(failure);
-      // After a start of the control plane, the last result stays while the agents reconnect.
-      const { until } = this.#deps.returning;
-      const hasResult = object.status?.observedGeneration === generation;
-      if (code === 'AgentNotConnected' && hasResult && now < until) return until;
+      if (code === 'AgentNotConnected' && keepsResult) return until;
       ready = { ...ready, status: 'False', reason: code, message };
       this.#forget(uid);
     }
@@ -187,7 +190,8 @@ export class StorageChecks implements Reconciler {
       restic?.state !== 'untested' &&
       unchecked.length + hostsWithoutMarker.length + hanging.length === 0 &&
       !doubtful.some((backup) => isUnfinished(backup.status ?? {}));
-    return clock.now() + (settled ? CHECK_INTERVAL : RETRY_INTERVAL);
+    const interval = this.#listings.get(uid)?.interval ?? CHECK_INTERVAL;
+    return clock.now() + (settled ? interval : RETRY_INTERVAL);
   }
 
   /** Includes those that have not been imported, as after the loss of a control plane. */
@@ -228,6 +232,7 @@ export class StorageChecks implements Reconciler {
     if (last?.inputs === inputs && Math.abs(now - last.at) < CHECK_INTERVAL) return last.survey;
     this.#surveys.delete(uid);
     const survey = await surveyStorage({ storages, object, root, users, backups, hosts });
+    if (survey.wasEmptied) this.#listings.delete(uid);
     if (survey.seeing.length === hosts.length) this.#surveys.set(uid, { inputs, at: now, survey });
     return survey;
   }

@@ -26,6 +26,8 @@ interface View {
 
 export interface Survey extends Pick<View, 'seeing' | 'lacking' | 'hanging'> {
   readonly identity: StorageIdentity | undefined;
+  /** The marker was missing from a bucket and has been written again. Other files may be gone too. */
+  readonly wasEmptied?: boolean;
 }
 
 export interface SurveyInput {
@@ -56,11 +58,12 @@ export async function surveyStorage(input: SurveyInput): Promise<Survey> {
   // A local directory must not take the place of a mount that a database has seen.
   confirmed ||= view.mounted && view.seeing.some((host) => storageHosts({ users }).includes(host));
   // A bucket needs no mount, so it was emptied, or a lifecycle rule has expired the marker.
-  if (root.type !== 'filesystem' && view.seeing.length === 0) {
+  const wasEmptied = root.type !== 'filesystem' && view.seeing.length === 0;
+  if (wasEmptied) {
     await write(input, marker, view.lacking);
     view = await viewOf(input, marker);
   }
-  return { identity: { marker, location: storageLocation(root), confirmed }, ...view };
+  return { identity: { marker, location: storageLocation(root), confirmed }, wasEmptied, ...view };
 }
 
 /** Each BackupStorage has a file of its own, so that several can share a path. */

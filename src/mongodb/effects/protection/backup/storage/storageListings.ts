@@ -1,11 +1,13 @@
 /** The listings of one storage's folders. They run in the background, so a slow one delays only its own database. */
 
 import type { Clock } from '../../../../../base/clock.ts';
-import { MINUTE, type Millis } from '../../../../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import { within } from '../../../../../base/within.ts';
 import type { StorageFinding, UnreportedBackup } from '../../../../plan/protection/backup/types.ts';
 
 export const CHECK_INTERVAL: Millis = 10 * MINUTE;
+/** A member may write lost oplog files again, and a user may put files back. The interval doubles while the loss stays. */
+const INTERVAL_AFTER_LOSS: Millis = 15 * SECOND;
 
 /** What a listing says about the Backups of one folder. */
 export interface Listing {
@@ -31,9 +33,25 @@ interface Request {
 interface Folder {
   inputs: string;
   at: Millis;
+  /** From `at` to the next periodic listing. */
+  interval: Millis;
   /** `late`: it has ended, and no check has collected it yet. */
   state: 'idle' | 'running' | 'late';
   last?: Listing;
+}
+
+/** The uids of the Backups whose files are gone, or whose range may end only because files are. */
+function lossesIn({ missing, findings }: Listing): readonly string[] {
+  const ended = findings.filter(({ rangeEndCode: code }) => code === 'SegmentLost' || code === 'Other');
+  return [...missing, ...ended.map(({ uid }) => uid)];
+}
+
+function record(folder: Folder, last: Listing, state: Folder['state']): void {
+  const known = new Set(folder.last && lossesIn(folder.last));
+  const losses = lossesIn(last);
+  const doubled = losses.length > 0 ? Math.min(2 * folder.interval, CHECK_INTERVAL) : CHECK_INTERVAL;
+  const interval = losses.some((uid) => !known.has(uid)) ? INTERVAL_AFTER_LOSS : doubled;
+  Object.assign(folder, { last, state, interval });
 }
 
 export class FolderListings {
@@ -50,20 +68,30 @@ export class FolderListings {
   /** Starts a listing if one is due, and returns the last that has ended. */
   async latest(name: string, { inputs, postpone, wait, list }: Request): Promise<Listing | undefined> {
     const now = this.#clock.now();
-    const folder = this.#folders.get(name) ?? { inputs: '', at: Number.NEGATIVE_INFINITY, state: 'idle' };
+    const folder = this.#folders.get(name) ?? {
+      inputs: '',
+      at: Number.NEGATIVE_INFINITY,
+      interval: CHECK_INTERVAL,
+      state: 'idle',
+    };
     this.#folders.set(name, folder);
     if (folder.state === 'running') return folder.last;
     const retry = folder.state === 'idle' && folder.last?.failure !== undefined;
     const changed = folder.inputs !== inputs && !postpone;
     Object.assign(folder, { inputs: postpone ? '' : inputs, state: 'idle' });
-    if (!retry && !changed && Math.abs(now - folder.at) < CHECK_INTERVAL) return folder.last;
+    if (!retry && !changed && Math.abs(now - folder.at) < folder.interval) return folder.last;
     Object.assign(folder, { at: now, state: 'running' });
     const running = list();
     await within(this.#clock, wait, name, running).then(
-      (last) => Object.assign(folder, { last, state: 'idle' }),
-      () => void running.then((last) => Object.assign(folder, { last, state: 'late' })).then(this.#ended),
+      (last) => record(folder, last, 'idle'),
+      () => void running.then((last) => record(folder, last, 'late')).then(this.#ended),
     );
     return folder.last;
+  }
+
+  /** The shortest interval between two listings of a folder. */
+  get interval(): Millis {
+    return [...this.#folders.values()].reduce((least, { interval }) => Math.min(least, interval), CHECK_INTERVAL);
   }
 
   keepOnly(names: ReadonlySet<string>): void {
