@@ -132,7 +132,7 @@ export function refuseRunningRestore(object: StoredObject): void {
   });
 }
 
-/** Warns about the settings of a backup that a new Restore or clone would not have. */
+/** Warns about a known problem of the backup, and about its settings that a new Restore or clone would not have. */
 export async function restoreSettingsWarnings(
   deps: ApiDeps,
   key: ObjectKey,
@@ -149,7 +149,9 @@ export async function restoreSettingsWarnings(
     // A collection that is restored under another name has no TTL.
     const contents =
       restore.restoreAs === undefined ? contentNotes(input.state, { ...request, source }, true) : [];
-    const notes = [...contents, ...plannedSettingsNotes(input, { source, namespaces })];
+    const { problem } = (await deps.store.get(backupKeyOf(key.namespace, restore)))?.status ?? {};
+    const known = problem ? [`backup ${source.name} is marked ${problem.reason}: ${problem.message}`] : [];
+    const notes = [...known, ...contents, ...plannedSettingsNotes(input, { source, namespaces })];
     return notes.map((message) => ({ path, message }));
   };
   if (kind === 'Restore') {
