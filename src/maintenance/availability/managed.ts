@@ -97,6 +97,9 @@ function setsOf({ namespace, name, spec, status }: ManagedDatabase): readonly Re
     all.some(hasRuntime),
   );
   const keyOf = (set: string): string => replicaSetKey(namespace, name, set);
+  const damaged = (status?.health?.problems ?? []).flatMap(({ cause, members }) =>
+    cause === 'DataDamaged' ? members : [],
+  );
   const config = bySet.find(([, all]) => all[0]?.role === 'config')?.[0];
   return bySet.map(([set, all]): ReplicaSetSpec => {
     const live = status?.replicaSets?.find((r) => r.name === set);
@@ -125,7 +128,11 @@ function setsOf({ namespace, name, spec, status }: ManagedDatabase): readonly Re
       interruption: spec.maintenance?.interruption === 'Allowed',
       members: running
         .filter((m) => !isExcluded(m))
-        .map((m) => ({ node: memberKey(namespace, m.name), ...traitsOf(m) })),
+        .map((m) => ({
+          node: memberKey(namespace, m.name),
+          ...traitsOf(m),
+          ...(damaged.includes(m.name) && { damaged: true }),
+        })),
       ...(excluded.length === 0 ? {} : { excluded }),
       ...(otherMembers.length === 0 ? {} : { otherMembers }),
       ...(spec.paused ? { paused: true } : {}),

@@ -10,7 +10,7 @@ import type { Action, Mode } from './types.ts';
 
 const MINUTE = 60_000;
 
-/** A set of members on hosts h0, h1, …: one letter each (u up, d down, ? unknown, n no vote, a arbiter, z delayed). */
+/** A set of members on hosts h0, h1, …: one letter each (u up, d down, ? unknown, n no vote, a arbiter, z delayed, x damaged). */
 function set(key: string, letters: string, more: Partial<ReplicaSetSpec> = {}, firstHost = 0): FleetSpec {
   const stateOf = (c: string): NodeState => (c === 'd' ? 'down' : c === '?' ? 'unknown' : 'up');
   const nodes = [...letters].map(
@@ -31,6 +31,7 @@ function set(key: string, letters: string, more: Partial<ReplicaSetSpec> = {}, f
     priority: c === 'a' || c === 'n' || c === 'z' ? 0 : 1,
     arbiter: c === 'a',
     delayed: c === 'z',
+    damaged: c === 'x',
   }));
   return {
     nodes,
@@ -88,6 +89,13 @@ test('C2.5 MNT-25 every mode except force grants one member of three', () => {
 test('C5.3 a down or unknown member counts as unavailable and can itself be locked', () => {
   for (const letters of ['udu', 'u?u'])
     expect(asked(set('a', letters), ['h0', 'h1'])).toEqual(['WouldLoseMajority', 'granted']);
+});
+
+test('a damaged voter counts as unavailable, unless only damaged members stop', () => {
+  expect(asked(set('a', 'uxu'), ['h0', 'h1'])).toEqual(['WouldLoseMajority', 'granted']);
+  expect(asked(set('a', 'uxx'), ['h1'])).toEqual(['granted']);
+  expect(asked(set('a', 'uxuuu'), ['h0'])).toEqual(['TooManyUnavailableMembers']);
+  expect(asked(set('a', 'uxuuu'), ['h0'], 'weak')).toEqual(['granted']);
 });
 
 test('C2.4 smart grants a second voter only to another task, and keeps the majority', () => {

@@ -8,6 +8,7 @@ import {
   isVoter,
   type ReplicaSetModel,
   restrictionOf,
+  withoutDamaged,
 } from '../../../mongodb/plan/core/availability/check.ts';
 import type { Fleet } from '../fleet.ts';
 import type { ReplicaSet } from '../layout.ts';
@@ -59,7 +60,10 @@ export function checkMembers(context: CheckContext, requested: readonly number[]
   const nodes = requested.filter((n) => contributes(fleet, n));
   const set = fleet.setOf(nodes[0] ?? -1);
   if (set === undefined || context.mode === 'force') return null;
-  const stop: Stop = { context, set, nodes, keys: keysOf(fleet, nodes), model: modelOf(fleet, set) };
+  const keys = keysOf(fleet, nodes);
+  // Belay's own locks include the snapshot of an intact member. The planner holds back its restarts itself.
+  const model = context.internal ? modelOf(fleet, set) : withoutDamaged(modelOf(fleet, set), keys);
+  const stop: Stop = { context, set, nodes, keys, model };
   if (context.stallsWrites && commitsWrites(stop.model) && nodes.every((n) => fleet.isAvailable(n)))
     return checkConfigServers(stop) ?? checkBackup(stop);
   const rest = checkAvailability(stop.model, stop.keys);

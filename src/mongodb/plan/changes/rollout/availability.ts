@@ -3,6 +3,7 @@ import type { MemberRole } from '../../../../protocol/goalConfig.ts';
 import { checkAvailability, fullyHealthy, isVoter, restrictionOf } from '../../core/availability/check.ts';
 import { unhealthyPeers } from '../../core/availability/peers.ts';
 import { servesOnlyBackups } from '../../core/backupMember.ts';
+import { hasDamagedFiles } from '../../core/damage.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import {
   configOf,
@@ -87,6 +88,15 @@ function otherUnavailableVoters(view: MemberView, members: readonly MemberView[]
   });
 }
 
+/** The voters that look healthy, but crash when they read their damaged files. They do not hold back the restart of a damaged member. */
+function damagedVoters(view: MemberView, members: readonly MemberView[]): readonly MemberView[] {
+  if (hasDamagedFiles(view.member)) return [];
+  return members.filter(
+    (peer) =>
+      hasDamagedFiles(peer.member) && isHealthy(peer, members) && configRowOf(peer, members)?.votes === 1,
+  );
+}
+
 /** Lists the members with their health problems. */
 export const unhealthyText = (unhealthy: readonly MemberView[], members: readonly MemberView[]): string =>
   unhealthy.map((view) => `${view.member.name} (${healthProblem(view, members)})`).join(', ');
@@ -96,6 +106,7 @@ function healthProblem(view: MemberView, members: readonly MemberView[]): string
   if (hasEnded(view)) return 'down';
   if (isStopping(view)) return 'being stopped';
   if (view.database === null) return 'not responding';
+  if (hasDamagedFiles(view.member)) return 'has damaged data files';
   if (isCutOff(view, members)) return 'cannot connect to the other members';
   const reporter = peerReportingDown(view, members);
   if (reporter !== null) return `not yet reachable from ${reporter.member.name}`;
@@ -111,7 +122,8 @@ export function availabilityObstacle(
 ): Decision | null {
   const { name } = view.member;
   if (servesOnlyBackups(input.state, view, members)) return null;
-  const unhealthy = unhealthyPeers(view, members);
+  const damaged = damagedVoters(view, members);
+  const unhealthy = [...unhealthyPeers(view, members), ...damaged];
   if (unhealthy.length === 0 && isIndispensable(view, members))
     return input.desired.interruption ? null : interruption(input, view, members);
   const { left, healthyVoters, voters, needed } = votesWithout(view, members);
@@ -130,7 +142,7 @@ export function availabilityObstacle(
       : `restart of ${name} is waiting for ${who}`;
   return wait(
     'WouldLoseMajority',
-    `${why}: healthy voters ${healthyVoters} of ${voters}, majority ${needed}`,
+    `${why}: healthy voters ${healthyVoters - damaged.length} of ${voters}, majority ${needed}`,
     name,
   );
 }

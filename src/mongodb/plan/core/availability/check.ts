@@ -19,6 +19,8 @@ export interface MemberTraits {
   readonly fsyncLocked?: boolean;
   /** Replicates through a member that is under `fsyncLock`, so it receives no writes. */
   readonly syncBlocked?: boolean;
+  /** Serves until it reads its damaged files again, and then crashes. Only `withoutDamaged` takes that into account. */
+  readonly damaged?: boolean;
 }
 
 export interface SetMember extends MemberTraits {
@@ -83,7 +85,17 @@ export const fullyHealthy = (set: ReplicaSetModel): ReplicaSetModel => ({
   members: set.members.map((member) => ({ ...member, ...NO_FAULTS, healthy: true })),
 });
 
+/** The replica set that maintenance can rely on. Stopping only damaged members takes nothing reliable away, and may repair them. */
+export function withoutDamaged(set: ReplicaSetModel, stopping: readonly string[]): ReplicaSetModel {
+  if (set.members.every(({ name, damaged }) => damaged || !stopping.includes(name))) return set;
+  return {
+    ...set,
+    members: set.members.map((member) => (member.damaged ? { ...member, healthy: false } : member)),
+  };
+}
+
 export const NO_FAULTS = {
+  damaged: false,
   newlyAdded: false,
   frozen: false,
   fsyncLocked: false,
@@ -95,6 +107,7 @@ export function restrictionOf(member: MemberTraits): string | null {
   if (member.fsyncLocked) return 'under fsyncLock';
   if (member.syncBlocked) return 'its sync source is under fsyncLock';
   if (member.newlyAdded) return 'newly added';
+  if (member.damaged) return 'has damaged data files';
   return member.frozen ? 'not electable after rs.freeze() or rs.stepDown()' : null;
 }
 
