@@ -143,6 +143,7 @@ const BLOCKS = group({ source: 'Blocked', category: 'Changes', severity: 'warnin
   Stalled: 'A wait makes no progress.',
   StoreRolledBack: "The control plane's store went back in time.",
   TooStale: 'A secondary has fallen off the oplog.',
+  UnreplicatedWrites: 'Scaling down would delete a volume that may hold the only copy of a write.',
   VersionStep: 'The version skips or downgrades a release series.',
   VolumeLost: 'A volume is missing or empty. It is never recreated under the same name.',
   WatchFailed: 'No watched member can be read.',
@@ -227,6 +228,7 @@ const CERTIFICATE = { source: 'TLSCertificate', alert: 'CertificateExpiring', de
 const OTHER_FAULTS = group({ source: 'List', category: 'Security', severity: 'warning' }, {
   AgentSilent: ["A member's agent is not connected while the database needs it.", { category: 'Availability', reason: 'AgentNotConnected' }],
   BackupMemberAhead: ['Only the member of a backups-only adoption is left, and its oplog ends after the archive.', { category: 'Backup' }],
+  RestoreOverdue: ['One step of a restore has kept the database down for two minutes.', { ...OUTAGE, category: 'Availability', delay: 30 * SECOND }],
   NoSpaceLeft: ["A member's disk is full.", { category: 'Disk', severity: 'critical', reason: 'DiskFull' }],
   DiskSpaceLow: ['A volume or disk has little free space.', { source: 'DiskSpace', category: 'Disk', reason: 'Low', event: 'DiskSpaceLow', alert: 'DiskSpaceLow', delay: MINUTE }],
   CertificateExpired: ['A certificate has expired.', { ...CERTIFICATE, reason: 'Expired', severity: 'critical', delay: MINUTE }],

@@ -22,6 +22,7 @@ import { type PlannerInput, withViews } from './core/planner.ts';
 import type { State } from './core/types.ts';
 import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
 import { CUTOVER, RESTART_MIGRATION } from './external/migration/operations.ts';
+import { ACCEPT_VOLUME_LOSS, membersAwaitingConsent } from './lifecycle/membership/onlyCopy.ts';
 import { FORCE_RECONFIG } from './lifecycle/membership/quorum.ts';
 import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
 import { RETRY_PATCH, REVERT_PATCH, SKIP_PATCH } from './patches/operations.ts';
@@ -61,12 +62,13 @@ const BY_TYPE: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   StopBalancer: STOP_BALANCER,
 };
 
-/** A Replace in pods, a Restart of frozen members and the acceptance of an interrupted restore have their own rules. */
+/** A Replace in pods, a Restart of frozen members and the acceptance of an interrupted restore or a lost volume have their own rules. */
 const RULES: OperationRules = {
   forRequest: (input, request) => {
     const { type } = request.spec;
     if (type === 'Replace' && capabilitiesOf(input.desired).externalRuntimes) return REPLACE_VOLUME;
     if (type === 'AcceptDataLoss' && input.state.restore?.interrupted) return ACCEPT_INTERRUPTED;
+    if (type === 'AcceptDataLoss' && membersAwaitingConsent(input).length > 0) return ACCEPT_VOLUME_LOSS;
     return frozenTargets(input, request) === null ? BY_TYPE[type] : KILL;
   },
   forRunning: ({ type, work }) =>

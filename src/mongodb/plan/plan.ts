@@ -59,7 +59,7 @@ import { planTtlExpiry } from './protection/restore/ttlExpiry.ts';
 import { autoReplaceNote } from './repair/autoReplace.ts';
 import { planUrgentRenewals } from './repair/certificates.ts';
 import { planDamagedFiles } from './repair/integrity.ts';
-import { planDamageReports, planRepairs } from './repair/planner.ts';
+import { planDamageReports, planKills, planRepairs } from './repair/planner.ts';
 import { planHealth } from './repair/unhealthyMembers.ts';
 import { planSeeding } from './seeding/planner.ts';
 import { explainBlocks } from './status/advice/explain.ts';
@@ -81,12 +81,14 @@ const URGENT: readonly Planner[] = [
 /**
  * A restore replaces the members' data and a suspension stops them. Later phases would take either for a failure and
  * undo it. A restore is also the way out of damage that blocks those phases. Expiring certificates are renewed before
- * the restore's barrier, because it needs working connections. No later phase runs during a deletion or a suspension.
+ * the restore's barrier, because it needs working connections, and a member that holds it up can be killed. No later
+ * phase runs during a deletion or a suspension.
  */
 const RESTORE_AND_SUSPEND: readonly Planner[] = [
   planTtlExpiry,
   planDataDirectories,
   planUrgentRenewals,
+  planKills,
   planActiveRestore,
   planQueuedRestore,
   planSuspension,

@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { isSuspended } from '../../../src/system/procfs.ts';
+import { addReceiver, alertsOf } from '../../support/alerts.ts';
 import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -82,7 +83,8 @@ test('a restore of a suspended database waits until it has resumed, and can be u
   expect(await contents(db)).toEqual({ 'shop.orders': [1] });
 });
 
-test('a restore waits for a shutdown that hangs, as long as spec.timing.shutdownTimeout allows', async () => {
+test('a restore waits for a shutdown that hangs, and raises an alert whose remedy ends it', async () => {
+  const receiver = await addReceiver(stack);
   const { name, pid } = await restoreWithPausedShutdown();
   try {
     await sleep(115_000);
@@ -90,6 +92,16 @@ test('a restore waits for a shutdown that hangs, as long as spec.timing.shutdown
       state: 'Running',
       message: expect.stringContaining('shop-0 is still stopping'),
     });
+    await stack.until(() => alertsOf(receiver, 'NotWritable').length > 0, 'the alert');
+    const alert = receiver.requests
+      .flatMap(({ body }) => body.alerts)
+      .find(({ type }) => type === 'NotWritable');
+    expect(alert?.message).toMatch(/has kept shop down.*shop-0 is/);
+    expect(alert?.remedies.map(({ command }) => command)).toContain(
+      'belay restart shop --member shop-0 -n default',
+    );
+    await stack.run('restart', 'shop', '--member', 'shop-0');
+    expect(stack.mongods()).not.toContain(pid);
   } finally {
     kill(pid, 'SIGCONT');
   }

@@ -25,7 +25,8 @@ export async function runRepair(target: RepairTarget, command: RepairCommand): P
   const { config, facts } = target;
   const pid = 'pid' in facts.process ? facts.process.pid : null;
   if (command.kind === 'killProcess') {
-    if (pid === command.pid && facts.database?.kind !== 'reachable') target.kill(pid);
+    const isStopping = facts.process.kind === 'running' && facts.process.stopping === true;
+    if (pid === command.pid && (isStopping || facts.database?.kind !== 'reachable')) target.kill(pid);
     return done();
   }
   if (config === null) return refusedHere('MemberNotRunning', 'the member has no configuration', 'transient');

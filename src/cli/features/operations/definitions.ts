@@ -95,7 +95,7 @@ function databaseCommands(program: CliCommand): void {
     program,
     'AcceptDataLoss',
     'accept-data-loss <name>',
-    'continue with the current data, although it has DataMissing or its restore has an unknown outcome',
+    'continue with the current data, despite DataMissing, UnreplicatedWrites or a restore with an unknown outcome',
   );
   operation(
     program,

@@ -10,6 +10,7 @@ import { reportedFailure } from '../core/memberFailure.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { isRouter } from '../core/topology.ts';
 import type { MemberFailure, MemberState, State } from '../core/types.ts';
+import { overdueShutdown } from '../protection/restore/overdue.ts';
 import type { MemberDamage } from './types.ts';
 
 /** Longer than an election timeout, so the replica set has given up on the member too. */
@@ -58,6 +59,10 @@ export function frozenProcess(input: Members, view: MemberView, now: Millis): nu
     now - (member.unresponsiveSince ?? now) >= UNRESPONSIVE_LIMIT && isUnresponsive(input, view, now);
   return frozen && facts !== null && 'pid' in facts.process ? facts.process.pid : null;
 }
+
+/** The id of the member's process if a requested restart kills it, because it serves no one. Otherwise null. */
+export const killableProcess = (input: PlannerInput, view: MemberView): number | null =>
+  frozenProcess(input, view, input.now) ?? overdueShutdown(input, view);
 
 function isExcluded(input: Members, { member, database }: MemberView): boolean {
   const { stage, excluded, replicaSet, replacement } = member;

@@ -123,6 +123,16 @@ describe('S22 a member with damaged files', () => {
     expect(set.run().state.members.map(({ name }) => name)).toEqual(['orders-0', 'orders-2']);
   });
 
+  test('holds back the restart of an intact member until it is repaired', () => {
+    const set = withDamaged(3, 2).run({ type: 'Restart', members: [] });
+    const restarted = (): unknown =>
+      set.performed.flatMap((step) => (step.kind === 'reload' ? step.member : []));
+    expect(restarted()).toEqual(['orders-2']);
+    set.damaged.clear();
+    set.run();
+    expect(restarted()).toEqual(['orders-2', 'orders-1', 'orders-0']);
+  });
+
   const actionsWith = (...files: (DamagedFile | null)[]): unknown => {
     const conditions = files.map((file) => (file ? { persisted: { damagedFiles: [file] } } : {}));
     const input = situation({ ...conditions }, files.length);
@@ -170,6 +180,18 @@ describe('S22 the only copy of a write', () => {
     failed.crash(1);
     planned.appliedTerms.set(0, 1);
     expect([preserves(failed, 'orders-1'), preserves(planned, 'orders-0')]).toEqual([false, false]);
+  });
+
+  test('stays on Zerops after scaling down, until a user accepts its loss', () => {
+    const set = new Inspected();
+    set.appliedTerms.set(2, 1);
+    set.crash(2);
+    set.term++;
+    set.run().desired = { ...desired({}, 2), platform: 'zerops' };
+    set.run().crash(2, false);
+    expect(set.run().pass()).toBe('blocked UnreplicatedWrites');
+    expect(set.performed.filter(({ kind }) => kind.startsWith('delete'))).toEqual([]);
+    expect(set.run({ type: 'AcceptDataLoss' }).state.members).toHaveLength(2);
   });
 
   test('is given up by a replacement only where the volume takes all files with it, and the remedy says so', () => {

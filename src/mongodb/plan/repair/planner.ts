@@ -1,10 +1,10 @@
 /** Runs the repairs of single members, and reports the damage that needs a user's decision. */
 
-import { formatDuration } from '../../../base/units.ts';
+import { formatDuration, type Millis } from '../../../base/units.ts';
 import { isSeeding } from '../core/activity/filling.ts';
 import { mayHoldOnlyCopy, setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
-import { type MemberView, primaryReportOf } from '../core/interpret.ts';
+import { isStopping, type MemberView, primaryReportOf } from '../core/interpret.ts';
 import { failureOf } from '../core/memberFailure.ts';
 import { runningOperations } from '../core/operations/running.ts';
 import {
@@ -21,24 +21,27 @@ import { pendingOf } from '../core/state.ts';
 import { isBeingReplaced } from '../core/topology.ts';
 import type { MemberState } from '../core/types.ts';
 import { emptyDirectory, nextEpoch } from '../protection/restore/memberData.ts';
-import { frozenProcess, UNRESPONSIVE_LIMIT } from './damage.ts';
+import { killableProcess, UNRESPONSIVE_LIMIT } from './damage.ts';
 import { lostMemberDecision } from './lostHosts.ts';
 import { mayResetData } from './resync.ts';
 import type { RepairStep } from './types.ts';
 
-export const planRepairs: Planner = (input) =>
-  verdict(input.all.map((view) => killFrozen(input, view) ?? resync(input, view)));
+export const planKills: Planner = (input) => verdict(input.all.map((view) => killFrozen(input, view)));
+
+export const planRepairs: Planner = (input) => verdict(input.all.map((view) => resync(input, view)));
 
 const run = (input: PlannerInput, step: RepairStep, detail: string): Decision =>
   backingOff(input, step.kind, step.member) ??
   act(step.kind === 'killProcess' ? 'RestartRequested' : 'Resyncing', [step], detail);
 
 function killFrozen(input: PlannerInput, view: MemberView): Decision | null {
-  const { name } = view.member;
-  const pid = frozenProcess(input, view, input.now);
+  const { name, killRequestedAt } = view.member;
+  const pid = killableProcess(input, view);
   if (pid === null) return null;
+  // A process that waits for its disk outlasts the signal.
+  const isDying = (since: Millis): boolean => isStopping(view) && (killRequestedAt ?? 0) >= since;
   const requested = runningOperations(input.state).some(
-    ({ work }) => work.kind === 'Kill' && work.pids[name] === pid,
+    ({ work, startedAt }) => work.kind === 'Kill' && work.pids[name] === pid && !isDying(startedAt),
   );
   return requested
     ? run(

@@ -11,7 +11,7 @@ import { memberTarget, NO_IMPACT, ONLINE_STEP, type StepTable } from '../core/st
 import type { MemberState, State } from '../core/types.ts';
 import { predictSwitch } from '../seeding/steps.ts';
 import { mayRestart, needsRenewal } from './certificates.ts';
-import { frozenProcess, withDamage } from './damage.ts';
+import { killableProcess, withDamage } from './damage.ts';
 import { mayResetData, withDataReset } from './resync.ts';
 import type { RepairStep } from './types.ts';
 
@@ -44,7 +44,7 @@ function predictRunning(model: Model, { member }: RepairStep): Model {
 export const REPAIR_STEPS: StepTable<RepairStep> = {
   killProcess: {
     ...COMMON,
-    guard: onlyIf((input, view, { pid }) => frozenProcess(input, view, input.now) === pid),
+    guard: onlyIf((input, view, { pid }) => killableProcess(input, view) === pid),
     onSuccess: (state, step, _, { now }) => {
       const member = memberOf(state, step.member);
       if (member === null) return state;

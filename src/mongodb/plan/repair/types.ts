@@ -25,6 +25,8 @@ export interface MemberDamage {
   readonly damagedFiles?: readonly DamagedFile[];
   /** Absent until its agent has reported the term of a write. */
   readonly oplogEnd?: OplogEnd;
+  /** A user has agreed to delete its volume, although it may hold the only copy of a write. */
+  readonly lossAccepted?: true;
   readonly crashes?: CrashSeries;
   /** When Belay killed its frozen process on request. Absent once the member has recovered. */
   readonly killRequestedAt?: Millis;

@@ -1,7 +1,7 @@
 /** The problems that need attention first: faults and blocks. Also the Blocked condition and `status.blocks`. */
 
 import { formatCount, MINUTE } from '../../../base/units.ts';
-import type { Health } from '../../../model/kinds/health.ts';
+import { type Health, isWritable } from '../../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { PROBLEMS } from '../../../model/kinds/problemTable.ts';
 import { manual } from '../../../model/remedies/remedy.ts';
@@ -17,6 +17,7 @@ import type { ConditionState, ProblemDraft } from '../core/problems.ts';
 import { everyMember, isUserAction } from '../core/state.ts';
 import { stepName, stepText } from '../core/stepNames.ts';
 import { isBackupAction } from '../protection/backup/steps.ts';
+import { overdueProblems } from '../protection/restore/overdue.ts';
 import { remediesFor } from './advice/explain.ts';
 import { type Blockage, grouped } from './advice/grouping.ts';
 import { hostRecovery } from './advice/recovery.ts';
@@ -139,6 +140,7 @@ export function urgentProblems(input: StallInput, phase: Phase, health: Health):
   const isSettled = phase === 'Ready' || phase === 'Suspended';
   const others = [
     ...(isSettled ? [] : [...silentAgents(input), ...fullDisks(input)]),
+    ...(isWritable(health) ? [] : overdueProblems(input)),
     ...blockProblems(input),
   ];
   const hasAdvice = others.some(({ code, remedies = [] }) => code !== 'Paused' && remedies.length > 0);

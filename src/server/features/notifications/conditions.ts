@@ -208,7 +208,7 @@ const degraded: Rule = (database, type, problems) => {
   return [...found, type];
 };
 
-/** A maintenance lock or a restore explains an outage. A restart by Belay does not, once it has lasted a minute. */
+/** A maintenance lock explains an outage, and so does a restore until it is overdue. A restart by Belay does not, once it has lasted a minute. */
 const notWritable: Rule = (database, type, problems) => {
   const { health } = database.status;
   if (health === undefined) return [type];
@@ -218,6 +218,7 @@ const notWritable: Rule = (database, type, problems) => {
   const starved = health.problems.flatMap(({ cause, members }) => (cause === 'AgentStarved' ? members : []));
   const found = problems.flatMap((problem) => {
     const { replicaSet: cause = 'routers', expected, lock, members = [] } = problem.details ?? {};
+    if (problem.code === 'RestoreOverdue') return summarized(database, type, [problem]);
     // The processes run, and Degraded reports their overloaded agents.
     const isStarved = members.length > 0 && members.every((name) => starved.includes(name));
     if (problem.code === 'NotObserved' && isStarved) return [];

@@ -207,9 +207,10 @@ function obstacleOf(rules: OperationRules, input: PlannerInput, request: Operati
   if (operation !== null && !isRepair(rules, input, request))
     return `waiting for operation ${operation.name} to finish`;
   const restore = exclusiveRestore(state);
-  if (restore !== null) return `restore ${restore} is running`;
+  const rule = rules.forRequest(input, request);
+  if (restore !== null && !rule?.duringRestore) return `restore ${restore} is running`;
   if (desired.paused) return 'the cluster is paused';
   if (desired.suspend && !isSuspension(request))
     return `the cluster is suspended; the operation starts after ${resumeText(desired)}`;
-  return (rules.forRequest(input, request)?.waitFor ?? unsettled)(input, request);
+  return (rule?.waitFor ?? unsettled)(input, request);
 }

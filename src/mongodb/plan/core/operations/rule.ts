@@ -50,6 +50,8 @@ export interface OperationRule<Type extends OperationType = OperationType, Kind 
   cancel?(input: PlannerInput, operation: Running<Kind>): State | string | null;
   /** Refused during an adoption: it would shut out the external members, or stop the members that they depend on. */
   readonly afterAdoption?: true;
+  /** It does not wait for a restore, which may be waiting for it. */
+  readonly duringRestore?: true;
 }
 
 /** For an operation that waits neither for a settled cluster nor for a running operation. */

@@ -17,6 +17,7 @@ import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
 import { foreignVolume } from '../provisioning/ownership.ts';
 import { foreignVolumeBlock, waitingToBeRemoved } from '../removal/removal.ts';
+import { awaitConsent } from './onlyCopy.ts';
 
 /** Deletes the runtime, then the volume, of members that have left or never joined. */
 export const planRetirement: Planner = (input) => {
@@ -35,6 +36,7 @@ export const planRetirement: Planner = (input) => {
       (member) =>
         awaitLastRouter(input, member) ??
         awaitShardArchive(input, member) ??
+        awaitConsent(input, member) ??
         takeDown(
           input,
           member,

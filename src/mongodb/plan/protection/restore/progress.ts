@@ -1,6 +1,6 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
 
-import { formatDuration, MINUTE } from '../../../../base/units.ts';
+import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
@@ -295,17 +295,19 @@ function rollBack(input: PlannerInput, restore: ActiveRestore, failure: RestoreO
       ...(source?.snapshot && { before: 'nothing', unfinishedIndexes: [] }),
     },
     'verifyBackup',
+    input.now,
   );
   // After a switch there is no write block, so routers stay down until the next one.
   return restore.switches ? state : withRoutersStarted(state);
 }
 
-const atStage = (state: State, restore: ActiveRestore, stage: RestoreStage): State =>
+const atStage = (state: State, restore: ActiveRestore, stage: RestoreStage, now: Millis): State =>
   withActive(
     { ...state, retries: state.retries.filter(({ action }) => action !== restore.stage) },
     {
       ...restore,
       stage,
+      stageSince: now,
       completed: [],
       damage: undefined,
       left: undefined,
@@ -342,7 +344,7 @@ function nextStage(
   if (unprepared) return fail(input, { ...restore, stage }, { message: unprepared });
   const reachesSave = includesStage(remaining.slice(0, remaining.indexOf(next) + 1), 'saveOplog');
   const warning = reachesSave ? unsavedOplogWarning(input, restore) : null;
-  let state = atStage(before, withWarning(restore, warning), stage);
+  let state = atStage(before, withWarning(restore, warning), stage, now);
   if (STAGES[stage].impact) state = withActive(state, { outageSince: restore.outageSince ?? now });
   if (restore.stage === 'createRecoveryUser' && section === 'load')
     state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });

@@ -230,6 +230,8 @@ export interface ActiveRestore extends AcceptedRestore, StoredName {
   /** The start of the first stage that affects clients. */
   readonly outageSince?: Millis;
   readonly stage: RestoreStage;
+  /** When this stage began. Absent in the first one. */
+  readonly stageSince?: Millis;
   /** The replica sets or members on which this stage is complete. */
   readonly completed: readonly string[];
   /** Since when this stage has been waiting or failing. Its time limit counts from then. */

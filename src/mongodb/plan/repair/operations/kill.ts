@@ -1,8 +1,9 @@
 import { findView } from '../../core/cluster.ts';
+import { isStopping } from '../../core/interpret.ts';
 import { ended, type OperationRule, STARTS_AT_ONCE } from '../../core/operations/rule.ts';
 import type { OperationRequest } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { frozenProcess } from '../damage.ts';
+import { killableProcess } from '../damage.ts';
 
 /** The process ids by member, if the request restarts only frozen members; otherwise null. */
 export function frozenTargets(
@@ -13,7 +14,7 @@ export function frozenTargets(
   const pids: Record<string, number> = {};
   for (const name of spec.members) {
     const view = findView(input, name);
-    const pid = view === undefined ? null : frozenProcess(input, view, input.now);
+    const pid = view === undefined ? null : killableProcess(input, view);
     if (pid === null) return null;
     pids[name] = pid;
   }
@@ -23,6 +24,7 @@ export function frozenTargets(
 /** A Restart of frozen members. They serve no one, so they are killed together and outside the rollout. */
 export const KILL: OperationRule<'Restart', 'Kill'> = {
   ...STARTS_AT_ONCE,
+  duringRestore: true,
   begin: (input, request) => {
     const pids = frozenTargets(input, request) ?? {};
     return { members: Object.keys(pids), work: { kind: 'Kill', pids } };
@@ -30,7 +32,7 @@ export const KILL: OperationRule<'Restart', 'Kill'> = {
   progress: (input, { members, work }) => {
     const completed = members.filter((name) => {
       const view = findView(input, name);
-      if (view === undefined || view.database !== null) return true;
+      if (view === undefined || (view.database !== null && !isStopping(view))) return true;
       const reported = view.facts?.process;
       return reported !== undefined && !('pid' in reported && reported.pid === work.pids[name]);
     });
