@@ -1,4 +1,5 @@
 /** The suspension, deletion and return of a database with a recovery window. PBM cannot be installed. */
+import { once } from 'node:events';
 import { globSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -58,6 +59,29 @@ test('the stop of the only member archives every write that was acknowledged wit
   });
   await backups.condition('Configured');
   expect((await backups.finished(base)).rangeEndReason).toBeUndefined();
+});
+
+test('the agent archives the last writes and stops the member only if the machine is shutting down', async () => {
+  const path = (await backups.finished(base)).destination ?? '';
+  const stopAgent = async (...signals: readonly NodeJS.Signals[]): Promise<void> => {
+    const agent = stack.agents.get('local')!;
+    for (const signal of signals) agent.kill(signal);
+    await once(agent, 'exit');
+  };
+  const pids = stack.mongods();
+  await stopAgent('SIGTERM');
+  expect(stack.mongods()).toEqual(pids);
+  await stack.startAgent('local');
+  await backups.condition('Configured');
+  const writer = await MajorityWriter.start(await stack.connect('shop', 'shop-app'), 20);
+  await stopAgent('SIGUSR2', 'SIGTERM');
+  await writer.close();
+  expect(stack.mongods()).toEqual([]);
+  const archived = await archivedWrites({ type: 'filesystem', path }, 'shop');
+  expect(archived).toEqual(expect.arrayContaining([...writer.acknowledged]));
+  await stack.startAgent('local');
+  await db.ready();
+  await backups.condition('Configured');
 });
 
 test('the command that a deletion prints brings back the spec, the users and the last write', async () => {

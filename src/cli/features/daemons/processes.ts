@@ -1,6 +1,7 @@
 /** `belay server` and `belay agent`. Logs go to stderr as JSON lines. */
 
 import os from 'node:os';
+import type { LocalAgent } from '../../../agent/agent.ts';
 import {
   type NetworkFlags,
   networkOptions,
@@ -9,6 +10,7 @@ import {
 import { runAgent } from '../../../agent/index.ts';
 import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
 import { backupInstallers } from '../../../install/backupTools.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import type { InstallFlags } from '../../../install/settings.ts';
@@ -16,6 +18,7 @@ import { limitHeapGrowth } from '../../../internals/v8.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { type ServerOptions, startServer } from '../../../server/start.ts';
+import { bounded, systemClock } from '../../../system/clock.ts';
 import { ownVersion } from '../../core/version.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
 import { shutDown, surviveFullDisk, untilSignal } from './lifetime.ts';
@@ -85,8 +88,22 @@ export interface AgentFlags extends InstallFlags, NetworkFlags {
   readonly label: readonly string[];
 }
 
-/** Runs until SIGINT or SIGTERM. Members keep running afterwards. */
+/** Covers the stepdown and the last upload. The service manager waits for a member that takes longer to shut down. */
+const MEMBERS_STOP_LIMIT: Millis = 90 * SECOND;
+
+/** A member archives its last writes only if the agent stops it. The routers stop too, because they would let more writes in. */
+async function stopArchivingMembers(running: LocalAgent): Promise<void> {
+  const members = [...running.members().values()];
+  if (members.some(({ backup }) => backup?.archive !== undefined))
+    await bounded(systemClock, running.stopMembers(), MEMBERS_STOP_LIMIT).catch(() => {});
+}
+
+/** Runs until SIGINT or SIGTERM. Members keep running afterwards, unless SIGUSR2 has announced a shutdown of the machine. */
 export async function agent(options: AgentFlags): Promise<void> {
+  let isMachineStopping = false;
+  process.on('SIGUSR2', () => {
+    isMachineStopping = true;
+  });
   const token = options.joinToken ?? process.env['BELAY_JOIN_TOKEN'];
   delete process.env['BELAY_JOIN_TOKEN'];
   const log = makeLog({ level: 'info' });
@@ -108,6 +125,7 @@ export async function agent(options: AgentFlags): Promise<void> {
     }),
   );
   await untilSignal().stopped;
+  if (isMachineStopping) await stopArchivingMembers(running);
   await shutDown(running);
 }
 
