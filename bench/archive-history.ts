@@ -6,7 +6,7 @@ import { BSON, Long, Timestamp } from 'mongodb';
 import { SegmentDraft } from '../src/backup/archive/frames.ts';
 import { ArchiveKeys } from '../src/backup/archive/keys.ts';
 import { type Position, segmentKey } from '../src/backup/archive/layout.ts';
-import { MERGE_PERIOD, Merger } from '../src/backup/archive/merge.ts';
+import { MERGE_PERIOD } from '../src/backup/archive/merge.ts';
 import { ArchiveWriter } from '../src/backup/archive/writer.ts';
 import type { StorageFiles } from '../src/backup/storage/files.ts';
 import { secret } from '../src/base/secret.ts';
@@ -57,7 +57,7 @@ async function archiveOf(fileCount: number) {
     const contents = { timeline: 1, start: at(end), end: at(end + MERGE_PERIOD), plainBytes: 1 };
     await files.write(segmentKey('rs', contents, keyId, 1), Buffer.alloc(1));
   }
-  const writer = new ArchiveWriter(keys, new Merger(keys, MERGE_PERIOD));
+  const writer = new ArchiveWriter(keys);
   const listingMillis = await cpuOf(() => writer.listAll(files));
   const upload = async (): Promise<void> => {
     const start = at(end);

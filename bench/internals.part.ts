@@ -39,7 +39,6 @@ const { commitPoint, findPosition } = await import('../src/agent/features/backup
 const { uploadOplog } = await import('../src/agent/features/backup/archive/upload.ts');
 const { segmentBatches } = await import('../src/backup/archive/frames.ts');
 const { ArchiveKeys } = await import('../src/backup/archive/keys.ts');
-const { Merger } = await import('../src/backup/archive/merge.ts');
 const { ArchiveWriter } = await import('../src/backup/archive/writer.ts');
 const { directoryFiles } = await import('../src/backup/storage/files.ts');
 const { secret } = await import('../src/base/secret.ts');
@@ -52,7 +51,7 @@ const member = await new MongoClient(task.uri, { ca: task.ca }).connect();
 const db = member.db('shop');
 const files: StorageFiles = directoryFiles(task.directory, new AbortController().signal);
 const keys = new ArchiveKeys('rs', secret('password'));
-const writer = new ArchiveWriter(keys, new Merger(keys, 1));
+const writer = new ArchiveWriter(keys);
 const segments = await writer.listAll(files);
 
 const WORKLOADS = {

@@ -10,9 +10,11 @@ import { withStorage } from '../../src/backup/stored/run.ts';
 import { secret } from '../../src/base/secret.ts';
 import { readEntries } from '../../src/collections/oplog/live.ts';
 import type { StorageTarget } from '../../src/protocol/storage.ts';
-import { documentOf } from './backups.ts';
-import type { Fields } from './database.ts';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
+import { Backups, documentOf } from './backups.ts';
+import type { Database, Fields } from './database.ts';
 import { resticEnvironment } from './restic.ts';
+import { contents, restore } from './restores.ts';
 import { applyPassword, ENCRYPTION, PASSWORD } from './snapshots.ts';
 import { Stack } from './stack.ts';
 
@@ -75,4 +77,19 @@ export async function compareWithOplog(
   }
   for await (const _ of live) result.differing++;
   return result;
+}
+
+/** Restores a backup under a writer, and then its latest position. Returns the replaced writes that this does not bring back. */
+export async function writesLostToRestore(db: Database, backup: string): Promise<readonly string[]> {
+  const storedWrites = async (): Promise<ReadonlySet<unknown>> =>
+    new Set((await contents(db))['live.writes']);
+  const writer = await MajorityWriter.start(await db.stack.connect(db.name, `${db.name}-app`), 50);
+  await restore(db, 'under-writer', { backup }).finally(() => writer.close());
+  const later = await storedWrites();
+  const backups = new Backups(db);
+  await backups.until(backup, ({ rangeEndCode }) => rangeEndCode === 'Restored');
+  await backups.condition('Configured');
+  await db.stack.run('restore', 'create', db.name, '--backup', backup, '--time', 'latest', '--yes');
+  const restored = await storedWrites();
+  return writer.acknowledged.filter((id) => !later.has(id) && !restored.has(id));
 }

@@ -3,7 +3,6 @@ import fc from 'fast-check';
 import { BSON, type Document, Long, Timestamp, UUID } from 'mongodb';
 import { SegmentDraft } from '../../src/backup/archive/frames.ts';
 import { ArchiveKeys } from '../../src/backup/archive/keys.ts';
-import { MERGE_PERIOD, Merger } from '../../src/backup/archive/merge.ts';
 import { ArchiveWriter } from '../../src/backup/archive/writer.ts';
 import { DDL_COORDINATORS } from '../../src/backup/oplog/breaks.ts';
 import type { Scan } from '../../src/backup/search/scan.ts';
@@ -27,7 +26,7 @@ export async function saveHistory(
   { seconds, segmentSeconds }: { readonly seconds: number; readonly segmentSeconds: number },
 ): Promise<void> {
   const keys = new ArchiveKeys(replicaSet, HISTORY_PASSWORD);
-  const writer = new ArchiveWriter(keys, new Merger(keys, MERGE_PERIOD));
+  const writer = new ArchiveWriter(keys);
   let end = { ts: timestampAt(FIRST_SECOND * SECOND), term: 1n };
   let draft = new SegmentDraft(1, end, new Set());
   let [batch, bytes] = [[] as Uint8Array[], 0];

@@ -239,9 +239,13 @@ export class Member {
   async #beforeMongodStops(): Promise<void> {
     await this.monitoring.diagnostics.beforeShutdown();
     const config = this.process.running;
-    // Data that a restore replaces, or has replaced elsewhere, does not continue the archive.
-    if (config === null || this.#outgoing !== null || this.#identity.refusal !== null) return;
-    await this.features.backups.beforeMongodStops({ config, uncoordinated: this.#stopsUncoordinated });
+    // Data that a restore has replaced elsewhere does not continue the archive.
+    if (config === null || this.#identity.refusal !== null) return;
+    await this.features.backups.beforeMongodStops({
+      config,
+      uncoordinated: this.#stopsUncoordinated,
+      switchesData: this.#outgoing !== null,
+    });
   }
 
   #answered(): void {

@@ -6,12 +6,12 @@ import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { secret } from '../../base/secret.ts';
 import { DAY, MIB, SECOND } from '../../base/units.ts';
 import { RANGE_ENDS } from '../../model/kinds/rangeEnd.ts';
-import { pruneOplog } from '../methods.ts';
+import { pruneOplog, savedFiles } from '../methods.ts';
 import { listFiles, type StorageFiles } from '../storage/files.ts';
-import { archiveRanges, segmentsAfter } from './chains.ts';
+import { archiveRanges, gapsOf, segmentsAfter } from './chains.ts';
 import { SegmentDraft, segmentEntries } from './frames.ts';
 import { ArchiveKeys } from './keys.ts';
-import { type Segment, segmentsAmong } from './layout.ts';
+import { allSegmentsAmong, type Segment, segmentsAmong } from './layout.ts';
 import { MERGE_PERIOD, Merger, mergeGroups } from './merge.ts';
 import { ArchiveWriter } from './writer.ts';
 
@@ -48,8 +48,8 @@ const newMerger = (): Merger => new Merger(keys, 10 * SECOND);
 const stamp = (t: number): Timestamp => new Timestamp({ t, i: 1 });
 const at = (second: number, term = 1n) => ({ ts: stamp(second).toBigInt(), term });
 const segments = async () => segmentsAmong(await listFiles(files, ''));
-const ranges = async (merger = newMerger()) =>
-  archiveRanges(merger.intact(await listFiles(files, ''))).map(({ start, end, endReason }) =>
+const ranges = async () =>
+  archiveRanges(allSegmentsAmong(await listFiles(files, ''))).map(({ start, end, endReason }) =>
     [start / SECOND, end / SECOND, endReason].filter(Boolean),
   );
 
@@ -76,7 +76,7 @@ async function save(
     end,
     entries: Buffer.concat(entries.map((entry) => BSON.serialize(entry))),
   });
-  const writer = new ArchiveWriter(keys, newMerger());
+  const writer = new ArchiveWriter(keys);
   await writer.listAll(files);
   await writer.add(files, draft);
 }
@@ -176,12 +176,53 @@ test.for<[string, (key: string, other: string) => unknown]>([
   const [, second, third] = await segments();
   await damage(second!.key, third!.key);
   await expect(read(4)).rejects.toThrow();
-  const merger = newMerger();
-  await merger.pass(files);
-  expect(await ranges(merger)).toEqual([
+  expect(await ranges()).toEqual([
     [4, 6, RANGE_ENDS.SegmentLost],
     [8, 12],
   ]);
+  expect(gapsOf(await segments())).toMatchObject([{ after: { end: at(6) }, until: at(8) }]);
+  await save(6, 7);
+  await save(7, 8);
+  expect([await ranges(), await restored(4)]).toEqual([[[4, 12]], 8]);
+});
+
+/** The number of entries that a restore reads after this second. */
+async function restored(from: number): Promise<number> {
+  const oplog = { replicaSet: 'rs', continuous: true, password: secret('password') };
+  const cursor = at(from);
+  let count = 0;
+  for (const file of await savedFiles(files, oplog, cursor, Number.POSITIVE_INFINITY))
+    count += (await Array.fromAsync(file.entries(cursor))).length;
+  return count;
+}
+
+test('the mark of a damaged segment ends with a successful read, or with the segment', async () => {
+  for (const from of [4, 6]) await save(from, from + 2);
+  const { key } = (await segments())[0]!;
+  const intact = stored.get(key)!;
+  const alter = async (): Promise<void> => {
+    stored.set(key, Buffer.from(intact).fill(0, 200, 210));
+    await expect(restored(4)).rejects.toThrow('missing or damaged');
+  };
+  await alter();
+  stored.set(key, intact);
+  expect(await ranges()).toEqual([
+    [4, 4, RANGE_ENDS.SegmentLost],
+    [6, 8],
+  ]);
+  expect([await restored(4), await ranges()]).toEqual([4, [[4, 8]]]);
+  await alter();
+  await pruneOplog(files, 7 * SECOND, 0);
+  expect([...stored.keys()].filter((name) => name.startsWith(key))).toEqual([]);
+});
+
+test('a listing and a restore name a missing key', async () => {
+  await save(4, 6);
+  const file = `oplog/rs/key-${(await segments())[0]!.keyId}.age`;
+  stored.delete(file);
+  const named = `the key file ${file} of the oplog archive is missing`;
+  expect(await ranges()).toEqual([[4, 4, named]]);
+  await expect(restored(4)).rejects.toThrow(named);
 });
 
 test('a wrong password is not taken for damage', async () => {

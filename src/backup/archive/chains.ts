@@ -6,7 +6,7 @@ import { type EndCause, endFields, knownEnd, otherEnd } from '../../model/kinds/
 import type { OplogRange } from '../../protocol/oplogRanges.ts';
 import { splitAtBreaks } from '../oplog/ranges.ts';
 import { clockMarkOf, uncertainPeriods } from './clockSkew.ts';
-import { type Position, type Segment, samePosition } from './layout.ts';
+import { isIntact, keyFileBeside, type Position, type Segment, samePosition } from './layout.ts';
 
 const BREAK_CAUSES: ReadonlyMap<string, EndCause> = new Map([
   ['restore', knownEnd('Restored')],
@@ -77,14 +77,59 @@ function rangesOfChain(chain: Chain, gapAfter: EndCause | undefined): readonly O
   });
 }
 
-export const archiveRanges = (segments: readonly Segment[]): readonly OplogRange[] =>
-  chainsOf(segments).flatMap((chain, index, all) => {
-    const next = all[index + 1]?.[0];
+/** An empty range that names the fault of a segment. */
+function lostRange(segment: Segment): OplogRange {
+  const cause = knownEnd('SegmentLost');
+  const missingKey = `the key file ${keyFileBeside(segment)} of the oplog archive is missing`;
+  const time = timeOf(segment.start.ts);
+  return {
+    start: time,
+    end: time,
+    first: opTimeOf(segment.start),
+    ...endFields(segment.fault === 'keyMissing' ? { ...cause, reason: missingKey } : cause),
+  };
+}
+
+/** A faulty segment ends the range before it. If there is none, an empty range tells the fault from a pruned beginning. */
+export function archiveRanges(segments: readonly Segment[]): readonly OplogRange[] {
+  const chains = chainsOf(segments.filter(isIntact));
+  const ranges = chains.flatMap((chain, index) => {
+    const next = chains[index + 1]?.[0];
     return rangesOfChain(
       chain,
       next && knownEnd(next.timeline === chain[0]!.timeline ? 'SegmentLost' : 'NotSaved'),
     );
   });
+  const lostBeginning = segments.find(
+    (segment) => !isIntact(segment) && chains.every(([first]) => segment.start.ts < first!.start.ts),
+  );
+  return lostBeginning === undefined ? ranges : [lostRange(lostBeginning), ...ranges];
+}
+
+/** Leaves out the faulty segments whose entries are also in intact ones. A reader tries the others, and so learns their fault. */
+export function segmentsToRead(segments: readonly Segment[]): readonly Segment[] {
+  const spans = chainsOf(segments.filter(isIntact)).map((chain) => ({
+    ...chain[0]!,
+    end: chain.at(-1)!.end,
+  }));
+  return segments.filter((segment) => isIntact(segment) || !spans.some((span) => contains(span, segment)));
+}
+
+/** Entries that are missing between two segments of one timeline. */
+export interface Gap {
+  readonly after: Segment;
+  /** The last missing entry. */
+  readonly until: Position;
+}
+
+/** The gaps in the newest timeline. The members' oplogs do not continue the earlier ones. */
+export function gapsOf(segments: readonly Segment[]): readonly Gap[] {
+  const chains = chainsOf(segments.filter(({ timeline }) => timeline === segments.at(-1)?.timeline));
+  return chains
+    .slice(1)
+    .map(([next], index) => ({ after: chains[index]!.at(-1)!, until: next!.start }))
+    .filter(({ after, until }) => after.end.ts < until.ts);
+}
 
 /** The segments after a position, in its timeline. Without a term, the position is anywhere in its second. */
 export function segmentsAfter(segments: readonly Segment[], from: Position): readonly Segment[] {

@@ -18,11 +18,12 @@ import {
 } from '../oplog/breaks.ts';
 import { type Cursor, Discontinuity } from '../oplog/cursor.ts';
 import { readingAhead } from '../oplog/readingAhead.ts';
-import { DamagedFile, Reader, showsDamage } from '../storage/documents.ts';
+import { DamagedFile, MissingFile, Reader, showsDamage } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { skewedWallOf, withWall } from './clockSkew.ts';
 import type { ArchiveKeys } from './keys.ts';
 import {
+  damageMarkOf,
   type Position,
   type Segment,
   type SegmentBreak,
@@ -72,8 +73,29 @@ const positionAt = (header: Buffer, at: number): Position => ({
   term: header.readBigUInt64LE(at + 8),
 });
 
-/** Throws `DamagedFile` unless the contents are those that the segment's name states. */
+const MARK_TEXT = 'Belay could not read the segment of this name. Delete this file to have it tried again.\n';
+
+/**
+ * Throws `DamagedFile` unless the contents are those that the segment's name states. The damage is marked on the storage, so that
+ * every listing shows it, also to a control plane that has lost its state.
+ */
 export async function* framesOf(
+  files: StorageFiles,
+  keys: ArchiveKeys,
+  segment: Segment,
+): AsyncGenerator<Frame> {
+  try {
+    yield* checkedFrames(files, keys, segment);
+  } catch (error) {
+    const isAltered = error instanceof DamagedFile && !(error instanceof MissingFile);
+    // The reader may have no right to write.
+    if (isAltered) await files.write(damageMarkOf(segment), MARK_TEXT).catch(() => {});
+    throw error;
+  }
+  if (segment.fault === 'damaged') await files.remove(damageMarkOf(segment)).catch(() => {});
+}
+
+async function* checkedFrames(
   files: StorageFiles,
   keys: ArchiveKeys,
   segment: Segment,

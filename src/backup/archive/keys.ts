@@ -33,6 +33,15 @@ export class WrongKey extends Error {
   }
 }
 
+/** A running member has a copy of the file, unless its agent has restarted since the file was lost. */
+export class MissingKey extends Error {
+  constructor(file: string) {
+    super(
+      `the key file ${file} of the oplog archive is missing; if no member writes it again, put back a copy`,
+    );
+  }
+}
+
 /** The keys of one replica set's archive. There are several if members have begun it at the same time. */
 export class ArchiveKeys {
   readonly set: string;
@@ -40,9 +49,12 @@ export class ArchiveKeys {
   readonly #identities = new Map<string, Secret<string>>();
   /** The key files, still encrypted. */
   readonly #copies = new Map<string, Buffer>();
+  readonly #onPutBack: ((file: string) => void) | undefined;
 
-  constructor(set: string, password: Secret<string>) {
+  /** `onPutBack` is called when a missing key file has been written again. */
+  constructor(set: string, password: Secret<string>, onPutBack?: (file: string) => void) {
     this.set = set;
+    this.#onPutBack = onPutBack;
     this.#password = password;
   }
 
@@ -65,11 +77,10 @@ export class ArchiveKeys {
     if (file !== null && !this.#copies.has(id)) this.#copies.set(id, file);
   }
 
-  /** Reads a key from the storage, which proves that a restore could. A damaged file is replaced with an intact copy. */
+  /** Reads a key from the storage, which proves that a restore could. A missing or damaged file is replaced with an intact copy. */
   async open(files: StorageFiles, id: string): Promise<Secret<string>> {
     const key = keyFileOf(this.set, id);
-    const file = await bounded(systemClock, files.read(key), MINUTE);
-    if (file === null) throw new MissingFile(key);
+    const file = (await bounded(systemClock, files.read(key), MINUTE)) ?? (await this.#writeCopy(files, id));
     const copy = this.#copies.get(id);
     const isUnchanged = copy?.equals(file) === true;
     const identity = (isUnchanged && this.#identities.get(id)) || (await this.#unwrap(file));
@@ -84,9 +95,17 @@ export class ArchiveKeys {
 
   /** Writes the known keys that are not among `stored`, and returns their ids. A bucket's lifecycle rule would delete them before their segments. */
   async putBack(files: StorageFiles, stored: readonly string[]): Promise<readonly string[]> {
-    const missing = [...this.#copies].filter(([id]) => !stored.includes(id));
-    for (const [id, file] of missing) await files.write(keyFileOf(this.set, id), file);
-    return missing.map(([id]) => id);
+    const missing = [...this.#copies.keys()].filter((id) => !stored.includes(id));
+    for (const id of missing) await this.#writeCopy(files, id);
+    return missing;
+  }
+
+  async #writeCopy(files: StorageFiles, id: string): Promise<Buffer> {
+    const [key, copy] = [keyFileOf(this.set, id), this.#copies.get(id)];
+    if (copy === undefined) throw new MissingKey(key);
+    await bounded(systemClock, files.write(key, copy), MINUTE);
+    this.#onPutBack?.(key);
+    return copy;
   }
 
   /** Null if the password does not open the file. */

@@ -2,6 +2,7 @@
  * The oplog archive on a storage: `oplog/SET/key-ID.age` and `oplog/SET/HOUR/SEGMENT.bson.zst.age`. A segment's name has
  * all that the restorable ranges depend on, so they can be listed without the password.
  */
+import { crc32 } from 'node:zlib';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 import { timeOf } from '../../collections/oplog/timestamp.ts';
 import type { Cursor } from '../oplog/cursor.ts';
@@ -9,7 +10,9 @@ import type { StoredFile } from '../storage/files.ts';
 
 export const ARCHIVE = 'oplog/';
 /** Captures the database's directory and the replica set. */
-export const ARCHIVE_FILE = /^(?:(.*)\/)?oplog\/([^/]+)\/(?:key-\w+|\d{10}\/[^/]+\.bson\.zst)\.age$/;
+export const ARCHIVE_FILE =
+  /^(?:(.*)\/)?oplog\/([^/]+)\/(?:key-\w+|\d{10}\/[^/]+\.bson\.zst)\.age(?:\.damaged-\w+)?$/;
+const DAMAGE_MARK = /\.damaged-\w+$/;
 const KEY_FILE = /\/key-(\w+)\.age$/;
 const POSITION = String.raw`(\d{10}\.\d{10}\.\d+)`;
 const SEGMENT = new RegExp(
@@ -42,11 +45,21 @@ export interface Segment extends SegmentContents, StoredFile {
   readonly keyId: string;
   /** It stands for several files, which can span any time. */
   readonly isJoined?: true;
+  /** Why the listing does not expect it to be readable. */
+  readonly fault?: 'damaged' | 'keyMissing';
 }
 
 export const directoryOf = (set: string): string => `${ARCHIVE}${set}/`;
 export const keyFileOf = (set: string, id: string): string => `${directoryOf(set)}key-${id}.age`;
 export const keyIdOf = ({ key }: StoredFile): string | undefined => KEY_FILE.exec(key)?.[1];
+
+/** The key file of a segment, in the same directory as the segment's own key. */
+export const keyFileBeside = ({ key, keyId }: Segment): string =>
+  key.replace(/\d{10}\/[^/]+$/, `key-${keyId}.age`);
+
+/** The file that marks this version of a segment as damaged. It no longer applies when the segment is written again. */
+export const damageMarkOf = ({ key, version }: StoredFile): string =>
+  `${key}.damaged-${crc32(version).toString(16)}`;
 
 /** The directory of the segments that start at this position. */
 export const hourOf = (set: string, { ts }: Position): string =>
@@ -78,13 +91,14 @@ export function segmentKey(set: string, contents: SegmentContents, keyId: string
   return `${hourOf(set, start)}${fields.join('_')}.bson.zst.age`;
 }
 
-/** The segments among one replica set's files that have their key and their size, oldest first and longer before shorter. */
-export function segmentsAmong(listed: readonly StoredFile[]): readonly Segment[] {
+/** The segments among one replica set's files that have their size, oldest first and longer before shorter. */
+export function allSegmentsAmong(listed: readonly StoredFile[]): readonly Segment[] {
   const keys = new Set(listed.map(keyIdOf));
+  const marks = new Set(listed.flatMap(({ key }) => (DAMAGE_MARK.test(key) ? key : [])));
   return listed
     .flatMap((file): Segment | [] => {
       const [, timeline, start, end, keyId, plain, size, open, kind, from, to] = SEGMENT.exec(file.key) ?? [];
-      if (keyId === undefined || !keys.has(keyId) || Number(size) !== file.size) return [];
+      if (keyId === undefined || Number(size) !== file.size) return [];
       return {
         ...file,
         timeline: Number(timeline),
@@ -92,6 +106,8 @@ export function segmentsAmong(listed: readonly StoredFile[]): readonly Segment[]
         end: parsePosition(end),
         keyId,
         plainBytes: Number(plain),
+        ...(marks.size > 0 && marks.has(damageMarkOf(file)) && { fault: 'damaged' }),
+        ...(!keys.has(keyId) && { fault: 'keyMissing' }),
         ...(open && { openSince: Number(open) * SECOND }),
         ...(kind && { break: { kind, from: Number(from) * SECOND, to: Number(to) * SECOND } }),
       };
@@ -99,8 +115,14 @@ export function segmentsAmong(listed: readonly StoredFile[]): readonly Segment[]
     .sort((a, b) => a.timeline - b.timeline || Number(a.start.ts - b.start.ts || b.end.ts - a.end.ts));
 }
 
-/** The time of a segment's last entry, also if it is damaged; undefined for other files. */
+export const isIntact = ({ fault }: Segment): boolean => fault === undefined;
+
+/** The segments that have their key, and no known damage. */
+export const segmentsAmong = (listed: readonly StoredFile[]): readonly Segment[] =>
+  allSegmentsAmong(listed).filter(isIntact);
+
+/** The time of a segment's last entry, also for a damaged segment and its mark; undefined for other files. */
 export function endOf({ key }: StoredFile): Millis | undefined {
-  const end = SEGMENT.exec(key)?.[3];
+  const end = SEGMENT.exec(key.replace(DAMAGE_MARK, ''))?.[3];
   return end === undefined ? undefined : timeOf(parsePosition(end).ts);
 }

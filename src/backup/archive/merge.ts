@@ -7,7 +7,7 @@ import { crc32 } from 'node:zlib';
 import { type Bytes, DAY, MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { discardedBuffers } from '../../internals/v8.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
-import { inBatches, listFiles, type StorageFiles, type StoredFile } from '../storage/files.ts';
+import { inBatches, listFiles, type StorageFiles } from '../storage/files.ts';
 import type { Data } from './age.ts';
 import { type Chain, chainsOf, contains } from './chains.ts';
 import { joinRuleOf, mergedMark, mergeTimeOf } from './clockSkew.ts';
@@ -59,12 +59,20 @@ export function mergeGroups(segments: readonly Segment[], period: Millis): reado
   return byPeriod.length > 0 ? byPeriod : groupsBy(DAY, MERGED_BY_DAY);
 }
 
-const idOf = ({ key, version }: StoredFile): string => `${key} ${version}`;
+/** Whether the work has ended at a damaged segment. A missing one may have been merged by another member. */
+async function findsDamage(work: Promise<void>): Promise<boolean> {
+  try {
+    await work;
+    return false;
+  } catch (error) {
+    if (error instanceof DamagedFile) return !(error instanceof MissingFile);
+    throw error;
+  }
+}
 
 export class Merger {
   readonly #keys: ArchiveKeys;
   readonly #period: Millis;
-  readonly #damaged = new Set<string>();
   /** The checksums of the segments that this process has merged and not read back. They save a decryption. */
   readonly #written = new Map<string, number>();
 
@@ -73,15 +81,10 @@ export class Merger {
     this.#period = period;
   }
 
-  /** Leaves out the segments that a pass has found damaged. */
-  intact(listed: readonly StoredFile[]): readonly Segment[] {
-    return segmentsAmong(listed.filter((file) => !this.#damaged.has(idOf(file))));
-  }
-
   /** Can be interrupted anywhere. `listed` saves the pass its own listing. Returns whether it has found a damaged segment. */
   async pass(files: StorageFiles, listed?: readonly Segment[]): Promise<boolean> {
-    const segments = listed ?? this.intact(await listFiles(files, directoryOf(this.#keys.set)));
-    const damagedBefore = this.#damaged.size;
+    const segments = listed ?? segmentsAmong(await listFiles(files, directoryOf(this.#keys.set)));
+    const damages: boolean[] = [];
     const needed = new Set(chainsOf(segments).flat());
     let outer: Segment | undefined;
     const families = Map.groupBy(segments, (segment) => {
@@ -90,20 +93,10 @@ export class Merger {
     });
     for (const [whole, ...parts] of families.values())
       if (whole !== undefined && parts.length > 0)
-        await this.#noteDamage([whole], this.#deleteParts(files, whole, parts));
+        damages.push(await findsDamage(this.#deleteParts(files, whole, parts)));
     for (const group of mergeGroups(segments, this.#period))
-      await this.#noteDamage(group, this.#merge(files, group));
-    return this.#damaged.size > damagedBefore;
-  }
-
-  async #noteDamage(segments: readonly Segment[], work: Promise<void>): Promise<void> {
-    try {
-      await work;
-    } catch (error) {
-      if (!(error instanceof DamagedFile)) throw error;
-      const damaged = segments.find(({ key }) => key === error.key);
-      if (damaged && !(error instanceof MissingFile)) this.#damaged.add(idOf(damaged));
-    }
+      damages.push(await findsDamage(this.#merge(files, group)));
+    return damages.includes(true);
   }
 
   async *#contents(files: StorageFiles, segments: readonly Segment[]): AsyncGenerator<Buffer> {

@@ -3,10 +3,10 @@ import type { OplogRange } from '../../protocol/oplogRanges.ts';
 import type { OplogMethod } from '../method.ts';
 import { sampleArchived } from '../storage/coldStorage.ts';
 import { listFiles, type StorageFiles, type StoredFile } from '../storage/files.ts';
-import { archiveRanges, segmentsAfter } from './chains.ts';
+import { archiveRanges, segmentsAfter, segmentsToRead } from './chains.ts';
 import { segmentBatches, segmentEntries } from './frames.ts';
 import { ArchiveKeys } from './keys.ts';
-import { ARCHIVE, ARCHIVE_FILE, directoryOf, endOf, segmentsAmong } from './layout.ts';
+import { ARCHIVE, ARCHIVE_FILE, allSegmentsAmong, directoryOf, endOf } from './layout.ts';
 
 const OWN_FILES = /^oplog\/[^/]+\/(?:key-|\d{10}\/)[^/]+\.age\b/;
 
@@ -21,7 +21,7 @@ async function rangesOfArchive(
   );
   const readable = listed.filter(({ cold }) => !(cold && unreadable));
   const bySet = Map.groupBy(readable, ({ key }) => ARCHIVE_FILE.exec(key)?.[2]);
-  return Object.fromEntries([...bySet].map(([set, own]) => [set, archiveRanges(segmentsAmong(own))]));
+  return Object.fromEntries([...bySet].map(([set, own]) => [set, archiveRanges(allSegmentsAmong(own))]));
 }
 
 export const storedArchive: OplogMethod = {
@@ -31,7 +31,10 @@ export const storedArchive: OplogMethod = {
 
   async ranges({ files, matching }, backups) {
     const listed = matching(ARCHIVE_FILE);
-    const highestTerm = segmentsAmong(listed).reduce((term, { end }) => Math.max(term, Number(end.term)), 0);
+    const highestTerm = allSegmentsAmong(listed).reduce(
+      (term, { end }) => Math.max(term, Number(end.term)),
+      0,
+    );
     const hasBase = backups.some(({ snapshot }) => snapshot?.source.continuous);
     return { highestTerm, ...(hasBase && { archiveRanges: await rangesOfArchive(files, listed) }) };
   },
@@ -42,9 +45,9 @@ export const storedArchive: OplogMethod = {
       if (keys === undefined) throw new Error('the oplog archive cannot be read without the password');
       return keys;
     };
-    const segments = segmentsAmong(await listFiles(files, directoryOf(replicaSet)));
-    const intact = segments.filter(({ key }) => !damaged.includes(key));
-    return segmentsAfter(intact, from).map((segment) => ({
+    const segments = allSegmentsAmong(await listFiles(files, directoryOf(replicaSet)));
+    const untried = segments.filter(({ key }) => !damaged.includes(key));
+    return segmentsAfter(segmentsToRead(untried), from).map((segment) => ({
       ...segment,
       start: segment.start.ts,
       end: segment.end.ts,

@@ -10,7 +10,6 @@ import { archiveRanges } from './chains.ts';
 import { SegmentDraft } from './frames.ts';
 import { ArchiveKeys } from './keys.ts';
 import { type Position, type Segment, segmentKey, segmentsAmong } from './layout.ts';
-import { MERGE_PERIOD, Merger } from './merge.ts';
 import { ArchiveWriter } from './writer.ts';
 
 const FCV = { op: 'u', ns: 'admin.system.version', o2: { _id: 'featureCompatibilityVersion' } };
@@ -39,7 +38,7 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 const stamp = (second: number): Timestamp => new Timestamp({ t: second, i: 1 });
 const at = (second: number): Position => ({ ts: stamp(second).toBigInt(), term: 1n });
-const newWriter = (): ArchiveWriter => new ArchiveWriter(keys, new Merger(keys, MERGE_PERIOD));
+const newWriter = (): ArchiveWriter => new ArchiveWriter(keys);
 const storedRanges = async () => archiveRanges(segmentsAmong(await listFiles(files, '')));
 
 async function listedWriter(): Promise<ArchiveWriter> {
@@ -144,4 +143,13 @@ test('an upload fails if the storage keeps only a part of it', async () => {
   files.write = (key, data) => write(key, (data as Buffer).subarray(1));
   await expect(upload(writer, 10, 20)).rejects.toThrow('with the size that was written');
   expect(writer.tip).toEqual(first);
+});
+
+test('the key is written again before the first segment in an emptied storage', async () => {
+  const writer = await listedWriter();
+  await upload(writer, 1, 10);
+  for (const { key } of await listFiles(files, '')) await files.remove(key);
+  writer.recheckKey();
+  await upload(writer, 10, 20);
+  expect(await storedRanges()).toMatchObject([{ start: 10_000, end: 20_000 }]);
 });

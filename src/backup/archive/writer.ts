@@ -11,15 +11,17 @@ import { archiveRanges, type Chain, chainsOf } from './chains.ts';
 import type { SegmentDraft } from './frames.ts';
 import type { ArchiveKeys } from './keys.ts';
 import {
+  allSegmentsAmong,
   directoryOf,
   hourOf,
+  isIntact,
   keyFileOf,
   keyIdOf,
   type Segment,
   segmentKey,
   segmentsAmong,
 } from './layout.ts';
-import { joinRun, type Merger, runsOf } from './merge.ts';
+import { joinRun, runsOf } from './merge.ts';
 
 const REQUEST_LIMIT: Millis = 2 * MINUTE;
 /** A bucket with many delete markers can take minutes to return its first file. */
@@ -51,22 +53,22 @@ export class ArchiveWriter {
   isComplete = false;
   ranges: readonly OplogRange[] = [];
   readonly #keys: ArchiveKeys;
-  readonly #merger: Merger;
   readonly #checksumsWrites: boolean;
   /** The known segments, with the older ones joined. They give the same ranges as the files. */
   #outline: readonly Segment[] = [];
+  /** The faulty segments of the last full listing. */
+  #faulty: readonly Segment[] = [];
   /** For each running full listing, the segments that became known after it began. */
   readonly #arrivals = new Set<Segment[]>();
   /** The ids of the keys in the last full listing, sorted. */
   #keyIds: readonly string[] = [];
-  /** The key for uploads, once it has been read back after the last full listing. */
+  /** The key for uploads, once it has been read back. */
   #checkedKeyId: string | undefined;
 
   /** `checksumsWrites`: the storage refuses an upload that does not match its checksum. */
-  constructor(keys: ArchiveKeys, merger: Merger, { checksumsWrites = false } = {}) {
+  constructor(keys: ArchiveKeys, { checksumsWrites = false } = {}) {
     this.#checksumsWrites = checksumsWrites;
     this.#keys = keys;
-    this.#merger = merger;
   }
 
   /** Parses a segment's name. Undefined if the name does not describe such a file. */
@@ -86,23 +88,26 @@ export class ArchiveWriter {
   /** Keeps only the newest chain, until the next full listing. */
   forgetHistory(): void {
     this.isComplete = false;
+    this.#faulty = [];
     this.#setOutline(chainsOf(this.#outline).slice(-1));
   }
 
-  /** Replaces all knowledge with a listing, and returns its segments. Uploads may continue meanwhile. */
+  /** Replaces all knowledge with a listing, and returns its intact segments. Uploads may continue meanwhile. */
   async listAll(files: StorageFiles): Promise<readonly Segment[]> {
     const arrivals: Segment[] = [];
     this.#arrivals.add(arrivals);
     try {
       const listed = await list(files, directoryOf(this.#keys.set), FULL_LISTING_LIMIT);
       const storedIds = listed.flatMap((file) => keyIdOf(file) ?? []);
-      const putBack = await bounded(systemClock, this.#keys.putBack(files, storedIds), REQUEST_LIMIT);
+      const putBack = await this.#keys.putBack(files, storedIds);
       this.#keyIds = [...storedIds, ...putBack].sort();
-      this.#checkedKeyId = undefined;
+      this.recheckKey();
       const overlooked = new Map(arrivals.map((segment) => [segment.key, segment]));
       for (const { key } of listed) overlooked.delete(key);
       const keyFiles = putBack.map((id) => this.#keyFile(id));
-      const segments = this.#merger.intact([...listed, ...keyFiles, ...overlooked.values()]);
+      const all = allSegmentsAmong([...listed, ...keyFiles, ...overlooked.values()]);
+      const segments = all.filter(isIntact);
+      this.#faulty = all.filter((segment) => !isIntact(segment));
       const chains = chainsOf(segments);
       this.tip = chains.at(-1)?.at(-1);
       this.#setOutline(chains);
@@ -121,12 +126,17 @@ export class ArchiveWriter {
     const hours = new Set([known.start, known.end].map((position) => hourOf(this.#keys.set, position)));
     let confirmed = false;
     for (const hour of hours) {
-      const segments = this.#merger.intact([...keyFiles, ...(await list(files, hour, REQUEST_LIMIT))]);
+      const segments = segmentsAmong([...keyFiles, ...(await list(files, hour, REQUEST_LIMIT))]);
       confirmed ||= segments.some((segment) => !endsAfter(known, segment));
       this.learn(segments);
       hours.add(hourOf(this.#keys.set, (this.tip ?? known).end));
     }
     return confirmed;
+  }
+
+  /** Makes the next upload read its key file first, and write it again if it is missing. */
+  recheckKey(): void {
+    this.#checkedKeyId = undefined;
   }
 
   /** Uploads a segment and reads its size back. After a checksum, that request is left to the next full listing. */
@@ -154,6 +164,7 @@ export class ArchiveWriter {
   async #keyForUpload(files: StorageFiles): Promise<string> {
     if (this.#checkedKeyId !== undefined) return this.#checkedKeyId;
     const keyId = this.#keyIds[0] ?? this.tip?.keyId ?? (await this.#keys.create(files));
+    if (this.#keyIds.length === 0) this.#keyIds = [keyId];
     await this.#keys.open(files, keyId);
     this.#checkedKeyId = keyId;
     return keyId;
@@ -174,6 +185,6 @@ export class ArchiveWriter {
     const newest = new Set(chains.at(-1)?.slice(-UNJOINED_SEGMENTS));
     const slotOf = (segment: Segment): number | null => (newest.has(segment) ? null : 0);
     this.#outline = chains.flatMap((chain) => runsOf(chain, slotOf).map(joinRun));
-    this.ranges = archiveRanges(this.#outline);
+    this.ranges = archiveRanges([...this.#faulty, ...this.#outline]);
   }
 }

@@ -3,12 +3,14 @@
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { HOUR, SECOND } from '../../../src/base/units.ts';
+import { writesLostToRestore } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { type ClockedStack, startWithClocks } from '../../support/clocks.ts';
 import type { Database } from '../../support/database.ts';
 import { searchableDatabase } from '../../support/mistakes.ts';
 import { contents, insert } from '../../support/restores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
@@ -26,6 +28,12 @@ beforeAll(async () => {
   });
 });
 afterAll(() => stack?.stop());
+
+test('a restore under a writer archives every acknowledged write that it replaces', async () => {
+  expect(await writesLostToRestore(db, await nextBackup(db))).toEqual([]);
+  await db.withClient((client) => client.db('live').collection('writes').drop());
+  await new Backups(db).condition('Configured');
+});
 
 test('a snapshot succeeds, a recent time is refused, and a deletion keeps the last write', async () => {
   await insert(db, 'shop.marks', [1]);

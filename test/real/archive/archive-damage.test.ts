@@ -1,5 +1,15 @@
 /** Damage to each kind of file of a recovery window, found by each kind of restore. The tests build on each other. */
-import { chmodSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
 import { RANGE_ENDS } from '../../../src/model/kinds/rangeEnd.ts';
@@ -24,7 +34,7 @@ beforeAll(async () => {
   db = await Database.create(stack, 'shop', spec);
   backups = new Backups(db);
   path = (await backups.finished(await nextBackup(db))).destination ?? '';
-  await insert(db, 'shop.orders', [1]);
+  await insert(db, 'shop.orders', [1, 2]);
 });
 afterAll(() => stack?.stop());
 
@@ -36,16 +46,19 @@ function alter(file: string, from = 0): () => void {
   return () => writeFileSync(file, intact);
 }
 
-/** A new time, and the segments that have it. The archive is past them, or the agent would upload them again. */
-async function archivedTime(backup: string): Promise<{ pointInTime: string; files: readonly string[] }> {
+/** A new time that the archive is past. */
+async function archivedTime(backup: string): Promise<string> {
   const pointInTime = await nextSecond();
-  const time = Date.parse(pointInTime);
   await untilSaved(db, backup, pointInTime);
   await untilSaved(db, backup, await nextSecond().then(nextSecond));
-  const files = (await segmentsIn({ type: 'filesystem', path }, db.name))
+  return pointInTime;
+}
+
+async function segmentsWith(pointInTime: string): Promise<readonly string[]> {
+  const time = Date.parse(pointInTime);
+  return (await segmentsIn({ type: 'filesystem', path }, db.name))
     .filter(({ start, end }) => timeOf(start.ts) < time && time <= timeOf(end.ts))
     .map(({ key }) => `${path}/${key}`);
-  return { pointInTime, files };
 }
 
 async function copyOrders(name: string, spec: Fields): ReturnType<typeof untilRestore> {
@@ -58,7 +71,7 @@ async function copyOrders(name: string, spec: Fields): ReturnType<typeof untilRe
 test('a collection restore finds an altered first segment, and the range returns with the file', async () => {
   const receiver = await addReceiver(stack);
   const backup = await nextBackup(db);
-  const { pointInTime } = await archivedTime(backup);
+  const pointInTime = await archivedTime(backup);
   const later = await archivedTime(backup);
   const repairs = (await segmentsIn({ type: 'filesystem', path }, db.name))
     .filter(({ start }) => timeOf(start.ts) < Date.parse(pointInTime))
@@ -71,35 +84,64 @@ test('a collection restore finds an altered first segment, and the range returns
     (s) => s.rangeEndReason === RANGE_ENDS.SegmentLost,
   );
   expect([problem, restorableUntil]).toEqual([undefined, undefined]);
+  expect(globSync(`${path}/oplog/*/*/*.damaged-*`)).not.toEqual([]);
   await nextBackup(db, Date.parse(pointInTime));
   await stack.until(() => alertsOf(receiver, 'RestorableRangeEnded').length > 0, 'the alert');
 
   for (const repair of repairs) repair();
   const collection = ['--collection', 'shop.orders', '--as', 'shop.repaired'];
-  const source = ['--backup', backup, '--time', later.pointInTime, '--skip-checks'];
+  const source = ['--backup', backup, '--time', later, '--skip-checks'];
   await stack.run('restore', 'create', 'shop', ...collection, ...source, '--yes');
   await backups.until(backup, ({ rangeEndReason }) => rangeEndReason === undefined);
 });
 
-test('a restore that finds a segment missing ends the range, until the file is back', async () => {
+/** Runs `work` while the member neither uploads nor lists its archive. */
+async function whileArchiverRests(work: () => Promise<void>): Promise<void> {
+  await db.change(windowPolicy('disk', { archiveInterval: '10m' }));
+  await nextSecond().then(nextSecond).then(nextSecond);
+  await backups.condition('Configured');
+  await work();
+  await db.change(windowPolicy());
+}
+
+test('a restore that finds a segment missing ends the range, until the member has uploaded it again', async () => {
   const backup = await nextBackup(db);
-  const { pointInTime, files } = await archivedTime(backup);
-  const removed = files.map((file) => ({ file, data: readFileSync(file) }));
-  for (const file of files) rmSync(file);
-  expect(await copyOrders('missing', { backup, pointInTime })).toMatchObject({
-    cause: { code: 'OplogMissing' },
+  const pointInTime = await archivedTime(backup);
+  await whileArchiverRests(async () => {
+    for (const file of await segmentsWith(pointInTime)) rmSync(file);
+    expect(await copyOrders('missing', { backup, pointInTime })).toMatchObject({
+      cause: { code: 'OplogMissing' },
+    });
+    const { problem, restorableUntil = '' } = await backups.until(
+      backup,
+      (s) => s.rangeEndReason === RANGE_ENDS.SegmentLost,
+    );
+    expect([problem, restorableUntil < pointInTime]).toEqual([undefined, true]);
+    await nextBackup(db, Date.parse(pointInTime));
   });
-  const { problem, restorableUntil = '' } = await backups.until(
-    backup,
-    (s) => s.rangeEndReason === RANGE_ENDS.SegmentLost,
-  );
-  expect([problem, restorableUntil < pointInTime]).toEqual([undefined, true]);
-  await nextBackup(db, Date.parse(pointInTime));
-  for (const { file, data } of removed) writeFileSync(file, data);
   await backups.until(backup, ({ rangeEndReason }) => rangeEndReason === undefined);
+  expect(await copyOrders('refilled', { backup, pointInTime })).toMatchObject({ state: 'Succeeded' });
+  expect(await contents(db)).toMatchObject({ 'shop.refilled': [1, 2] });
+});
+
+test('a restore names a missing key, and continues when it is back', async () => {
+  const backup = await nextBackup(db);
+  const pointInTime = await archivedTime(backup);
+  const [key = ''] = globSync(`${path}/oplog/*/key-*`);
+  const intact = readFileSync(key);
+  await whileArchiverRests(async () => {
+    rmSync(key);
+    const spec = { namespaces: ['shop.orders'], restoreAs: 'shop.keyless', backup, pointInTime };
+    await stack.apply(restoreDocument(db, 'keyless', spec));
+    await untilRestore(stack, 'keyless', ({ message = '' }) => message.includes(basename(key)));
+    writeFileSync(key, intact);
+    expect(await untilRestore(stack, 'keyless')).toMatchObject({ state: 'Succeeded' });
+  });
 });
 
 test('an altered key is repaired', async () => {
+  // The archiver has its copy of the key after an upload.
+  await archivedTime(await nextBackup(db));
   const [key = ''] = globSync(`${path}/oplog/*/key-*`);
   const intact = readFileSync(key);
   alter(key, statSync(key).size - 20);
@@ -112,8 +154,28 @@ test('a drill finds an altered pack, and a new snapshot that does not reuse it f
   const since = Date.now();
   await stack.belay(['backup', 'drill', 'shop']);
   await backups.until(damaged, ({ problem }) => problem !== undefined);
+  const { out, err } = await stack.belay(['restore', 'create', 'shop', '--backup', damaged, '--plan']);
+  expect(out + err).toContain(`backup ${damaged} is marked`);
   const backup = await nextBackup(db, since);
   await backups.condition('Configured');
   expect(await copyOrders('renewed', { backup })).toMatchObject({ state: 'Succeeded' });
-  expect(await contents(db)).toMatchObject({ 'shop.renewed': [1] });
+  expect(await contents(db)).toMatchObject({ 'shop.renewed': [1, 2] });
+});
+
+test('a replaced directory gets the key before a segment, and its first snapshot has a range', async () => {
+  const lost = await nextBackup(db);
+  const root = `${stack.dir}/backups`;
+  const [marker = ''] = globSync(`${root}/.belay-storage-*`);
+  renameSync(root, `${root}-away`);
+  mkdirSync(root);
+  await backups.condition('StorageNotMounted');
+  const since = Date.now();
+  writeFileSync(marker, '');
+  await stack.until(() => globSync(`${path}/oplog/*/*/*.age`).length > 0, 'a segment');
+  expect(globSync(`${path}/oplog/*/key-*`)).toHaveLength(1);
+  await backups.until(lost, ({ state }) => state === 'Missing');
+  const backup = await nextBackup(db, since);
+  await insert(db, 'shop.orders', [3]);
+  await copyOrders('replaced', { backup, pointInTime: await archivedTime(backup) });
+  expect(await contents(db)).toMatchObject({ 'shop.replaced': [1, 2, 3] });
 });

@@ -11,6 +11,7 @@ import {
   segmentsIn,
   startWithoutPbm,
   windowPolicy,
+  writesLostToRestore,
 } from '../../support/archive.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -108,4 +109,11 @@ test('a suspension under a writer archives every acknowledged write', async () =
   await writer.close();
   const archived = new Set(await archivedWrites(storage, 'shop'));
   expect(writer.acknowledged.slice(-50).filter((id) => !archived.has(id))).toEqual([]);
+});
+
+test('a restore under a writer archives every acknowledged write that it replaces', async () => {
+  await stack.run('resume', 'shop');
+  await writer.close();
+  await backups.condition('Configured');
+  expect(await writesLostToRestore(db, await nextBackup(db))).toEqual([]);
 });

@@ -58,6 +58,8 @@ export interface MemberStop {
   readonly config: MemberGoalConfig;
   /** The stop was not ordered by the control plane, so all other processes of the database may be stopping too. */
   readonly uncoordinated: boolean;
+  /** The member restarts on another data directory, as all members do at once in a restore. */
+  readonly switchesData: boolean;
 }
 
 /** A member has one instance of each method. It must be cheap while the member has no goal. */

@@ -1,6 +1,6 @@
 /** Reads the saved oplog between a snapshot and the target time, and refuses any range that is not one complete history. */
 
-import { WrongKey } from '../../../backup/archive/keys.ts';
+import { MissingKey, WrongKey } from '../../../backup/archive/keys.ts';
 import { savedFiles } from '../../../backup/methods.ts';
 import { isAnotherHistory, reopensData, startsRestore } from '../../../backup/oplog/breaks.ts';
 import { type Cursor, Discontinuity, type SavedFile, type SavedOplog } from '../../../backup/oplog/cursor.ts';
@@ -35,6 +35,8 @@ const OPLOG_MISSING: RestoreCause = { code: 'OplogMissing' };
 
 /** After this time, the oplog's file is the faster way to the same entries. */
 const HISTORY_PATIENCE: Millis = MINUTE;
+/** A running member writes a missing key file again at its next upload, which by default is within a minute. */
+const KEY_PATIENCE: Millis = 90 * SECOND;
 
 type Reader = Pick<RecoveryContext, 'signal' | 'progress' | 'retrying' | 'beforeDownload'>;
 
@@ -65,7 +67,8 @@ class Retries {
   /** Throws the error, or returns when the read should be repeated. */
   async failed(error: unknown): Promise<void> {
     const { signal, retrying } = this.#reader;
-    if (signal.aborted || !mayPass(error) || this.#failures * READ_RETRY > this.#patience) throw error;
+    const patience = error instanceof MissingKey ? KEY_PATIENCE : this.#patience;
+    if (signal.aborted || !mayPass(error) || this.#failures * READ_RETRY > patience) throw error;
     retrying((error as Error).message);
     if (this.#failures++ > 0) await pause(systemClock, READ_RETRY);
   }
@@ -149,7 +152,9 @@ export async function* savedEntries(
         refuseDamage();
         throw after(error.message);
       }
-      await retries.failed(error);
+      await retries.failed(error).catch(() => {
+        throw error instanceof MissingKey ? after(error.message, OPLOG_MISSING) : error;
+      });
       chunks.push(chunk);
       continue;
     }

@@ -5,7 +5,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
-import { ArchiveKeys } from '../../../../backup/archive/keys.ts';
+import type { Gap } from '../../../../backup/archive/chains.ts';
+import { ArchiveKeys, MissingKey } from '../../../../backup/archive/keys.ts';
 import type { Position, Segment } from '../../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
 import { endLastSecond } from '../../../../backup/oplog/clusterTime.ts';
@@ -20,12 +21,13 @@ import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { ArchiveFacts, ArchiveGoal } from '../../../../protocol/archive.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { abortable, bounded, systemClock } from '../../../../system/clock.ts';
+import type { MemberStop } from '../method.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { appendNote, ProgressNotes } from './notes.ts';
 import { firstUnrestorable, nextAction, type RoundState } from './round.ts';
 import { Backlog, commitPoint, hasWritesFrom } from './source.ts';
 import type { StoppedWrites } from './stopWrites.ts';
-import { continueTimeline, uploadOplog } from './upload.ts';
+import { continueTimeline, fillGap, uploadOplog } from './upload.ts';
 import {
   afterSeeing,
   afterStandBy,
@@ -47,8 +49,10 @@ const LAST_LISTING_LIMIT: Millis = 5 * SECOND;
 const OPTIONAL_LISTING_LIMIT: Millis = SECOND;
 /** The backlog is measured when the archive has not reached the commit point for this long. */
 const BEHIND_AFTER: Millis = MINUTE;
-/** A suspension or deletion removes the goal before it stops the members, which accept writes until then. */
+/** A suspension, deletion or restore removes the goal before it stops the members, which accept writes until then. */
 const STOP_FOLLOWS_WITHIN: Millis = 10 * MINUTE;
+/** On a storage other than a directory, each check of the key file is a billed request. */
+const REMOTE_KEY_CHECK_INTERVAL: Millis = 25 * SECOND;
 
 /** A primary or secondary. Addresses are `host:port`. */
 export interface Role {
@@ -87,6 +91,7 @@ export class Archiver {
   #caughtUpAt: Millis = performance.now();
   /** The backlog begins here while no tip is known. */
   #firstCommitted: bigint | undefined;
+  #keyCheckedAt: Millis = performance.now();
   #isLookingForOthers = false;
   #failures = 0;
   #problem: Pick<ArchiveFacts, 'error' | 'backlogShare'> = {};
@@ -98,8 +103,12 @@ export class Archiver {
     this.facts = { location: storageLocation(goal.storage), state: 'starting' };
     this.#housekeeping = new Housekeeping({
       goal,
-      keys: new ArchiveKeys(member.replicaSet, goal.password),
+      keys: new ArchiveKeys(member.replicaSet, goal.password, (file) => {
+        member.log.warn('wrote the missing key file of the oplog archive again', { file });
+        this.#housekeeping.requestListing();
+      }),
       listed: () => this.#report(),
+      fillGap: (files, gap, advance) => this.#fillGap(files, gap, advance),
       log: member.log,
       describe: this.#describe,
     });
@@ -144,8 +153,14 @@ export class Archiver {
     this.#closeStorage();
   }
 
-  /** Whether a stop of the member must be preceded by `uploadBeforeStop`. */
-  get expectsLastWrites(): boolean {
+  /**
+   * Whether a stop of the member must be preceded by `uploadBeforeStop`. Before a switch of its data, only the member that has just
+   * finished the archive adds to it. Another may have missed the restore, or would prolong its outage with a failing storage.
+   */
+  expectsLastWrites({ switchesData }: MemberStop): boolean {
+    const { state, error } = this.facts;
+    const hasFinishedArchive = state === 'stopped' && error === undefined && this.#uploader.role !== null;
+    if (switchesData && !hasFinishedArchive) return false;
     return this.#stoppedAt === null || performance.now() - this.#stoppedAt < STOP_FOLLOWS_WITHIN;
   }
 
@@ -180,6 +195,7 @@ export class Archiver {
       if (!(await writer.followTip(files))) return;
     } else if (writer.tip === undefined || writer.tip.key !== this.#notes.ownKey) await this.#findTip(files);
     const { sharded } = this.#member;
+    writer.recheckKey();
     await continueTimeline({
       writer,
       files,
@@ -326,6 +342,7 @@ export class Archiver {
       await this.#notes.read(client(), await commitPoint(client()));
       return this.#writer.tip?.key === segment.key;
     };
+    this.#recheckKeyIfDue(now);
     await uploadOplog({
       writer: this.#writer,
       files: await this.#open(),
@@ -335,6 +352,30 @@ export class Archiver {
       sharded,
       until,
       uploaded,
+    });
+  }
+
+  /** No segment can be read without the key. After a failure, the storage may have been replaced with an empty one. */
+  #recheckKeyIfDue(now: Millis): void {
+    const interval = this.#goal.storage.type === 'filesystem' ? 0 : REMOTE_KEY_CHECK_INTERVAL;
+    if (now - this.#keyCheckedAt < interval && this.#failures === 0 && !this.#stopping) return;
+    this.#keyCheckedAt = now;
+    this.#writer.recheckKey();
+  }
+
+  #fillGap(files: StorageFiles, gap: Gap, advance: () => void): Promise<boolean> {
+    const { client, sharded, role } = this.#member;
+    return fillGap(gap, {
+      writer: this.#writer,
+      files,
+      member: client(),
+      peers: () => role()?.members.map(client) ?? [],
+      readConcern: 'majority',
+      sharded,
+      uploaded: async () => {
+        advance();
+        return true;
+      },
     });
   }
 
@@ -386,6 +427,8 @@ export class Archiver {
   /** A primary tries again from the known tip. If the failed upload has arrived, readers skip its duplicate. */
   async #fail(failure: unknown): Promise<void> {
     this.#closeStorage();
+    // Without a copy of the key, a listing finds no readable segment, and a new archive begins.
+    if (failure instanceof MissingKey) this.#housekeeping.requestListing();
     // A secondary waits again, so that the primary is the first to try after an outage.
     if (this.#uploader.role !== 'primary') this.#standBy(performance.now(), performance.now());
     if (this.#stopping || ++this.#failures === 1) return;

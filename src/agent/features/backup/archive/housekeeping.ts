@@ -1,5 +1,7 @@
-/** Lists the whole archive and merges its segments. This runs beside the uploads, on its own connection to the storage. */
+/** Lists the whole archive, fills its gaps and merges its segments. This runs beside the uploads, on its own connection to the storage. */
+import { type Gap, gapsOf } from '../../../../backup/archive/chains.ts';
 import type { ArchiveKeys } from '../../../../backup/archive/keys.ts';
+import type { Segment } from '../../../../backup/archive/layout.ts';
 import { MERGE_PERIOD, Merger } from '../../../../backup/archive/merge.ts';
 import { ArchiveWriter } from '../../../../backup/archive/writer.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
@@ -23,6 +25,8 @@ interface Options {
   readonly describe: (error: unknown) => string;
   /** Called after each listing, also if it has failed. */
   readonly listed: () => void;
+  /** Uploads the entries of a gap again, and calls `advance` after each segment. Returns false if no member has them. */
+  readonly fillGap: (files: StorageFiles, gap: Gap, advance: () => void) => Promise<boolean>;
 }
 
 export class Housekeeping {
@@ -35,6 +39,7 @@ export class Housekeeping {
   #nextPass: Millis | null = null;
   #failure: { readonly count: number; readonly message: string } | null = null;
   #copiedKeyId: string | undefined;
+  #isListingRequested = false;
 
   constructor(options: Options) {
     const { goal, keys } = options;
@@ -42,7 +47,7 @@ export class Housekeeping {
     this.#options = options;
     this.#merger = new Merger(keys, period);
     this.#passInterval = period / PASSES_PER_PERIOD;
-    this.writer = new ArchiveWriter(keys, this.#merger, { checksumsWrites: goal.storage.type === 's3' });
+    this.writer = new ArchiveWriter(keys, { checksumsWrites: goal.storage.type === 's3' });
   }
 
   /** Why new uploads cannot be restored: a restore needs the listing too, and so do the reported ranges. One failure is not reported. */
@@ -61,9 +66,16 @@ export class Housekeeping {
     // The previous uploader may just have merged segments, whose parts must outlast the listings that are running.
     this.#nextPass ??= now + this.#passInterval;
     const merges = now >= this.#nextPass;
-    if (this.#running !== null || (this.writer.isComplete && !merges && this.#failure === null)) return;
+    const needsListing = !this.writer.isComplete || this.#failure !== null || this.#isListingRequested;
+    if (this.#running !== null || !(merges || needsListing)) return;
+    this.#isListingRequested = false;
     this.#running = { abort: new AbortController(), since: now };
     void this.#run(merges, this.#running.abort.signal);
+  }
+
+  /** Makes a listing due, because the storage may have lost files. */
+  requestListing(): void {
+    this.#isListingRequested = true;
   }
 
   /** A standby reads the key file once. If it is damaged and the uploader leaves, nothing else could open the archive. */
@@ -88,13 +100,14 @@ export class Housekeeping {
   async #run(merges: boolean, stopped: AbortSignal): Promise<void> {
     const { goal, log, describe, listed } = this.#options;
     let segmentCount: number | undefined;
-    const work = async (files: StorageFiles): Promise<void> => {
+    const work = async (files: StorageFiles, advance: () => void): Promise<void> => {
       const segments = await this.writer.listAll(files);
       segmentCount = segments.length;
       this.#failure = null;
       listed();
-      const foundDamage = merges && (await this.#merger.pass(files, segments));
-      if (foundDamage) await this.writer.listAll(files);
+      const filled = await this.#fillGaps(files, segments, advance);
+      const foundDamage = merges && (await this.#merger.pass(files, filled));
+      if (foundDamage) await this.#fillGaps(files, await this.writer.listAll(files), advance);
     };
     const error = await withStorageProgress(goal.storage, stopped, work).then(() => null, describe);
     if (stopped.aborted) return;
@@ -107,5 +120,26 @@ export class Housekeeping {
       this.#nextPass = performance.now() + intervals * this.#passInterval;
     }
     listed();
+  }
+
+  /** Returns the segments afterwards. After a failure, the next listing finds the gap again. */
+  async #fillGaps(
+    files: StorageFiles,
+    segments: readonly Segment[],
+    advance: () => void,
+  ): Promise<readonly Segment[]> {
+    const { fillGap, log, describe, listed } = this.#options;
+    let hasFilled = false;
+    for (const gap of gapsOf(segments)) {
+      const after = gap.after.key;
+      try {
+        if (!(await fillGap(files, gap, advance))) continue;
+        hasFilled = true;
+        log.warn('uploaded a missing or damaged part of the oplog archive again', { after });
+      } catch (error) {
+        log.warn('cannot fill a gap in the oplog archive', { after, error: describe(error) });
+      }
+    }
+    return hasFilled ? this.writer.listAll(files).finally(listed) : segments;
   }
 }

@@ -22,7 +22,7 @@ import {
 import { DEFAULT_QUIESCE, quiesceMillis } from '../../../core/process/quiesce.ts';
 import type { BackupMember, BackupMethod, MemberStop } from '../method.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
-import { type Delays, stopWrites } from './stopWrites.ts';
+import { type Delays, stopWrites, stopWritesAtOnce } from './stopWrites.ts';
 
 interface RunningArchive {
   /** Absent once the archiver has been told to finish. */
@@ -124,11 +124,11 @@ function delaysOf({ config, uncoordinated }: MemberStop): Delays {
 
 /** Archives a member's last writes, because its volume may be deleted right after the stop. Every step has a time limit. Never rejects. */
 async function archiveLastWrites(archivers: readonly Archiver[], stop: MemberStop, log: Log): Promise<void> {
-  const waiting = archivers.filter((archiver) => archiver.expectsLastWrites);
+  const waiting = archivers.filter((archiver) => archiver.expectsLastWrites(stop));
   if (waiting.length === 0) return;
   const client = openClient(endpointOf(stop.config), internalLogin(stop.config));
   try {
-    const stopped = await stopWrites(client, delaysOf(stop));
+    const stopped = await (stop.switchesData ? stopWritesAtOnce(client) : stopWrites(client, delaysOf(stop)));
     if (stopped !== null)
       await Promise.all(waiting.map((archiver) => archiver.uploadBeforeStop(client, stopped)));
   } catch (error) {

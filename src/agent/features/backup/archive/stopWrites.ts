@@ -63,22 +63,30 @@ export async function stopWrites(client: MongoClient, delays: Delays): Promise<S
   throw new Error('the member could not be kept from accepting writes');
 }
 
-/** Returns whether a majority has all of the member's entries. */
-async function stepDown(client: MongoClient, status: Document): Promise<boolean> {
-  await appendNote(client);
-  const command = (seconds: number, force: boolean): Promise<Document> =>
-    run(
-      client,
-      { replSetStepDown: UNELECTABLE_SECONDS, secondaryCatchUpPeriodSecs: seconds, force },
-      seconds,
-    );
-  const hasSecondary = hasMemberIn(status, SECONDARY);
-  // Only a stepdown without `force` hands over to a secondary at once.
-  if (hasSecondary && (await succeeds(command(CATCH_UP_SECONDS, false)))) return true;
-  await command(hasSecondary ? FORCED_CATCH_UP_SECONDS : 0, true).catch((error: unknown) => {
+/** Does not wait for the secondaries, which are stopping too. */
+export async function stopWritesAtOnce(client: MongoClient): Promise<StoppedWrites> {
+  const wasPrimary = (await run(client, { replSetGetStatus: 1 }))['myState'] === PRIMARY;
+  if (wasPrimary) await forceStepDown(client, 0);
+  return describeEnd(client, wasPrimary, false);
+}
+
+const requestStepDown = (client: MongoClient, seconds: number, force: boolean): Promise<Document> =>
+  run(client, { replSetStepDown: UNELECTABLE_SECONDS, secondaryCatchUpPeriodSecs: seconds, force }, seconds);
+
+async function forceStepDown(client: MongoClient, catchUpSeconds: number): Promise<void> {
+  await requestStepDown(client, catchUpSeconds, true).catch((error: unknown) => {
     // It may have lost its majority meanwhile.
     if (codeOf(error) !== NOT_WRITABLE_PRIMARY) throw error;
   });
+}
+
+/** Returns whether a majority has all of the member's entries. */
+async function stepDown(client: MongoClient, status: Document): Promise<boolean> {
+  await appendNote(client);
+  const hasSecondary = hasMemberIn(status, SECONDARY);
+  // Only a stepdown without `force` hands over to a secondary at once.
+  if (hasSecondary && (await succeeds(requestStepDown(client, CATCH_UP_SECONDS, false)))) return true;
+  await forceStepDown(client, hasSecondary ? FORCED_CATCH_UP_SECONDS : 0);
   return false;
 }
 

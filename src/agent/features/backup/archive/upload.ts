@@ -1,5 +1,6 @@
-/** Brings the archive up to a member's commit point. */
+/** Brings the archive up to a member's commit point, and fills its gaps. */
 import type { MongoClient } from 'mongodb';
+import type { Gap } from '../../../../backup/archive/chains.ts';
 import { SegmentDraft } from '../../../../backup/archive/frames.ts';
 import type { Position, Segment } from '../../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
@@ -51,6 +52,17 @@ export async function uploadOplog(upload: Upload): Promise<void> {
   await writer.listAll(files);
   const start = writer.tip?.key === tip?.key ? await findPosition(member, until) : null;
   if (start !== null) await copy(upload, member, (tip?.timeline ?? 0) + 1, start, new Set());
+}
+
+/** Uploads the entries of a gap again. Returns false if no member has them any more. */
+export async function fillGap({ after, until }: Gap, source: Omit<Upload, 'until'>): Promise<boolean> {
+  const upload = { ...source, until };
+  const server = await serverWith(after.end, upload);
+  if (server === undefined || !(await hasEntry(server, until))) return false;
+  // Retention deletes the oldest segments first. If it has overtaken the listing, the segment before the gap is gone too.
+  if ((await upload.files.size(after.key).catch(() => 0)) !== after.size) return false;
+  await copy(upload, server, after.timeline, after.end, await openTransactions(server, after));
+  return true;
 }
 
 /** One segment is uploaded while the next is compressed, and the server reads a batch meanwhile. */

@@ -43,7 +43,8 @@ function rangeOfSet(ranges: readonly OplogRange[], start: RestorePoint, term: nu
   if (range === undefined) return NOT_ARCHIVED;
   const { end, limit, writtenAt = end, uncertain = [] } = range;
   const isOfEarlierData = limit !== undefined && term !== undefined && isLaterHistory(limit.term, term);
-  if (range === ranges.at(-1) && (end < start.time || isOfEarlierData)) return {};
+  const mayGrow = range === ranges.at(-1) && range.endCode !== 'SegmentLost';
+  if (mayGrow && (end < start.time || isOfEarlierData)) return {};
   const ended = reportedEnd(range);
   if (isOfEarlierData) return ended;
   const endPoint = { time: end, increment: limit?.increment };

@@ -18,19 +18,27 @@ import {
   CHECK_RESULT,
   type Condition,
   canCheck,
+  conditional,
   hasCompleteData,
   isSharded,
   type Procedure,
   REAPPLY_USERS,
   type RestoreMethod,
   SAFETY_BACKUP,
+  SAVE_ARCHIVE,
   type Stages,
   UNBLOCK_WRITES,
   when,
 } from '../method.ts';
 import { reportedBalancer } from '../settings.ts';
 import { filesBytesOf, sourceSetOf } from '../source.ts';
-import type { RestoreProblem, RestoreRequest, RestoreSource, RestoreStrategy } from '../types.ts';
+import type {
+  ActiveRestore,
+  RestoreProblem,
+  RestoreRequest,
+  RestoreSource,
+  RestoreStrategy,
+} from '../types.ts';
 import {
   availableMemory,
   freeSpace,
@@ -229,11 +237,10 @@ const hasOtherBalancer: Condition = ({ balancer }, input) => {
 };
 
 /** The members normally prepare and compare the data before the restore begins. `reopenSet` resets the users. */
-const snapshotProcedure = (saveOplog: Stages): Procedure => ({
+const snapshotProcedure = (beforeSwitch: Stages): Procedure => ({
   load: [
     ...SAFETY_BACKUP,
-    ...saveOplog,
-    ...when(isSharded, 'stopRouters'),
+    ...beforeSwitch,
     ...when(({ before }) => before !== 'prepare', 'switchData', 'loadSnapshot'),
     'openSnapshot',
   ],
@@ -250,14 +257,25 @@ const snapshotProcedure = (saveOplog: Stages): Procedure => ({
   ],
 });
 
+/**
+ * A cluster can be restored only to a point that all of its archives reach, so its writes must end before their last uploads.
+ * Earlier releases stopped the routers afterwards, and a restore that one of them began keeps that order.
+ */
+const stopsRoutersFirst = ({ source, stage, routersStopped }: ActiveRestore): boolean =>
+  source?.replicaSets.some(({ shardIndex }) => shardIndex !== null) === true &&
+  (stage !== 'saveArchive' || routersStopped === true);
+
 /** `saveOplog` are the stages that save the last writes of the replaced data. */
 export function snapshotRestore(saveOplog: Stages): RestoreMethod {
-  const procedure = snapshotProcedure(saveOplog);
+  const stopRouters = when(isSharded, 'stopRouters');
+  const saveChunks = saveOplog.filter((entry) => conditional(entry).stage !== 'saveArchive');
+  const routersFirst = snapshotProcedure([...saveChunks, ...stopRouters, ...SAVE_ARCHIVE]);
+  const routersLast = snapshotProcedure([...saveOplog, ...stopRouters]);
   return {
     versionProblem,
     selectionProblem: () =>
       'a snapshot replaces all data; omit namespaces, or get collections back under new names with restoreAs (--as)',
     strategy,
-    procedure: () => procedure,
+    procedure: (restore) => (stopsRoutersFirst(restore) ? routersFirst : routersLast),
   };
 }
