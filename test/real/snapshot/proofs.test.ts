@@ -23,11 +23,17 @@ let db: Database;
 
 /** While this file exists, every temporary mongod fails. Members start as usual. */
 const fault = (): string => `${stack.dir}/wrapped/fault`;
+/** While this one exists, the replay of an insert into `shop.late` fails. */
+const replayFault = (): string => `${fault()}-in-replay`;
+const FAIL_POINT = 'failpoint.failCollectionInserts={mode:"alwaysOn",data:{collectionNS:"shop.late"}}';
 
 function installWrapper(version: string): void {
   mkdirSync(`${stack.dir}/wrapped/${version}/bin`, { recursive: true });
   const script = `#!/bin/sh
 case "$*" in *--dbpath*) [ -e ${fault()} ] && echo 'this build lacks a parameter' && exit 2 ;; esac
+if [ -e ${replayFault()} ] && grep -qs startupRecoveryForRestore "$2"; then
+  set -- "$@" --setParameter enableTestCommands=1 --setParameter '${FAIL_POINT}'
+fi
 exec ${MONGODB_DIR}/${version}/bin/mongod "$@"
 `;
   writeFileSync(`${stack.dir}/wrapped/${version}/bin/mongod`, script, { mode: 0o755 });
@@ -96,23 +102,28 @@ test('a proof that does not fit its limit tests the build and the keys, and says
 });
 
 test('an archive that cannot be replayed takes its times out of the ranges, and a new snapshot follows', async () => {
-  const { backup: first } = await untilProof('Partial');
-  for (const segment of globSync(`${stack.dir}/backups/**/*.bson.zst.age`)) {
-    const bytes = readFileSync(segment);
-    writeFileSync(segment, bytes.fill(0, bytes.length - 8));
-  }
+  const first = 'unreplayable';
+  await new Backups(db).take(first, SNAPSHOT);
+  await insert(db, 'shop.late', [1]);
+  const insertedAt = Date.now();
+  await new Backups(db).until(first, ({ restorableUntil = '' }) => Date.parse(restorableUntil) > insertedAt);
+  writeFileSync(replayFault(), '');
   await setProofs({});
   const { proof, restoreTo = '' } = await new Backups(db).until(
     first,
     (status) => status.proof?.state === 'Failed',
   );
   expect(proof).toMatchObject({ cause: 'Oplog' });
+  expect(await backupReady()).toMatchObject({ status: 'False', reason: 'ProofFailed' });
   await untilProof('Proven');
   await untilBackupReady('True');
   const { restorable = [], lastSuccessful } = (await summary()) ?? {};
   expect(lastSuccessful?.name).not.toBe(first);
   const later = restorable.filter(({ to }) => to > restoreTo);
   expect(later.map(({ from }) => from)).toEqual([lastSuccessful?.restoreTo]);
+  rmSync(replayFault());
+  await new Backups(db).take('replayable', SNAPSHOT);
+  await new Backups(db).until(first, (status) => status.proof?.state === 'Proven');
 });
 
 testOnce('a killed agent and a storage that vanishes for a while condemn no snapshot', async () => {

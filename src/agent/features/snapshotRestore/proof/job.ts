@@ -85,6 +85,9 @@ async function startWithoutData({ context, job, contents }: Run): Promise<void> 
 /** Finds out whether the snapshot or the oplog after it has made `restore` fail. */
 async function blame(run: Run, restore: typeof restorePart, error: unknown): Promise<Finding> {
   if (isDamage(error)) return failure('Damage', error);
+  const isUnreadable =
+    error instanceof WrongKey || ['OplogDamaged', 'OplogMissing'].includes(restoreCauseOf(error).code);
+  if (isUnreadable) return failure('Oplog', error);
   const replays = run.job.time !== undefined && condemns(error);
   const isOplogFault = replays && (await errorOf(restore(run, { source: run.job.source }))) === null;
   return failure(isOplogFault ? 'Oplog' : 'Snapshot', error);
