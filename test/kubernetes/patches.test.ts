@@ -102,9 +102,9 @@ describe.runIf(ownCluster())('automatic patches', () => {
       'for p in /proc/[0-9]*; do readlink $p/exe; done; true',
     ];
     await until('the process', async () =>
-      (await belay.kubectl(...programs).catch(String)).includes(`/${NEW}/bin/mongod`),
+      (await belay.kubectl(...programs).catch(String)).includes(`/.builds/${NEW}_`),
     );
-    await until('the member', async () => (await belay.cli('get', 'mongodb', '-A')).includes('Ready'));
+    await belay.kubectl('wait', 'pod/orders-0', '--for=condition=Ready', '--timeout=4m');
     await untilPatch('Current', NEW);
   });
 
