@@ -27,8 +27,8 @@ function overdueRestore({ state, now }: PlannerInput): ActiveRestore | null {
 
 /** The id of the member's process if an overdue restore is waiting for its shutdown, otherwise null. */
 export function overdueShutdown(input: PlannerInput, view: MemberView): number | null {
-  const process = view.facts?.process;
-  return process?.kind === 'running' && isStopping(view) && overdueRestore(input) ? process.pid : null;
+  const mongod = view.facts?.process;
+  return mongod?.kind === 'running' && isStopping(view) && overdueRestore(input) ? mongod.pid : null;
 }
 
 function lateMembers(input: PlannerInput, restore: ActiveRestore): readonly MemberView[] {

@@ -19,6 +19,8 @@ async function listedAt(finding: Listing['findings'][number]): Promise<readonly 
 }
 
 test('a range that lost files have ended is checked again soon, and then less often', async () => {
-  expect(await listedAt({ uid: 'a', rangeEndCode: 'SegmentLost' })).toEqual([0, 15, 45, 105, 225, 465, 945, 1_545]);
+  expect(await listedAt({ uid: 'a', rangeEndCode: 'SegmentLost' })).toEqual([
+    0, 15, 45, 105, 225, 465, 945, 1_545,
+  ]);
   expect(await listedAt({ uid: 'a', rangeEndCode: 'Restored' })).toEqual([0, 600, 1_200]);
 });

@@ -91,7 +91,10 @@ export class FolderListings {
 
   /** The shortest interval between two listings of a folder. */
   get interval(): Millis {
-    return [...this.#folders.values()].reduce((least, { interval }) => Math.min(least, interval), CHECK_INTERVAL);
+    return [...this.#folders.values()].reduce(
+      (least, { interval }) => Math.min(least, interval),
+      CHECK_INTERVAL,
+    );
   }
 
   keepOnly(names: ReadonlySet<string>): void {
