@@ -29,7 +29,7 @@ test('get supports every output format', async () => {
   );
   const wide = await cli.belay(['get', 'mdb', 'orders', '-o', 'wide']);
   expect(wide.out).toMatch(
-    /READY {2}PRIMARY {3}LAG {2}SHARDS .*NOW {2}AGE +STATUS\n.*True {3}orders-0 {2}0 s {2}–( +–){7} {4}10 s {2}Ready\n/,
+    /READY {2}PRIMARY {3}LAG {2}SHARDS .*NOW {2}AGE +STATUS {2}PROTECTION\n.*True {3}orders-0 {2}0 s {2}–( +–){7} {4}10 s {2}Ready {3}Not protected\n/,
   );
   expect((await cli.belay(['get', 'mongodb/orders', '-o', 'name'])).out).toBe('mongodb/orders\n');
   expect(JSON.parse((await cli.belay(['get', 'mongodb', 'orders', '-o', 'json'])).out)).toMatchObject({

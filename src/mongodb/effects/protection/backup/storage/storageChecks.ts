@@ -329,8 +329,10 @@ const uidOf = ({ metadata }: BackupObject): string => metadata.uid;
 
 /** A change is a reason to list the database's folder: the members may have saved oplog that they can no longer report. */
 export function backupActivity(database: StorageUser | null): string {
+  // Another release may have stored a status of another shape.
+  const conditions = Array.isArray(database?.status?.conditions) ? database.status.conditions : [];
   const reasonOf = (condition: string): string =>
-    database?.status?.conditions?.find(({ type }) => type === condition)?.reason ?? '';
+    conditions.find(({ type }) => type === condition)?.reason ?? '';
   const ready = reasonOf('Ready');
   if (ready === 'Restoring' || ready === IN_RESTORE) return IN_RESTORE;
   return [reasonOf('BackupReady'), ready.startsWith('Restore') && ready, heldDeletionProgress(database)]

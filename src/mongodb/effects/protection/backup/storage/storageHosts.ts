@@ -15,7 +15,7 @@ export type StorageScope =
 export const hostsOf = (user: StorageUser): readonly string[] =>
   user.kind === 'Backup'
     ? (user.status?.source?.hosts ?? [])
-    : (user.status?.members ?? []).flatMap(({ role, hostName }) =>
+    : (Array.isArray(user.status?.members) ? user.status.members : []).flatMap(({ role, hostName }) =>
         role === 'router' ? [] : (hostName ?? []),
       );
 
