@@ -127,6 +127,6 @@ test('a lost majority is Down, and leads the list of databases', async () => {
   await page.getByRole('link', { name: 'Databases', exact: true }).click();
   await expect
     .poll(() => page.locator('td .pill').allInnerTexts(), { timeout: 30_000 })
-    .toEqual(['Down', 'Ready']);
+    .toEqual(['Down', 'Not protected', 'Ready', 'Not protected']);
   errors.push(...(await inspect(page, 'fleet-down')));
 });
