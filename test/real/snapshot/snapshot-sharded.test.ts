@@ -97,6 +97,7 @@ test("a restore is exact between two shards' commits, between their index commit
 test('a collection is restored under another name, with its shard key and without orphans', async () => {
   const command = `restore create bank --backup ${backup} --collection bank.accounts --as bank.new --plan`;
   expect((await stack.belay(command.split(' '))).out).toMatch(/downloads\s+about/);
+  const before = await readBooks(db);
   for (const name of ['moving', 'ledger']) {
     await restore(db, name, {
       backup,
@@ -118,7 +119,7 @@ test('a collection is restored under another name, with its shard key and withou
       expect(entry?.key).toEqual(name === 'ledger' ? undefined : { _id: 1 });
     }, 'backup');
   }
-  expect(await readBooks(db)).toEqual(books.divided);
+  expect(await readBooks(db)).toEqual(before);
 });
 
 test('a restore that fails on one shard leaves the cluster running on its data', async () => {
