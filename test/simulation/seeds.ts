@@ -372,4 +372,6 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
   { seed: 202_612_852, found: 'the A13 check required the restart of a replaced member' },
   { seed: 161_229_017, found: 'a password rotation, a move and a changed option waited for each other' },
   { seed: 7100310, found: 'the alert Blocked repeated its sentence for each member' },
+  { seed: 731_200_743, found: 'a lost config was resent for ever to an only member that served again' },
+  { seed: 731_200_919, found: 'a config without a reply was resent for ever to an only member that ran it' },
 ];

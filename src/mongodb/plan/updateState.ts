@@ -10,6 +10,7 @@ import { updateGoal } from './changes/rollout/goal.ts';
 import { trackKills } from './changes/rollout/kills.ts';
 import { updateParallelRollout } from './changes/rollout/parallel.ts';
 import { pruneSettingsRetries } from './changes/rollout/settingsNeed.ts';
+import { settleUnansweredRestart } from './changes/rollout/unansweredRestart.ts';
 import { updateShardRemoval } from './changes/shardRemoval/state.ts';
 import { transferUsers, updateScramSha1 } from './changes/users/users.ts';
 import { isSwitchingData } from './core/activity/restore.ts';
@@ -67,6 +68,7 @@ const UPDATES: readonly StateUpdate[] = [
   recordStrayVolumes,
   updatePods,
   trackKills,
+  settleUnansweredRestart,
   updateStages,
   updateReplicaSets,
   updateRepairs,

@@ -4,11 +4,12 @@ import { modelCertificate } from './certificates/need.ts';
 import type { Cluster } from './cluster.ts';
 import { assignedConfig } from './configInputs.ts';
 import type { StepResult } from './decisions.ts';
+import type { MemberView } from './interpret.ts';
 import { type Model, updateFacts, withAuthMode, withRecovered } from './prediction/model.ts';
 import { memberOf, withMember } from './state.ts';
 import { type Attempt, memberTarget, ONLINE_STEP } from './stepDefinition.ts';
 import { isReplacement } from './topology.ts';
-import type { MemberState, State } from './types.ts';
+import type { MemberState, Observed, State } from './types.ts';
 
 interface Delivery {
   readonly member: string;
@@ -45,6 +46,33 @@ export function withRestartAbandoned(state: State, name: string): State {
   if (member?.stage !== 'reloading') return state;
   const stage = !isReplacement(state, member) ? 'active' : member.role === 'router' ? 'healthy' : 'syncing';
   return withMember(state, name, { stage });
+}
+
+/** The member's record of the config that its agent reports; null if that is not newer than the known one. */
+export function reportedConfig(
+  { member: { activated, unanswered = [] }, facts }: MemberView,
+  { authority }: Observed,
+): Pick<MemberState, 'activated' | 'unanswered'> | null {
+  if (facts?.assigned === undefined) return null;
+  const { configVersion, configHash, tlsMode, cacheGb, restartToken } = facts.assigned;
+  if (configVersion <= (activated?.configVersion ?? 0)) return null;
+  // Its CA is assumed to be the known one: issuing a new certificate could cut it off from peers after a CA rotation.
+  const issued = activated?.certificate ?? authority;
+  const certificate =
+    facts.certificate && issued
+      ? {
+          ...activated?.certificate,
+          notAfter: facts.certificate.notAfter,
+          fingerprint: facts.certificate.fingerprint.replace(/^sha256:/, ''),
+          issuer: issued.issuer,
+          trust: issued.trust,
+        }
+      : (activated?.certificate ?? null);
+  const loginToken = activated?.loginToken ?? null;
+  return {
+    activated: { configVersion, configHash, tlsMode, cacheGb, restartToken, certificate, loginToken },
+    unanswered: unanswered.filter((sent) => sent > configVersion),
+  };
 }
 
 export function predictConfigResult(

@@ -3,6 +3,7 @@
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { DataSource } from '../../../model/index.ts';
 import { assignedAuthMode } from '../core/clusterAuth.ts';
+import { reportedConfig } from '../core/configDelivery.ts';
 import { isOutsideSet, type MemberView, views } from '../core/interpret.ts';
 import { isImportedKey, keysIn, keysOf } from '../core/keyIds.ts';
 import { pendingOf, withMember } from '../core/state.ts';
@@ -59,42 +60,17 @@ const isDeleted = ({ host, serviceId, volumeId }: MemberState, { hosts, services
   hosts.some(({ name, connected }) => name === host && connected) &&
   services?.every(({ id }) => id !== volumeId) === true;
 
-function adopt(
-  { member, facts }: MemberView,
-  { authority }: Observed,
-  restoredAtVersion: number,
-): Partial<MemberState> | null {
-  const { activated, stage } = member;
+function adopt(view: MemberView, observed: Observed, restoredAtVersion: number): Partial<MemberState> | null {
+  const { activated, stage, deployedVersion } = view.member;
   const known = activated?.configVersion ?? 0;
-  const assigned = facts?.assigned;
+  const assigned = view.facts?.assigned;
   if (assigned === undefined || Math.max(known, assigned.configVersion) >= restoredAtVersion) return null;
-  const { version, configVersion, configHash, tlsMode, cacheGb, restartToken } = assigned;
+  const { version, configVersion } = assigned;
   if (configVersion <= known)
-    return stage === 'active' && member.deployedVersion !== version ? { deployedVersion: version } : null;
-  // Its CA is assumed to be the known one: issuing a new certificate could cut it off from peers after a CA rotation.
-  const issued = activated?.certificate ?? authority;
-  const certificate =
-    facts?.certificate && issued
-      ? {
-          ...activated?.certificate,
-          notAfter: facts.certificate.notAfter,
-          fingerprint: facts.certificate.fingerprint.replace(/^sha256:/, ''),
-          issuer: issued.issuer,
-          trust: issued.trust,
-        }
-      : (activated?.certificate ?? null);
+    return stage === 'active' && deployedVersion !== version ? { deployedVersion: version } : null;
   return {
-    activated: {
-      configVersion,
-      configHash,
-      tlsMode,
-      cacheGb,
-      restartToken,
-      certificate,
-      loginToken: activated?.loginToken ?? null,
-    },
+    ...reportedConfig(view, observed),
     deployedVersion: version,
-    unanswered: (member.unanswered ?? []).filter((sent) => sent > configVersion),
     stage: stage === 'imported' ? 'deployed' : stage,
   };
 }

@@ -65,6 +65,21 @@ export function writeProblem(view: MemberView, all: readonly MemberView[], desir
   return checkAvailability(replicaSetOf(view, all), [view.member.name]).writeProblem;
 }
 
+/** Writes would stop without the member even if all others were healthy, and the spec does not allow that. */
+export function isRestartForbidden(view: MemberView, all: readonly MemberView[], desired: Desired): boolean {
+  if (desired.interruption) return false;
+  const members = membersIn(all, view.member.replicaSet);
+  return isIndispensable(view, members) || permanentWriteProblem(view, all) !== null;
+}
+
+/** Stopping the member now would stop writes, and the spec does not allow that. */
+export function wouldStopWrites({ all, desired }: PlannerInput, view: MemberView): boolean {
+  const members = membersIn(all, view.member.replicaSet);
+  if (isIndispensable(view, members)) return !desired.interruption;
+  const { left, needed } = votesWithout(view, members);
+  return left < needed || writeProblem(view, all, desired) !== null;
+}
+
 function writeConcernBlock({ all, desired }: PlannerInput, view: MemberView): Block | null {
   const problem = desired.interruption ? null : permanentWriteProblem(view, all);
   if (problem === null) return null;

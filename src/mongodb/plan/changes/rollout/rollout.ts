@@ -57,6 +57,7 @@ import {
   isIndispensable,
   noElectableSecondary,
   unhealthyText,
+  wouldStopWrites,
 } from './availability.ts';
 import { awaitDriverDiscovery } from './clients.ts';
 import { haltedByKill } from './kills.ts';
@@ -349,6 +350,10 @@ function stepDownOrRestart(
   const members = membersIn(input.all, view.member.replicaSet);
   const unchecked = isDown(view) ? null : (preflightHold(input) ?? longWorkHold(input, view));
   if (unchecked !== null) return unchecked;
+  // A member in progress skips the checks of `stepFor`, but it may be serving again.
+  const isNeeded = isHealthy(view, members) && wouldStopWrites(input, view);
+  const obstacle = isNeeded ? availabilityObstacle(input, view, members) : null;
+  if (obstacle !== null) return obstacle;
   if (stateOf(view) !== 'PRIMARY' || members.length === 1) return restart(input, view, lacks);
   // The spec allows the interruption, and no other member is electable.
   if (isIndispensable(view, members) && hasNoElectablePeer(view, members)) return restart(input, view, lacks);
