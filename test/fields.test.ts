@@ -39,6 +39,7 @@ import {
 } from '../src/mongodb/effects/protection/restore/objects.ts';
 import { initialState } from '../src/mongodb/plan/core/state.ts';
 import { groupsOf } from '../src/mongodb/plan/core/topology.ts';
+import type { State } from '../src/mongodb/plan/core/types.ts';
 import { encryptionProblems } from '../src/mongodb/plan/protection/restore/cloneSpec.ts';
 import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
@@ -395,7 +396,7 @@ const SUBJECTS: readonly Subject[] = [
     spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
     effect: (restore: StoredObject<'Restore'>) => [
       databaseKeyOf(restore),
-      observeRestores({ get: () => null } as unknown as Informer, restore, [restore]),
+      observeRestores({ get: () => null } as unknown as Informer, restore, {} as State, [restore]),
     ],
   },
   {

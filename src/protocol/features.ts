@@ -66,6 +66,7 @@ const LIMITATIONS = {
   lastPosition: 'restore to the position after the last archived entry',
   migration: 'run a migration',
   severalCollections: ['restore several collections at once', 'name one collection and its new name'],
+  replaceCollections: ['replace collections', 'restore them under new names with restoreAs (--as)'],
   partialSnapshots: 'measure or select the files of collections',
   proofs: 'prove snapshots',
   expectReleases: 'look for the Percona releases that the control plane names',

@@ -97,6 +97,8 @@ const collectionFields = {
   ...jobFields,
   /** For a sharded cluster. `source` is then that of the config servers. */
   cluster: object({ shards: list(recoverySource), router: routerAccess }).exactOptional(),
+  /** The copies take the place of the selected collections, which stay under other names. `to` is then `*.*`. */
+  replace: object({ keepsExpiry: flag }).exactOptional(),
 };
 
 const recoveryJob = union('kind', {
@@ -128,6 +130,13 @@ const recoveryJob = union('kind', {
    * stands for the old name of the database or collection.
    */
   collections: { ...collectionFields, from: list(text), to: text },
+  /** Returns or drops the collections that the job with the request id `by` has replaced. It is reported with the kind `collection`. */
+  replaced: {
+    action: z.enum(['undo', 'drop']),
+    by: text,
+    from: list(text),
+    cluster: object({ router: routerAccess }).exactOptional(),
+  },
   /** Samples the members, and runs the samples on a copy. The saved oplog is read until `time` if the members lack it. */
   rehearsal: {
     ...jobFields,
@@ -145,6 +154,7 @@ export type RecoveryJob = z.output<typeof recoveryJob>;
 export type RehearsalJob = Extract<RecoveryJob, { kind: 'rehearsal' }>;
 export type ProofJob = Extract<RecoveryJob, { kind: 'proof' }>;
 export type CollectionJob = Extract<RecoveryJob, { kind: 'collection' | 'collections' }>;
+export type ReplacedJob = Extract<RecoveryJob, { kind: 'replaced' }>;
 
 export const recoveryCommands = {
   /** Done once the job is on disk. Repeating it restarts a job that failed with the fault `transient`, unless it is a rehearsal. */
@@ -163,6 +173,7 @@ export const RECOVERY_STAGES = [
   'finish',
   'copy',
   'indexes',
+  'swap',
   'sample',
   'change',
   'run',

@@ -63,3 +63,6 @@ export function jobStore<Entry>(directory: string, format: JobFormat<Entry>): Jo
     },
   };
 }
+
+/** Names a recovery job's files and collections. */
+export const recoveryKey = (requestId: string): string => digestOf(requestId, 16);

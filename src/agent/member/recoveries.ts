@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { Redactor } from '../../base/redact.ts';
 import type { Bytes } from '../../base/units.ts';
-import { splitNamespace } from '../../collections/namespace.ts';
 import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 import type {
@@ -32,6 +31,7 @@ import { prepareSeed } from '../features/seeding/seed.ts';
 import {
   type CopyRecord,
   endAttempt,
+  firstRecord,
   restoreCollections,
 } from '../features/snapshotRestore/collections/job.ts';
 import { liveDatabase } from '../features/snapshotRestore/collections/live.ts';
@@ -50,7 +50,7 @@ import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from '../jobs/li
 import { JobRunner } from '../jobs/runner.ts';
 import { dataPathOf, killOrphans } from '../jobs/scratchMongod.ts';
 import { SpaceShortage } from '../jobs/space.ts';
-import { digestOf, type JobFormat, type JobStore, jobStore } from '../jobs/store.ts';
+import { type JobFormat, type JobStore, jobStore, recoveryKey } from '../jobs/store.ts';
 import { takeTurn } from '../jobs/turns.ts';
 import { runningJobs, untilStalled, watchJob } from '../jobs/watch.ts';
 import type { MemberContext } from './context.ts';
@@ -63,9 +63,15 @@ const STAGES: Readonly<Record<RecoveryStage, string>> = {
   finish: 'checking the restored data',
   copy: 'copying the documents',
   indexes: 'building the indexes',
+  swap: 'swapping the collections',
   sample: 'preparing to sample',
   change: 'changing the copy',
   run: 'running the samples',
+};
+
+const FIRST_STAGES: Partial<Record<RecoveryJob['kind'], RecoveryStage>> = {
+  rehearsal: 'sample',
+  replaced: 'copy',
 };
 
 interface RecoveryOptions extends MemberContext {
@@ -85,10 +91,8 @@ interface Entry {
   budget?: Bytes;
 }
 
-const keyOf = (requestId: string): string => digestOf(requestId, 16);
-
 const FORMAT: JobFormat<Entry> = {
-  idOf: ({ report }) => keyOf(report.requestId),
+  idOf: ({ report }) => recoveryKey(report.requestId),
   fileName: (key) => key,
   parse: (stored) => (stored?.report ? stored : null),
   // A check is for disks that may be full, and repeating it does no harm.
@@ -184,7 +188,7 @@ export class Recoveries {
       if (command.kind === 'endSampling') return this.#endSampling();
       return command.kind === 'startRecovery'
         ? this.#start(command.requestId, command.job)
-        : this.#cancel(keyOf(command.requestId), command.router);
+        : this.#cancel(recoveryKey(command.requestId), command.router);
     });
     this.#commands = outcome.catch(() => {}).then(this.#options.changed);
     return outcome;
@@ -198,17 +202,17 @@ export class Recoveries {
   }
 
   #start(requestId: string, job: RecoveryJob): CommandOutcome {
-    const key = keyOf(requestId);
+    const key = recoveryKey(requestId);
     const known = this.#store.entries.get(key);
     if (!this.#runner.accepts(key)) return done();
     if ('directory' in job && this.#hasDirectory(job.directory))
       return refusedHere('DirectoryExists', `data directory ${job.directory} already exists`, 'permanent');
-    const stage = job.kind === 'rehearsal' ? 'sample' : 'files';
+    const stage = FIRST_STAGES[job.kind] ?? 'files';
     const entry: Entry = {
       shortages: (known?.shortages ?? 0) + (known?.report.outOfMemory ? 1 : 0),
       report: {
         requestId,
-        kind: job.kind === 'collections' ? 'collection' : job.kind,
+        kind: job.kind === 'collections' || job.kind === 'replaced' ? 'collection' : job.kind,
         ...('directory' in job && { directory: job.directory }),
         state: 'running',
         stage,
@@ -216,9 +220,7 @@ export class Recoveries {
         doneBytes: 0,
         totalBytes: 0,
       },
-      ...('to' in job && {
-        copy: known?.copy ?? { temporary: `${splitNamespace(job.to)[0]}.belay.restoring.${key}` },
-      }),
+      ...('from' in job && { copy: known?.copy ?? firstRecord(job, key) }),
     };
     this.#store.save(entry);
     void this.#runner.run(key, (abort) => this.#execute(key, entry, job, abort)).then(this.#options.changed);
@@ -254,7 +256,7 @@ export class Recoveries {
     if (job.kind === 'proof') await takeTurn(ended.signal, abort.signal);
     const stopWatching = watchJob({
       report: () => entry.report,
-      directory: () => (job.kind === 'check' ? undefined : directory),
+      directory: () => (job.kind === 'check' || job.kind === 'replaced' ? undefined : directory),
       changed,
       abort,
     });
@@ -297,7 +299,7 @@ export class Recoveries {
       const { aborted } = abort.signal;
       // Work that was given up may still be running.
       abort.abort();
-      if (entry.copy && 'to' in job && !aborted)
+      if (entry.copy && 'from' in job && !aborted)
         await endAttempt(liveDatabase(config, job.cluster?.router), entry.copy, { keepCommitted: true });
     }
     stopWatching();
@@ -323,6 +325,7 @@ export class Recoveries {
     signal.throwIfAborted();
     await remove(dataPathOf({ directory }));
     await mkdir(directory, { recursive: true, mode: 0o700 });
+    const options = Object.fromEntries(flattenConfig(config()?.userConfig ?? {}));
     let [activity, retried] = [entry.report.message, ''];
     const show = (change: Partial<RecoveryReport> = {}): void => {
       if (!signal.aborted) entry.report = { ...entry.report, ...change, message: activity + retried };
@@ -336,7 +339,7 @@ export class Recoveries {
         return entry.budget;
       },
       environment: service.environment,
-      options: withLayoutOf(Object.fromEntries(flattenConfig(config()?.userConfig ?? {})), job.source),
+      options: 'source' in job ? withLayoutOf(options, job.source) : options,
       signal,
       progress: (stage, doneBytes = 0, totalBytes = 0, message = STAGES[stage]) => {
         activity = message;

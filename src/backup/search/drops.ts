@@ -9,7 +9,7 @@ const MAJORITY_SECONDS = 600;
 /** The longest time between two of those drops. */
 const NEXT_DROP_SECONDS = 5;
 const INTERNAL =
-  /^[^.]+\.(system\.|belay\.restoring\.|tmp\.(agg_out|mr)\.|tmp\w{5}\.(renameCollection|convertToCapped))/;
+  /^[^.]+\.(system\.|belay\.(restoring|replaced)\.|tmp\.(agg_out|mr)\.|tmp\w{5}\.(renameCollection|convertToCapped))/;
 
 export const renameKind = (from: string): Finding['kind'] =>
   from.includes('.tmp.agg_out.') ? '$out' : 'rename';

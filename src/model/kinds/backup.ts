@@ -516,12 +516,18 @@ const restoreSpec = z.strictObject({
     .array(someText())
     .default([])
     .describe(
-      'Restore only these collections, "db.collection" or "db.*"; all if empty. A snapshot also needs restoreAs.',
+      'Restore only these collections, "db.collection" or "db.*"; all if empty. A snapshot also needs replace or restoreAs.',
     ),
   restoreAs: someText()
     .optional()
     .describe(
       'A new "db.collection" for the one collection in namespaces. For several or a database, * stands for the old name, as in "shop_before.*". The database stays online, and no data is replaced. Snapshots only.',
+    ),
+  replace: z
+    .boolean()
+    .optional()
+    .describe(
+      'Put the collections in namespaces in the place of the current ones, which are kept for an undo. The database stays online. Snapshots only.',
     ),
 });
 

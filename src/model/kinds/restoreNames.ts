@@ -1,4 +1,4 @@
-/** The old and the new names of a restore with `spec.restoreAs`. */
+/** The old and the new names of a restore with `spec.restoreAs` or `spec.replace`. */
 
 export interface RestoreNames {
   /** Each is `db.collection`, or `db.*` for a whole database. Any other `*` is part of the name. */
@@ -6,6 +6,15 @@ export interface RestoreNames {
   /** The new name of one collection. For several, a `*` stands for the old name of the database or the collection. */
   readonly to: string;
 }
+
+/** The new names of a restore in place. */
+export const OLD_NAMES = '*.*';
+
+/** Whether a Restore copies collections from a snapshot into the running database. */
+export const copiesCollections = (spec: {
+  readonly restoreAs?: unknown;
+  readonly replace?: unknown;
+}): boolean => spec.restoreAs !== undefined || spec.replace === true;
 
 export const MAX_NAMESPACE_BYTES = 255;
 export const MAX_DATABASE_BYTES = 63;
@@ -38,7 +47,8 @@ export const nameBytes = (name: string): number =>
   encodeURIComponent(name.toWellFormed()).replace(/%../g, '.').length;
 
 /** The new name that keeps the old names in a database. A `*` in the database's own name would be replaced. */
-export const sameDatabase = (database: string): string => (database.includes('*') ? '*.*' : `${database}.*`);
+export const sameDatabase = (database: string): string =>
+  database.includes('*') ? OLD_NAMES : `${database}.*`;
 
 /** A name for the copy of a whole database that ends in `suffix` and is not too long. */
 export function suffixedDatabase(database: string, suffix: string): string {

@@ -28,7 +28,7 @@ function nameProblem(name: string, limit: number): string | null {
 }
 
 function oldNamesProblem(from: readonly string[]): string | null {
-  if (from.length === 0) return 'must name a collection or a database with spec.restoreAs';
+  if (from.length === 0) return 'must name a collection or a database with spec.restoreAs or spec.replace';
   if (from.length > MAX_NAMESPACES)
     return `must have at most ${MAX_NAMESPACES} entries; select a whole database with "db.*"`;
   for (const name of from) {
@@ -63,10 +63,12 @@ export function restoreRules(document: Loose): {
 } {
   const spec = mapAt(document, 'spec');
   const given = (field: string): boolean =>
-    field === 'namespaces' ? listAt(spec, field).length > 0 : spec[field] != null;
+    field === 'namespaces'
+      ? listAt(spec, field).length > 0
+      : spec[field] != null && !(field === 'replace' && spec[field] === false);
   const problem = (field: string, message: string): Problem => ({ path: `spec.${field}`, message });
   const problems = given('undo')
-    ? ['backup', 'backupNamespace', 'pointInTime', 'oplogPosition', 'namespaces', 'restoreAs']
+    ? ['backup', 'backupNamespace', 'pointInTime', 'oplogPosition', 'namespaces', 'restoreAs', 'replace']
         .filter(given)
         .map((field) => problem(field, 'cannot be combined with spec.undo; remove one of them'))
     : [];
@@ -79,6 +81,14 @@ export function restoreRules(document: Loose): {
   if (given('keepFor') && spec['previousData'] === 'Discard')
     problems.push(problem('keepFor', 'has no effect when spec.previousData is Discard; remove one of them'));
   const warnings: Problem[] = [];
+  if (given('replace') && given('restoreAs'))
+    problems.push(problem('replace', 'cannot be combined with spec.restoreAs; remove one of them'));
+  else if (given('replace') && !given('undo')) {
+    const namesProblem = oldNamesProblem(listAt(spec, 'namespaces').map(String));
+    if (namesProblem !== null) problems.push(problem('namespaces', namesProblem));
+    if (spec['previousData'] === 'Backup')
+      problems.push(problem('previousData', 'must be Keep or Discard with spec.replace'));
+  }
   if (typeof spec['restoreAs'] === 'string') {
     const names = { from: listAt(spec, 'namespaces').map(String), to: spec['restoreAs'] };
     const oldProblem = oldNamesProblem(names.from);

@@ -9,6 +9,7 @@ import { listAll } from '../../engine/listAll.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import type { BelayObject, MongoDBSpec, Warning } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
+import { copiesCollections } from '../../model/kinds/restoreNames.ts';
 import { valueAt } from '../../model/schema/paths.ts';
 import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { databaseKeyOf, storageKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
@@ -17,6 +18,8 @@ import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/pr
 import { initialState } from '../../mongodb/plan/core/state.ts';
 import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
+import { collectionRequest } from '../../mongodb/plan/protection/collectionRestore/replaced.ts';
+import { SWAPPING } from '../../mongodb/plan/protection/collectionRestore/status.ts';
 import { acceptRestore } from '../../mongodb/plan/protection/restore/accept.ts';
 import { restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
 import { encryptionProblems } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
@@ -70,9 +73,9 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   if (desired.clone && state.restore?.initialRestore !== 'proven' && holdOf(scene) === undefined)
     return refused('is still restoring its spec.dataSource; wait until it is Ready');
   const request = await requestOf(deps, key, spec);
-  const { restoreAs } = spec;
-  const accepted = restoreAs === undefined ? acceptRestore(scene, request) : undefined;
-  const found = restoreAs === undefined ? [] : collectionProblems(scene, { ...request, restoreAs });
+  const collections = collectionRequest(state, request, spec);
+  const accepted = collections === null ? acceptRestore(scene, request) : undefined;
+  const found = collections === null ? [] : collectionProblems(scene, collections);
   const refusals = accepted?.ok === false ? accepted.error : found;
   const problems = refusals.length === 0 ? await passwordProblems(deps, request) : refusals;
   return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
@@ -126,7 +129,8 @@ export async function passwordProblems(
 export function refuseRunningRestore(object: StoredObject): void {
   if (!isKind(object, 'Restore')) return;
   const { metadata, spec, status } = object;
-  if (status?.state !== 'Running' || status.stage === PREPARING || spec.restoreAs) return;
+  const isCopying = copiesCollections(spec) && status?.stage !== SWAPPING;
+  if (status?.state !== 'Running' || status.stage === PREPARING || isCopying) return;
   throw new BelayError('Refused', `restore ${metadata.name} is running and cannot be cancelled`, {
     fix: 'wait until it has ended, or delete its database',
   });

@@ -182,6 +182,7 @@ export async function backupForTime(
   const select = selectorFor({
     namespaces: listAt(spec, 'namespaces'),
     restoreAs: textAt(spec, 'restoreAs'),
+    replace: spec['replace'],
     oplogPosition: spec['oplogPosition'],
   });
   const candidates: (Candidate & { readonly listed?: ListedBackup })[] = (

@@ -5,125 +5,28 @@
  * tests interrupt the job at exact steps. `BELAY_TEST_VERSION` chooses the release.
  */
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
-import { type Db, type Document, Long, MongoClient, ObjectId } from 'mongodb';
+import { Long, ObjectId } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import {
-  type CopyRecord,
-  endAttempt,
-  restoreCollections,
-} from '../../../src/agent/features/snapshotRestore/collections/job.ts';
-import type { Live } from '../../../src/agent/features/snapshotRestore/collections/live.ts';
-import type { withNamespaces } from '../../../src/agent/features/snapshotRestore/namespaces.ts';
-import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
-import { GIB } from '../../../src/base/units.ts';
-import { namesIn } from '../../../src/collections/liveCatalog.ts';
-import type { CollectionJob } from '../../../src/protocol/recovery.ts';
 import { OPERATIONS } from '../../../src/selftest/operations.ts';
 import { recordData } from '../../../src/selftest/state.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
+import {
+  admin,
+  client,
+  expectEqual,
+  fillShardedTenant,
+  fillTenant,
+  Job,
+  measurements,
+  SERIES,
+  servers,
+  shardKeys,
+  startServers,
+  stopServers,
+  visibleNames,
+} from '../../support/collectionJobs.ts';
 import { SEED } from '../../support/comparison/restores.ts';
-import { ROOT, Source } from '../../support/migration/source.ts';
-import { MONGODB } from '../../support/mongodb.ts';
 import { range } from '../../support/restores.ts';
-import { stateUnder } from '../../support/tenants.ts';
-
-const SERIES = { timeseries: { timeField: 'at', metaField: 'sensor' } };
-const measurements = (count: number): Document[] =>
-  range(count).map((n) => ({ at: new Date(1e12 + n * 1_000), sensor: { id: n % 4 }, n }));
-
-let servers: Source;
-let client: MongoClient;
-/** Direct connections by the name of the replica set. Empty unless the servers are a sharded cluster. */
-const replicaSets = new Map<string, MongoClient>();
-
-const live: Live = (_, work) => work(client);
-const recover: typeof withNamespaces = (_, { source }, __, work) => {
-  const recovered = replicaSets.get(source.replicaSet) ?? client;
-  return work({ client: recovered, namesIn: (db) => namesIn(recovered.db(db)) });
-};
-
-/** One job with its record, as an agent keeps it. */
-class Job {
-  readonly warnings: string[] = [];
-  record: CopyRecord;
-  readonly #job: CollectionJob;
-
-  constructor(from: readonly string[], to: string, key = randomBytes(8).toString('hex')) {
-    const cluster = replicaSets.size > 0 && {
-      cluster: { shards: [{ replicaSet: 's0' }, { replicaSet: 's1' }] },
-    };
-    this.#job = {
-      kind: 'collections',
-      from,
-      to,
-      source: { replicaSet: 'cfg' },
-      ...cluster,
-    } as unknown as CollectionJob;
-    this.record = { temporary: `${to.split('.')[0]}.belay.restoring.${key}` };
-  }
-
-  /** `during` runs before the next command after the job has shown this progress. Without it, the job ends there like a killed agent. */
-  async run(progress?: string, during?: () => Promise<unknown>): Promise<string> {
-    const abort = new AbortController();
-    let [interruption, isReached] = [Promise.resolve() as Promise<unknown>, false];
-    const context = {
-      directory: `${servers.dir}/job`,
-      options: {},
-      memory: () => GIB,
-      measures: new Set(),
-      signal: abort.signal,
-      warn: (message) => void this.warnings.push(message),
-      progress: (_stage, _done, _total, message) => {
-        if (isReached || progress === undefined || !message?.includes(progress)) return;
-        isReached = true;
-        if (during === undefined) abort.abort();
-        else interruption = during();
-        abort.signal.throwIfAborted();
-      },
-    } as RecoveryContext;
-    const own = await servers.connect(ROOT);
-    // Each command of the job takes a connection from the pool.
-    for (const { pool } of (own as never as Document)['topology'].s.servers.values()) {
-      const checkOut = pool.checkOut.bind(pool);
-      pool.checkOut = (options: unknown) => interruption.then(() => checkOut(options));
-    }
-    const target = {
-      live: ((_, work) => work(own)) as Live,
-      record: () => this.record,
-      save: (record: CopyRecord) => {
-        this.record = record;
-      },
-    };
-    return restoreCollections(context, this.#job, target, recover).finally(() => own.close());
-  }
-
-  async cancel(): Promise<void> {
-    await expect.poll(() => endAttempt(live, this.record), { timeout: 300_000 }).toBe(true);
-  }
-}
-
-const visibleNames = async (db: string): Promise<string[]> =>
-  (await namesIn(client.db(db))).filter((name) => name !== 'system.views').sort();
-
-async function expectEqual(original: string, copy: string): Promise<void> {
-  const state = await recordData(client);
-  expect(stateUnder(state, original)).not.toEqual({});
-  expect(stateUnder(state, copy)).toEqual(stateUnder(state, original));
-}
-
-async function fillTenant(db: Db): Promise<void> {
-  for (const name of ['a', 'b'])
-    await db.collection(name).insertMany(range(20).map((n) => ({ _id: n as never, name })));
-  await db.collection('a').createIndex({ name: 1, _id: -1 });
-  await db.createCollection('series', SERIES);
-  await db.collection('series').insertMany(measurements(40));
-  await db.collection('series').createIndex({ n: 1 });
-  const lookup = { from: 'b', localField: '_id', foreignField: '_id', as: 'b' };
-  const graph = { from: 'b', startWith: '$_id', connectFromField: '_id', connectToField: '_id', as: 'g' };
-  const pipeline = [{ $lookup: lookup }, { $graphLookup: graph }, { $unionWith: 'b' }];
-  await db.createCollection('joined', { viewOn: 'a', pipeline });
-}
 
 /** Restores data that the server refuses unless it is created in the right order. */
 async function restoreLegacyData(isSharded: boolean): Promise<void> {
@@ -158,20 +61,13 @@ async function restoreLegacyData(isSharded: boolean): Promise<void> {
   await db.dropDatabase();
 }
 
-async function stopServers(): Promise<void> {
-  await Promise.all([...replicaSets.values()].map((each) => each.close()));
-  replicaSets.clear();
-  await servers?.stop();
-}
-
 afterEach(async () => {
   await client.db('old').dropDatabase();
 });
 
 describe('a replica set', () => {
   beforeAll(async () => {
-    servers = await Source.start({ version: MONGODB });
-    client = await servers.connect();
+    await startServers();
     await fillTenant(client.db('tenant'));
   });
   afterAll(stopServers);
@@ -348,34 +244,9 @@ describe('a replica set', () => {
 });
 
 describe('a sharded cluster', () => {
-  const admin = (command: Document): Promise<Document> => client.db('admin').command(command);
-  const shardKeys = async (db: string): Promise<Document> => {
-    const filter = { _id: new RegExp(`^${db}\\.`) as never, unsplittable: { $ne: true } };
-    const entries = await client.db('config').collection('collections').find(filter).toArray();
-    return Object.fromEntries(entries.map(({ _id, key }) => [String(_id).slice(db.length), key]));
-  };
-
   beforeAll(async () => {
-    servers = await Source.start({ version: MONGODB, topology: 'sharded' });
-    client = await servers.connect();
-    const auth = { username: '__system', password: readFileSync(`${servers.dir}/keyfile`, 'utf8') };
-    const options = { auth, authSource: 'local', tls: true, ca: servers.caPem, directConnection: true };
-    for (const address of Object.values<string>((await admin({ getShardMap: 1 }))['map'])) {
-      const [name = '', host] = address.split('/');
-      replicaSets.set(name, new MongoClient(`mongodb://${host}`, options));
-    }
-    await admin({ balancerStop: 1 });
-    await admin({ enableSharding: 'tenant', primaryShard: 's1' });
-    const db = client.db('tenant');
-    await fillTenant(db);
-    await db.createCollection('spread', SERIES);
-    await admin({ shardCollection: 'tenant.spread', key: { 'sensor.id': 1, at: 1 } });
-    await db.collection('spread').insertMany(measurements(40));
-    await admin({ shardCollection: 'tenant.a', key: { _id: 1 } });
-    // The donor keeps the moved documents as orphans for 15 minutes.
-    await admin({ moveRange: 'tenant.a', min: { _id: 10 }, toShard: 's0' });
-    const min = { 'meta.id': 2, 'control.min.at': new Date(0) };
-    await admin({ moveRange: 'tenant.system.buckets.spread', min, toShard: 's0' });
+    await startServers('sharded');
+    await fillShardedTenant('tenant');
   });
   afterAll(stopServers);
 

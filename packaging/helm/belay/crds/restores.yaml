@@ -47,10 +47,11 @@ spec:
                 pointInTime: {description: Point in time to restore to. Requires oplog backups., type: string}
                 oplogPosition: {description: 'Instead of pointInTime: restore the writes before this oplog timestamp, "SECONDS:INCREMENT". Snapshots only.', type: string}
                 namespaces:
-                  description: Restore only these collections, "db.collection" or "db.*"; all if empty. A snapshot also needs restoreAs.
+                  description: Restore only these collections, "db.collection" or "db.*"; all if empty. A snapshot also needs replace or restoreAs.
                   type: array
                   items: {type: string, minLength: 1}
                 restoreAs: {description: 'A new "db.collection" for the one collection in namespaces. For several or a database, * stands for the old name, as in "shop_before.*". The database stays online, and no data is replaced. Snapshots only.', type: string, minLength: 1}
+                replace: {description: "Put the collections in namespaces in the place of the current ones, which are kept for an undo. The database stays online. Snapshots only.", type: boolean}
             status:
               description: The state that the operator last observed.
               type: object

@@ -87,17 +87,15 @@ async function chooseBackup(context: Context, database: string, options: Options
       name === options['backup'] && status.state === 'Missing' && status.source?.name === database,
   );
   if (missing !== undefined) return missing;
-  const chosen = selectorFor({ namespaces: options['collection'], restoreAs: options['as'], oplogPosition })(
-    candidates,
-    {
-      database,
-      uid: source?.metadata.uid,
-      backup: text(options, 'backup'),
-      // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
-      ...(flag(options, 'skipChecks') && options['backup'] !== undefined ? {} : point),
-      latest,
-    },
-  );
+  const { collection: namespaces, as: restoreAs, replace } = options;
+  const chosen = selectorFor({ namespaces, restoreAs, replace, oplogPosition })(candidates, {
+    database,
+    uid: source?.metadata.uid,
+    backup: text(options, 'backup'),
+    // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
+    ...(flag(options, 'skipChecks') && options['backup'] !== undefined ? {} : point),
+    latest,
+  });
   if (chosen.ok) return chosen.value;
   const wait =
     options['backup'] === undefined
@@ -146,8 +144,9 @@ export async function drill(context: Context, options: Options, database: string
 
 export async function createRestore(context: Context, options: Options, database: string): Promise<void> {
   const { time, position: oplogPosition, collection: namespaces, backupNamespace, as: restoreAs } = options;
-  if (restoreAs !== undefined && namespaces === undefined)
-    throw usage('--as needs --collection', 'add --collection DB.COLLECTION');
+  const { replace } = options;
+  if ((restoreAs ?? replace) !== undefined && namespaces === undefined)
+    throw usage(`${replace ? '--replace' : '--as'} needs --collection`, 'add --collection DB.COLLECTION');
   if ((options['backup'] ?? time ?? oplogPosition) === undefined)
     throw usage(
       '--backup or --time is required',
@@ -162,6 +161,7 @@ export async function createRestore(context: Context, options: Options, database
     ...(await targetOf(context, backup, options)),
     namespaces,
     restoreAs,
+    replace,
   });
 }
 

@@ -144,9 +144,15 @@ export function restoreCommands(program: CliCommand): void {
       '--as <db.collection>',
       'get the collections back from a snapshot under this new name, without downtime; for several, * stands for the old name',
     )
+    .addOption(
+      new Option(
+        '--replace',
+        'swap the collections from a snapshot in for the current ones, without downtime',
+      ).conflicts('as'),
+    )
     .examples(
       'belay restore create orders --backup before-migration',
-      'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders',
+      "belay restore create orders --time 2026-11-29T10:00:00Z --collection 'shop.*' --replace",
       'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders --as shop.orders_old',
       "belay restore create orders --time 15m --collection 'shop.*' --as 'shop_before.*'",
       "belay restore create orders --time 15m --collection shop.orders --collection shop.carts --as 'shop.*_old'",

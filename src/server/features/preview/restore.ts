@@ -11,8 +11,12 @@ import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/
 import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
 import { canBeUndone, describeLoss, previewRestore } from '../../../mongodb/plan/preview/restore.ts';
 import { sourceOf } from '../../../mongodb/plan/protection/collectionRestore/checks.ts';
+import {
+  previewCollection,
+  previewLoss,
+} from '../../../mongodb/plan/protection/collectionRestore/preview.ts';
 import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/progress.ts';
-import { previewCollection } from '../../../mongodb/plan/protection/collectionRestore/status.ts';
+import { collectionRequest } from '../../../mongodb/plan/protection/collectionRestore/replaced.ts';
 import { acceptRestore } from '../../../mongodb/plan/protection/restore/accept.ts';
 import { externalObstacle } from '../../../mongodb/plan/protection/restore/queue.ts';
 import type { AcceptedRestore } from '../../../mongodb/plan/protection/restore/types.ts';
@@ -59,8 +63,8 @@ export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>
   const scene = await sceneOf(deps, cluster);
   const { desired, state, observed } = scene;
   const requested = await requestOf(deps, object.metadata, spec);
-  if (spec.restoreAs !== undefined) {
-    const copy = { ...requested, restoreAs: spec.restoreAs };
+  const copy = collectionRequest(state, requested, spec);
+  if (copy !== null) {
     const detail = waitReason(scene, copy);
     const waits = detail === null ? [] : [{ on: 'RestoreQueued', detail }];
     const [files, replayBytes] = await Promise.all([
@@ -68,6 +72,7 @@ export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>
       measureOplog(deps, cluster, { source: sourceOf(copy), time: copy.time }).catch(() => undefined),
     ]);
     return {
+      ...previewLoss(scene, copy),
       steps: previewCollection(scene, copy, { files, replayBytes }),
       refusals: [],
       waits,

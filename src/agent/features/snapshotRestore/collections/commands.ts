@@ -2,11 +2,13 @@
 
 import { type Db, type Document, UUID } from 'mongodb';
 import { formatList } from '../../../../base/units.ts';
-import { hasConstraint, type Stored } from '../../../../collections/collectionKind.ts';
-import { indexCommands, SIMPLE_COLLATION } from '../../../../collections/indexBuild.ts';
+import { hasConstraint, publicName, type Stored } from '../../../../collections/collectionKind.ts';
+import { rawDocuments } from '../../../../collections/cursor.ts';
+import { indexCommands, SIMPLE_COLLATION, withOwnCollation } from '../../../../collections/indexBuild.ts';
 import { type Indexes, isSameIndex, measurementKey } from '../../../../collections/indexes.ts';
 import { RESTORE_WRITE_TIMEOUT } from '../../../../collections/limits.ts';
 import { liveIndexes } from '../../../../collections/liveCatalog.ts';
+import { TTL, without } from '../../../../collections/options.ts';
 import type { Fields } from '../../../../collections/rawDocument.ts';
 import {
   insertOf,
@@ -17,7 +19,7 @@ import {
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
 import type { Definition } from './journal.ts';
-import { findStored, type Listed, write } from './live.ts';
+import { find, findStored, type Listed, write } from './live.ts';
 
 /** Every write names the UUID, so that it fails if the collection has been replaced. */
 export interface Copy extends Stored {
@@ -50,6 +52,46 @@ export async function setIndexes(copy: Copy, { options, indexes }: Indexed): Pro
   // `collMod` names a time series collection, and not its buckets.
   for (const command of indexCommands({ name, options }, await liveIndexes(db, copy), byName(indexes)))
     await write(db, 'collMod' in command ? command : { ...command, ...identity });
+}
+
+export const withoutExpiry = (definition: Definition): Definition => ({
+  ...definition,
+  options: without(definition.options, TTL),
+  indexes: definition.indexes.map((index) => without(index, TTL)),
+});
+
+/** Also sets the definition's TTLs. `collMod` spares an index its rebuild, but cannot change one of a time series collection. */
+export async function setIndexesAndExpiry(copy: Copy, definition: Indexed): Promise<void> {
+  const { db, name } = copy;
+  const { options, indexes } = definition;
+  const modify = (change: Document): Promise<unknown> => write(db, { collMod: publicName(name), ...change });
+  for (const index of indexes.filter((each) => each.has(TTL) && !options.has('timeseries')))
+    await modify({ index: { name: index.get('name'), [TTL]: index.get(TTL) } });
+  await setIndexes(copy, definition);
+  if (options.has(TTL) || (await find(db, name))?.options.has(TTL))
+    await modify({ [TTL]: options.get(TTL) ?? 'off' });
+}
+
+/** Reads the indexes of an existing collection. `options` are those with which it would be created. */
+export async function definitionOf(
+  source: Omit<Copy, 'uuid'>,
+  options: Fields,
+  sharding: Definition['sharding'],
+): Promise<Definition> {
+  const indexes = [...(await liveIndexes(source.db, source)).values()];
+  return {
+    options: without(options, 'temp'),
+    indexes: indexes.map((index) => withOwnCollation(index, options)),
+    ...(sharding && { sharding }),
+  };
+}
+
+/** Undefined for an unsharded collection. For a time series collection, the key is that of its buckets. */
+export async function shardingOf({ db, name }: Pick<Copy, 'db' | 'name'>): Promise<Definition['sharding']> {
+  const filter = { _id: `${db.databaseName}.${name}`, unsplittable: { $ne: true } };
+  const [entry] = await rawDocuments(db.client.db('config'), { find: 'collections', filter });
+  const fields = entry?.fields();
+  return fields && { key: fields.get('key') as Fields, unique: fields.get('unique') === true };
 }
 
 /** Describes the wanted indexes that the copy lacks, or has with other options; null if there are none. */

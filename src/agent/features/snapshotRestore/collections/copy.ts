@@ -11,15 +11,24 @@ import {
 import { rangeQuery, shardKeyIndex } from '../../../../collections/chunks.ts';
 import { isBuckets, optionsForCopiedBuckets, type Stored } from '../../../../collections/collectionKind.ts';
 import { rawBatches, sizeOf } from '../../../../collections/cursor.ts';
-import { withOwnCollation } from '../../../../collections/indexBuild.ts';
 import { RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
-import { liveIndexes } from '../../../../collections/liveCatalog.ts';
 import { TTL, without } from '../../../../collections/options.ts';
 import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
 import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
 import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
-import { type Copy, copyOf, createStored, inserter, missingIndexes, setIndexes, shard } from './commands.ts';
+import {
+  type Copy,
+  copyOf,
+  createStored,
+  definitionOf,
+  inserter,
+  missingIndexes,
+  setIndexes,
+  setIndexesAndExpiry,
+  shard,
+  withoutExpiry,
+} from './commands.ts';
 import type { Definition, Step } from './journal.ts';
 import { drop, find, permanentFailure } from './live.ts';
 import type { Chunks } from './routing.ts';
@@ -49,7 +58,11 @@ export interface Copying {
   readonly scratch: MongoClient;
   readonly live: MongoClient;
   readonly isCluster: boolean;
+  /** The new name is the old one, and may be in use. */
+  readonly replaces: boolean;
   readonly skipChecks: boolean;
+  /** The copy gets its TTLs after it has been read back. */
+  readonly keepsExpiry: boolean;
   /** Says in the job's progress which of several collections this is. */
   readonly label: string;
   /** Counts as progress of the job. */
@@ -60,23 +73,16 @@ interface Source extends Stored {
   readonly db: Db;
 }
 
-/** A TTL would delete the restored documents within a minute, so the definition has none. */
-async function readDefinition(
-  source: Source,
-  { from, original, chunks }: Part,
-): Promise<{ readonly definition: Definition; readonly notes: readonly string[] }> {
-  const notes: string[] = [];
-  const withoutExpiry = (fields: Fields, subject: string): Fields => {
-    if (fields.has(TTL))
-      notes.push(`${subject} had ${TTL} ${fields.get(TTL)}, which is left out so that no document expires`);
-    return without(fields, TTL, 'temp');
-  };
-  const options = withoutExpiry(original.options, from);
-  const indexes = [...(await liveIndexes(source.db, source))].map(([index, spec]) =>
-    withoutExpiry(withOwnCollation(spec, options), `in ${from}, index ${index}`),
-  );
-  const sharding = chunks && { key: chunks.key, unique: chunks.unique };
-  return { definition: { options, indexes, ...(sharding && { sharding }) }, notes };
+/** Names the TTLs that a copy lacks. They would delete the restored documents within a minute. */
+function expiryNotes(from: string, { options, indexes }: Definition): readonly string[] {
+  const noteOf = (fields: Fields, subject: string): readonly string[] =>
+    fields.has(TTL)
+      ? [`${subject} had ${TTL} ${fields.get(TTL)}, which is left out so that no document expires`]
+      : [];
+  return [
+    ...noteOf(options, from),
+    ...indexes.flatMap((index) => noteOf(index, `in ${from}, index ${index.get('name')}`)),
+  ];
 }
 
 async function keyIndexOf(source: Source, { from, original }: Part, chunks: Chunks): Promise<Fields> {
@@ -202,8 +208,14 @@ export async function copyPart(
   const { from, to, original, chunks } = part;
   const source = { db: copying.scratch.db(databaseOf(from)), ...original.stored };
   const db = copying.live.db(databaseOf(to));
-  const refills = original.type === 'timeseries' && copying.isCluster;
-  const { definition, notes } = await readDefinition(source, part);
+  const refills = original.type === 'timeseries' && (copying.isCluster || copying.replaces);
+  const recovered = await definitionOf(
+    source,
+    original.options,
+    chunks && { key: chunks.key, unique: chunks.unique },
+  );
+  const definition = withoutExpiry(recovered);
+  const notes = copying.keepsExpiry ? [] : expiryNotes(from, recovered);
   const keyIndex = chunks && (await keyIndexOf(source, part, chunks));
   const copy = staged
     ? { db, name: staged.step.copy, access: {}, uuid: staged.step.uuid }
@@ -231,7 +243,7 @@ export async function copyPart(
     to,
     copy: copy.name,
     uuid: copy.uuid,
-    definition,
+    definition: copying.keepsExpiry ? recovered : definition,
     checksum,
   };
   const result = { step, parts: (staged?.parts ?? 0) + 1, documents, notes };
@@ -242,6 +254,7 @@ export async function copyPart(
   const evicted = copying.skipChecks
     ? 0
     : await checkCopy(copying, part, source, copy, { checksum, indexes });
+  if (copying.keepsExpiry && !refills) await setIndexesAndExpiry(copy, recovered);
   if (evicted === 0) return result;
   const note = `the capped collection ${from} was over its limit, so the copy lacks its oldest ${formatCount(evicted, 'document')}`;
   return { ...result, documents: documents - evicted, notes: [note, ...notes] };

@@ -1,4 +1,4 @@
-/** The job that restores collections into the running database under new names: either all of them, or none. */
+/** The jobs that restore collections into the running database, under new names or in place: either all of them, or none. */
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import type { MongoClient } from 'mongodb';
@@ -11,19 +11,29 @@ import {
   isWholeDatabase,
   newDatabasesOf,
   newNameOf,
+  OLD_NAMES,
   type RestoreNames,
 } from '../../../../model/kinds/restoreNames.ts';
-import type { CollectionJob } from '../../../../protocol/recovery.ts';
+import type { CollectionJob, ReplacedJob } from '../../../../protocol/recovery.ts';
 import { type RecoveryContext, RecoveryFailure, withLayoutOf } from '../../../jobs/context.ts';
 import { CLEANUP_TIMEOUT, MAX_WARNINGS } from '../../../jobs/limits.ts';
 import { dataPathOf } from '../../../jobs/scratchMongod.ts';
+import { recoveryKey } from '../../../jobs/store.ts';
 import { withNamespaces } from '../namespaces.ts';
-import { type Attempt, earlierAttempts, Journal, type Result } from './journal.ts';
+import { type Attempt, earlierAttempts, type Head, Journal, type Result } from './journal.ts';
 import { creationFailure, drop, find, type Live, permanentFailure, retried } from './live.ts';
 import { publish } from './publish.ts';
+import {
+  dropReplaced,
+  journalOfReplacement,
+  type Prepared,
+  prepareSwap,
+  prepareUndo,
+  replaceableNames,
+} from './replacement.ts';
 import { namespacesOf, readShares, type Share } from './routing.ts';
 import { checkDatabaseCase, checkUnused } from './selection.ts';
-import { Staging } from './staging.ts';
+import { firstNotes, Staging } from './staging.ts';
 
 /** Survives a restart of the agent. */
 export interface CopyRecord {
@@ -33,6 +43,16 @@ export interface CopyRecord {
   /** Recorded when the attempt has given out its names, before its journal is dropped. */
   readonly outcome?: Outcome;
 }
+
+export function firstRecord(job: CollectionJob | ReplacedJob, key: string): CopyRecord {
+  const [database] = newDatabasesOf(namesOf(job));
+  return { temporary: `${database}.belay.restoring.${key}` };
+}
+
+const namesOf = (job: CollectionJob | ReplacedJob): RestoreNames => ({
+  from: [job.from].flat(),
+  to: job.kind === 'replaced' ? OLD_NAMES : job.to,
+});
 
 interface Outcome extends Result {
   /** The names that could not be given, with the reasons. Empty if there are none. */
@@ -47,14 +67,19 @@ export interface CopyTarget {
 
 interface Run extends CopyTarget {
   readonly context: RecoveryContext;
-  readonly job: CollectionJob;
+  readonly job: CollectionJob | ReplacedJob;
   readonly names: RestoreNames;
+  /** The databases and the selection of each of its attempts. */
+  readonly scope: Omit<Attempt, 'name'>;
   readonly recover: typeof withNamespaces;
   /** Counts as progress of the job. */
   readonly advance: () => void;
 }
 
-/** Drops the copies of an attempt or, if it is committed, gives them their names. */
+/**
+ * Drops the copies of an attempt or, if it is committed, gives them their names. The swap of another job is never continued:
+ * a full restore or a clone can bring back its journal long after the job has ended.
+ */
 async function settle(
   client: MongoClient,
   attempt: Attempt,
@@ -62,9 +87,11 @@ async function settle(
   keepCommitted = false,
 ): Promise<void> {
   const journal = new Journal(client, attempt);
-  if ((await journal.abandon()) !== null) {
+  const committed = await journal.abandon();
+  if (committed !== null) {
     if (keepCommitted) return;
-    await publish({ client, journal, checksDocuments: false, advance });
+    if (!committed.swaps || attempt.replaces)
+      await publish({ client, journal, checksDocuments: false, advance });
   }
   await journal.remove(advance);
 }
@@ -89,35 +116,47 @@ export function endAttempt(live: Live, record: CopyRecord, { keepCommitted = fal
   return succeeds(live(AbortSignal.timeout(CLEANUP_TIMEOUT), end));
 }
 
-/** Returns the result of this job's committed attempt, if there is one. Otherwise it begins an attempt and returns null. */
-async function resumeOrBegin(run: Run, client: MongoClient): Promise<Result | null> {
-  const { names, record, save, advance } = run;
-  const databases = newDatabasesOf(names);
+const jobKeyOf = ({ record }: Run): string =>
+  record().temporary.slice(record().temporary.lastIndexOf('.') + 1);
+
+/** Returns this job's committed attempt, if there is one. Ends all other attempts in its databases. */
+async function committedAttempt(
+  { scope, record, advance }: Run,
+  client: MongoClient,
+): Promise<Attempt | null> {
   const prefix = collectionOf(record().temporary);
-  await checkDatabaseCase(client, databases);
-  for (const attempt of await earlierAttempts(client, prefix, databases)) {
-    const result = attempt.name.startsWith(prefix) ? await new Journal(client, attempt).abandon() : null;
-    if (result !== null) {
-      save({ ...record(), attempt });
-      return result;
-    }
+  for (const attempt of await earlierAttempts(client, prefix, scope)) {
+    if (attempt.name.startsWith(prefix) && (await new Journal(client, attempt).abandon()) !== null)
+      return attempt;
     await settle(client, attempt, advance);
+  }
+  return null;
+}
+
+/** Records the attempt to continue. Returns true if it is committed, and false if it is new. */
+async function resumeOrBegin(run: Run, client: MongoClient): Promise<boolean> {
+  const { names, scope, record, save } = run;
+  await checkDatabaseCase(client, scope.databases);
+  const committed = await committedAttempt(run, client);
+  if (committed !== null) {
+    save({ ...record(), attempt: committed });
+    return true;
   }
   await dropReleasedCopy(client, record());
   const knownNames = names.from
     .filter((name) => !isWholeDatabase(name))
     .map((name) => newNameOf(names, name));
-  await checkUnused(client, knownNames);
-  const attempt = { name: `${prefix}.${randomBytes(4).toString('hex')}`, databases };
+  await (scope.replaces ? replaceableNames(client, scope.replaces) : checkUnused(client, knownNames));
+  const attempt = { ...scope, name: `${collectionOf(record().temporary)}.${randomBytes(4).toString('hex')}` };
   save({ ...record(), attempt });
   await new Journal(client, attempt).open();
-  return null;
+  return false;
 }
 
 /** The replica sets of a sharded cluster are recovered one after the other, in the same directory. */
-async function copyAndCommit(run: Run, attempt: Attempt): Promise<Result> {
-  const { job, names, live, recover, advance } = run;
-  const { cluster, skipChecks = false } = job;
+async function prepareCopies(run: Run, job: CollectionJob, attempt: Attempt): Promise<Prepared> {
+  const { names, live, recover, advance } = run;
+  const { cluster, skipChecks = false, replace } = job;
   const warnings = new Set<string>();
   // The journal keeps the warnings for an attempt that resumes this one.
   const context: RecoveryContext = {
@@ -129,8 +168,17 @@ async function copyAndCommit(run: Run, attempt: Attempt): Promise<Result> {
   const shares: readonly Share[] = cluster
     ? await recover(context, job, [], ({ client }) => readShares(client, names.from, cluster.shards))
     : [{ source: job.source, selected: names.from, tracked: new Map() }];
-  const isCluster = cluster !== undefined;
-  const staging = new Staging({ context, live, names, prefix: attempt.name, isCluster, skipChecks, advance });
+  const staging = new Staging({
+    context,
+    live,
+    names,
+    prefix: attempt.name,
+    isCluster: cluster !== undefined,
+    replaces: replace !== undefined,
+    keepsExpiry: replace?.keepsExpiry ?? false,
+    skipChecks,
+    advance,
+  });
   for (const share of shares) {
     await rm(dataPathOf(context), { recursive: true, force: true });
     const options = withLayoutOf(context.options, share.source);
@@ -142,51 +190,91 @@ async function copyAndCommit(run: Run, attempt: Attempt): Promise<Result> {
       (namespaces) => staging.checkNames(share, namespaces),
     );
   }
-  const { steps, result: staged } = staging.finish();
-  const result = { ...staged, warnings: [...staged.warnings, ...warnings] };
-  const newNames = steps.map(({ to }) => to);
-  await retried(live, context.signal, (client) => checkUnused(client, newNames));
-  if (!(await retried(live, context.signal, (client) => new Journal(client, attempt).commit(steps, result))))
+  const { steps, result } = await staging.finish();
+  return { steps, result: { ...result, warnings: [...result.warnings, ...warnings] } };
+}
+
+async function prepareAndCommit(run: Run, attempt: Attempt): Promise<void> {
+  const { context, job, names, advance } = run;
+  const inDatabase = <T>(work: (client: MongoClient) => Promise<T>): Promise<T> =>
+    retried(run.live, context.signal, work);
+  const prepared =
+    job.kind === 'replaced'
+      ? await inDatabase((client) => prepareUndo(client, recoveryKey(job.by), names.from))
+      : await prepareCopies(run, job, attempt);
+  const { steps, result } = attempt.replaces
+    ? await inDatabase((client) => prepareSwap(context, client, names.from, prepared, advance))
+    : prepared;
+  if (!(await inDatabase((client) => new Journal(client, attempt).commit(steps, result))))
     throw new RecoveryFailure('transient', 'another attempt has dropped the copies');
-  return result;
+}
+
+function outcomeOf(head: Head | null): Outcome {
+  if (head?.result === undefined) throw new RecoveryFailure('transient', 'the journal was dropped');
+  const { result, problems = [], notes = [], done = 0, steps = 0 } = head;
+  const unfinished =
+    done < steps ? [`${steps - done} of ${steps} collections (the swap was interrupted)`] : [];
+  return {
+    message: result.message,
+    warnings: [...firstNotes(notes, 'collections'), ...result.warnings],
+    problems: formatList([...unfinished, ...problems]),
+  };
 }
 
 async function runAttempt(run: Run): Promise<Outcome> {
-  const { context, job, live } = run;
+  const { context, job, scope, live } = run;
+  const { replaces } = scope;
+  // Another member may have finished the swap. A second one would replace the writes since then.
+  const finished =
+    replaces &&
+    (await live(context.signal, (client) => journalOfReplacement(client, jobKeyOf(run), replaces).head()));
+  if (finished) return outcomeOf(finished);
   // Not retried: nothing is lost yet, and the control plane may choose another member.
-  const committed = await live(context.signal, (client) => resumeOrBegin(run, client));
+  const isCommitted = await live(context.signal, (client) => resumeOrBegin(run, client));
   const attempt = run.record().attempt as Attempt;
-  const result = committed ?? (await copyAndCommit(run, attempt));
+  if (!isCommitted) await prepareAndCommit(run, attempt);
   const advance = (done: number, total: number): void => {
-    context.progress('copy', 0, 0, `renaming the copies (${done + 1} of ${total})`);
+    const count = `(${done + 1} of ${total})`;
+    if (replaces) context.progress('swap', 0, 0, `swapping the collections ${count}`);
+    else context.progress('copy', 0, 0, `renaming the copies ${count}`);
     run.advance();
   };
-  const problems = await retried(live, context.signal, (client) =>
-    publish({ client, journal: new Journal(client, attempt), checksDocuments: !job.skipChecks, advance }),
-  );
-  return { ...result, problems: formatList(problems) };
+  const checksDocuments = job.kind === 'replaced' || !job.skipChecks;
+  return retried(live, context.signal, async (client) => {
+    const journal = new Journal(client, attempt);
+    await publish({ client, journal, checksDocuments, advance });
+    return outcomeOf(await journal.head());
+  });
 }
 
 /** Returns the result in words. `recover` provides the data of the target time. */
 export async function restoreCollections(
   context: RecoveryContext,
-  job: CollectionJob,
+  job: CollectionJob | ReplacedJob,
   target: CopyTarget,
   recover = withNamespaces,
 ): Promise<string> {
-  const names = { from: [job.from].flat(), to: job.to };
+  const names = namesOf(job);
+  const replaces = job.kind === 'replaced' || job.replace !== undefined;
+  const scope = { databases: newDatabasesOf(names), ...(replaces && { replaces: names.from }) };
   let progress = 0;
   const advance = (): void => void progress++;
   context.measures.add(() => progress);
-  const run = { ...target, context, job, names, recover, advance };
+  const run = { ...target, context, job, names, scope, recover, advance };
+  if (job.kind === 'replaced' && job.action === 'drop')
+    return retried(target.live, context.signal, async (client) => {
+      await committedAttempt(run, client);
+      return dropReplaced(client, recoveryKey(job.by), names.from, advance);
+    });
   const outcome: Outcome =
     target.record().outcome ??
     (await runAttempt(run).catch((error: unknown) => {
-      throw creationFailure(error, job.to);
+      throw creationFailure(error, replaces ? formatList(names.from) : names.to);
     }));
   target.save({ ...target.record(), outcome });
-  const attempt = target.record().attempt as Attempt;
-  await retried(target.live, context.signal, (client) => new Journal(client, attempt).remove(advance));
+  const { attempt } = target.record();
+  if (attempt !== undefined)
+    await retried(target.live, context.signal, (client) => new Journal(client, attempt).remove(advance));
   for (const warning of outcome.warnings) context.warn(warning);
   if (outcome.problems !== '')
     throw permanentFailure(

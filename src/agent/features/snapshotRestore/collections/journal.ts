@@ -3,29 +3,50 @@
  * the attempt. The copies are built under names that begin with the journal's. One write then commits the attempt, and all
  * copies get their new names, or abandons it, and all copies are dropped. A collection that has
  * its new name is never dropped, because an application may have written to it.
+ *
+ * An attempt that replaces collections also records the step that undoes each of its own. Its journal is not dropped in the end,
+ * but stays beside the replaced collections as `belay.replaced.JOB`.
  */
+import { randomUUID } from 'node:crypto';
 import { Binary, BSON, type Collection, type Db, type Document, type MongoClient } from 'mongodb';
-import type { Checksum } from '../../../../collections/checksum.ts';
+import { type Checksum, emptyChecksum } from '../../../../collections/checksum.ts';
 import { publicName } from '../../../../collections/collectionKind.ts';
 import { namesIn } from '../../../../collections/liveCatalog.ts';
 import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
-import { drop, MAJORITY } from './live.ts';
+import { drop, MAJORITY, permanentFailure, write } from './live.ts';
+import { isSelected } from './selection.ts';
 
 const ATTEMPT_NAME = /^belay\.restoring\.[0-9a-f]{16}\.[0-9a-f]{8}/;
 const HEAD = 'head';
 const STEPS = { _id: { $gte: 0 } };
+const UNDO_STEPS = { _id: { $lt: 0 } };
+const undoId = (index: number): number => -1 - index;
+
+/** The name of a finished replacement's journal. The names of its replaced collections begin with it. */
+export const replacedPrefix = (job: string): string => `belay.replaced.${job}`;
 
 export interface Attempt {
   /** `belay.restoring.JOB.ATTEMPT`. */
   readonly name: string;
   /** The databases that get collections. The first has the journal. */
   readonly databases: readonly string[];
+  /** The names and patterns of the collections that it replaces. Absent if it only adds collections. */
+  readonly replaces?: readonly string[];
 }
+
+export const jobOf = ({ name }: Attempt): string => name.split('.')[2] ?? '';
 
 export interface Result {
   readonly message: string;
   readonly warnings: readonly string[];
+}
+
+/** What the finished steps have to report. */
+export interface StepReport {
+  /** One sentence for each name that could not be given. */
+  readonly problems: readonly string[];
+  readonly notes: readonly string[];
 }
 
 /** The arguments of the commands that create a collection or a view. */
@@ -37,8 +58,11 @@ export interface Definition {
 
 /** Gives one collection or view its new name. */
 export interface Step {
-  /** A sharded cluster cannot rename a time series collection, so `refill` creates it and fills it from the copy. */
-  readonly action: 'createView' | 'rename' | 'renameBuckets' | 'refill';
+  /**
+   * A time series collection cannot be renamed in a sharded cluster or while it is in use, so `refill` fills it from the copy.
+   * `remove` only sets aside the collection that has the name.
+   */
+  readonly action: 'createView' | 'rename' | 'renameBuckets' | 'refill' | 'remove';
   readonly to: string;
   /** The name of the copy, in the database of `to`. A view has none. */
   readonly copy: string;
@@ -50,12 +74,29 @@ export interface Step {
   readonly filledUntil?: unknown;
 }
 
-interface Head {
+/** A step with the fields that its action does not use. */
+export const stepOf = (action: Step['action'], to: string, fields: Partial<Step> = {}): Step => ({
+  action,
+  to,
+  copy: '',
+  uuid: '',
+  definition: { options: new Map(), indexes: [] },
+  checksum: emptyChecksum(),
+  ...fields,
+});
+
+export interface Head extends Partial<StepReport> {
   readonly state: 'copying' | 'committed' | 'abandoned';
   readonly databases: readonly string[];
+  readonly swaps?: boolean;
   readonly steps?: number;
+  /** The number of finished steps. */
+  readonly done?: number;
+  /** Present once the attempt is committed. */
   readonly result?: Result;
 }
+
+type StoredStep = Omit<Step, 'definition'> & { readonly definition: Binary };
 
 /** Options can have field names that begin with `$`, and their numeric types matter. */
 const encodeDefinition = (definition: Definition): Binary => new Binary(BSON.serialize(definition));
@@ -72,6 +113,8 @@ function decodeDefinition(encoded: Binary): Definition {
   };
 }
 
+const encodeStep = (step: Step): StoredStep => ({ ...step, definition: encodeDefinition(step.definition) });
+
 const takenOver = (): Error => new RecoveryFailure('transient', 'another attempt has taken over the copies');
 
 export class Journal {
@@ -79,6 +122,7 @@ export class Journal {
   readonly #client: MongoClient;
   readonly #db: Db;
   readonly #entries: Collection<Document & { _id: string | number }>;
+  readonly #runner = randomUUID();
 
   constructor(client: MongoClient, attempt: Attempt) {
     this.attempt = attempt;
@@ -88,20 +132,19 @@ export class Journal {
   }
 
   async open(): Promise<void> {
-    await this.#entries.insertOne({ _id: HEAD, state: 'copying', databases: this.attempt.databases });
+    const { databases, replaces } = this.attempt;
+    await this.#entries.insertOne({ _id: HEAD, state: 'copying', databases, swaps: replaces !== undefined });
   }
 
-  #head(): Promise<Head | null> {
+  head(): Promise<Head | null> {
     return this.#entries.findOne<Head>({ _id: HEAD });
   }
 
   /** Returns false if the attempt has been abandoned. It can be repeated after a lost response. */
   async commit(steps: readonly Step[], result: Result): Promise<boolean> {
-    if ((await this.#head())?.state === 'copying') {
+    if ((await this.head())?.state === 'copying') {
       await this.#entries.deleteMany(STEPS);
-      await this.#entries.insertMany(
-        steps.map((step, _id) => ({ ...step, _id, definition: encodeDefinition(step.definition) })),
-      );
+      await this.#entries.insertMany(steps.map((step, _id) => ({ ...encodeStep(step), _id })));
     }
     const { matchedCount } = await this.#entries.updateOne(
       { _id: HEAD, state: { $ne: 'abandoned' } },
@@ -110,43 +153,90 @@ export class Journal {
     return matchedCount === 1;
   }
 
-  /** Abandons the attempt and returns null, unless it is committed. Then it returns the result that it will have. */
-  async abandon(): Promise<Result | null> {
+  /** Abandons the attempt and returns null, unless it is committed. */
+  async abandon(): Promise<Head | null> {
     await this.#entries.updateOne({ _id: HEAD, state: 'copying' }, { $set: { state: 'abandoned' } });
-    return (await this.#head())?.result ?? null;
+    const head = await this.head();
+    return head?.result === undefined ? null : head;
+  }
+
+  /** The database's own users can write to the journal, so a step outside the replaced collections is refused. */
+  async #read(filter: Document, order: 1 | -1 = 1): Promise<readonly Step[]> {
+    const { name, databases, replaces } = this.attempt;
+    const stored = await this.#entries.find<StoredStep>(filter, { sort: { _id: order } }).toArray();
+    const foreign = replaces && stored.find(({ to }) => !isSelected(replaces, to));
+    if (foreign)
+      throw permanentFailure(
+        `${databases[0]}.${name} was altered: it names ${foreign.to}, which was not selected`,
+      );
+    return stored.map((step) => ({ ...step, definition: decodeDefinition(step.definition) }));
   }
 
   /** The steps of a committed attempt. */
   async steps(): Promise<readonly Step[]> {
-    const stored = await this.#entries
-      .find<Omit<Step, 'definition'> & { definition: Binary }>(STEPS, { sort: { _id: 1 } })
-      .toArray();
-    if (stored.length !== (await this.#head())?.steps) throw takenOver();
-    return stored.map((step) => ({ ...step, definition: decodeDefinition(step.definition) }));
+    const steps = await this.#read(STEPS);
+    if (steps.length !== (await this.head())?.steps) throw takenOver();
+    return steps;
+  }
+
+  /** Only the steps that have begun have one. */
+  undoSteps(): Promise<readonly Step[]> {
+    return this.#read(UNDO_STEPS, -1);
+  }
+
+  /** Returns the step that undoes another. The first call records the result of `describe`. */
+  async undoStep(index: number, describe: () => Promise<Step>): Promise<Step> {
+    const id = { _id: undoId(index) };
+    const [recorded] = await this.#read(id);
+    if (recorded !== undefined) return recorded;
+    await this.#entries.updateOne(id, { $setOnInsert: encodeStep(await describe()) }, { upsert: true });
+    return this.undoStep(index, () => Promise.reject(takenOver()));
   }
 
   async updateStep(index: number, change: Partial<Pick<Step, 'uuid' | 'filledUntil'>>): Promise<void> {
     await this.#entries.updateOne({ _id: index }, { $set: change });
   }
 
-  /** Waits for a majority to have all earlier writes, including those whose response was lost. */
-  async awaitMajority(): Promise<void> {
-    await this.#entries.updateOne({ _id: HEAD }, { $inc: { confirmations: 1 } });
+  /** Takes the remaining steps over from any other member, and returns the index of the first. */
+  async claim(): Promise<number> {
+    const head = await this.#entries.findOneAndUpdate({ _id: HEAD }, { $set: { runner: this.#runner } });
+    if (head === null) throw takenOver();
+    return head['done'] ?? 0;
   }
 
-  /** Drops the remaining copies, and then the journal. */
+  /** Fails if another member has claimed the steps since. It also waits for a majority to have all earlier writes. */
+  async confirm(update: Document = { $inc: { confirmations: 1 } }): Promise<void> {
+    const { matchedCount } = await this.#entries.updateOne({ _id: HEAD, runner: this.#runner }, update);
+    if (matchedCount === 0) throw takenOver();
+  }
+
+  finishStep(index: number, { problems, notes }: StepReport): Promise<void> {
+    const $push = { problems: { $each: problems }, notes: { $each: notes } };
+    return this.confirm({ $set: { done: index + 1 }, $push });
+  }
+
+  /** Drops the remaining copies, and then the journal, unless an undo needs it. */
   async remove(advance: () => void): Promise<void> {
     const { name: own, databases } = this.attempt;
-    for (const database of (await this.#head())?.databases ?? databases) {
-      const db = this.#client.db(database);
-      const copies = (await namesIn(db)).filter((name) => publicName(name).startsWith(`${own}.`));
-      // A time series collection sorts before its buckets, which are dropped with it.
-      for (const name of copies.sort()) {
-        await drop(db, name);
-        advance();
-      }
-    }
-    await drop(this.#db, own);
+    const head = await this.head();
+    for (const database of head?.databases ?? databases)
+      await dropAll(this.#client.db(database), `${own}.`, advance);
+    if (!head?.swaps || head.result === undefined) return void (await drop(this.#db, own));
+    await write(this.#client.db('admin'), {
+      renameCollection: `${databases[0]}.${own}`,
+      to: `${databases[0]}.${replacedPrefix(jobOf(this.attempt))}`,
+      dropTarget: true,
+    });
+  }
+}
+
+/** Drops the collections whose names begin with `prefix`. */
+export async function dropAll(db: Db, prefix: string, advance: () => void): Promise<void> {
+  const names = (await namesIn(db)).filter((name) => publicName(name).startsWith(prefix));
+  // A time series collection sorts before its buckets, which are dropped with it.
+  for (const name of names.sort()) {
+    await drop(db, name);
+    advance();
   }
 }
 
@@ -157,13 +247,13 @@ export class Journal {
 export async function earlierAttempts(
   client: MongoClient,
   job: string,
-  databases: readonly string[],
+  own: Omit<Attempt, 'name'>,
 ): Promise<readonly Attempt[]> {
   const attempts = new Map<string, Attempt>();
-  for (const database of databases)
+  for (const database of own.databases)
     for (const collection of await namesIn(client.db(database))) {
       const [name] = ATTEMPT_NAME.exec(publicName(collection)) ?? [];
-      if (name?.startsWith(job)) attempts.set(name, { name, databases });
+      if (name?.startsWith(job)) attempts.set(name, { ...own, name });
       else if (name === collection) attempts.set(name, { name, databases: [database] });
     }
   return [...attempts.values()];

@@ -71,6 +71,10 @@ export const mayPass = (error: unknown): boolean =>
     ? error.fault === 'transient'
     : isTemporary(error) || REPLACED.includes(codeOf(error));
 
+/** Whether the database or a check has refused the work, so that another attempt would fail too. */
+export const isRefusal = (error: unknown): error is Error =>
+  (error instanceof MongoServerError || error instanceof RecoveryFailure) && !mayPass(error);
+
 export const retried = <T>(
   live: Live,
   signal: AbortSignal,

@@ -17,9 +17,9 @@ import { findStored, permanentFailure, seriesOptionsOf } from './live.ts';
 
 const MAX_SHARDED_NAMESPACE_BYTES = 235;
 const MAX_SUGGESTED = 20;
-/** System collections, and the temporary collections of a command or of another restore. */
+/** System collections, the temporary collections of a command or of another restore, and those that a restore has replaced. */
 const INTERNAL =
-  /^(system\.|belay\.restoring\.[0-9a-f]{16}|tmp\.(agg_out|mr)\.|tmp\w{5}\.(renameCollection|convertToCapped))/;
+  /^(system\.|belay\.(restoring|replaced)\.[0-9a-f]{16}|tmp\.(agg_out|mr)\.|tmp\w{5}\.(renameCollection|convertToCapped))/;
 
 /** A collection or a view in the recovered data. */
 export interface Original {

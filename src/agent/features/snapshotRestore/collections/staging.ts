@@ -1,7 +1,6 @@
 /** Collects the checked copies and the views of one attempt, from each replica set in turn. */
 import type { MongoClient } from 'mongodb';
 import { formatCount, formatList } from '../../../../base/units.ts';
-import { emptyChecksum } from '../../../../collections/checksum.ts';
 import type { Fields } from '../../../../collections/rawDocument.ts';
 import {
   collectionOf,
@@ -14,7 +13,7 @@ import {
 import { readSpace } from '../../../core/host/space.ts';
 import type { RecoveredNamespaces } from '../namespaces.ts';
 import { type Copying, copyPart, type Part, type Staged } from './copy.ts';
-import type { Result, Step } from './journal.ts';
+import { type Result, type Step, stepOf } from './journal.ts';
 import { creationFailure, type Live, permanentFailure, retried } from './live.ts';
 import { requireRoomForCopies } from './room.ts';
 import { ownedBy, type Share } from './routing.ts';
@@ -23,7 +22,8 @@ import { redirectView } from './views.ts';
 
 const MAX_NOTES = 5;
 
-interface StagingOptions extends Pick<Copying, 'context' | 'isCluster' | 'skipChecks' | 'advance'> {
+interface StagingOptions
+  extends Pick<Copying, 'context' | 'isCluster' | 'replaces' | 'skipChecks' | 'keepsExpiry' | 'advance'> {
   readonly live: Live;
   readonly names: RestoreNames;
   /** The temporary names begin with it. */
@@ -31,7 +31,7 @@ interface StagingOptions extends Pick<Copying, 'context' | 'isCluster' | 'skipCh
 }
 
 /** Keeps the status short, however many collections there are. */
-const firstNotes = (notes: readonly string[], subject: string): readonly string[] =>
+export const firstNotes = (notes: readonly string[], subject: string): readonly string[] =>
   notes.length <= MAX_NOTES
     ? notes
     : [...notes.slice(0, MAX_NOTES - 1), `and ${notes.length - MAX_NOTES + 1} more such ${subject}`];
@@ -68,18 +68,21 @@ export class Staging {
 
   /** Fails if the new name of a selected collection exists. `namespaces` are those of the share's replica set. */
   checkNames({ selected }: Share, namespaces: readonly string[]): Promise<void> {
-    const { context, live, names } = this.#options;
     const newNames = namespaces
       .filter((from) => isSelected(selected, from))
-      .map((from) => newNameOf(names, from));
-    return retried(live, context.signal, (client) => checkUnused(client, newNames.toSorted()));
+      .map((from) => newNameOf(this.#options.names, from));
+    return this.#checkUnused(newNames.toSorted());
+  }
+
+  async #checkUnused(newNames: readonly string[]): Promise<void> {
+    const { context, live, replaces } = this.#options;
+    if (!replaces) await retried(live, context.signal, (client) => checkUnused(client, newNames));
   }
 
   async add(share: Share, recovered: RecoveredNamespaces): Promise<void> {
     const { context, live, names, prefix, isCluster, advance } = this.#options;
     const parts = await this.#partsOf(share, recovered);
-    const newNames = parts.map(({ to }) => to);
-    await retried(live, context.signal, (client) => checkUnused(client, newNames));
+    await this.#checkUnused(parts.map(({ to }) => to));
     for (const { from, original } of parts)
       if (original.type === 'view') this.#views.set(from, original.options);
     const collections = parts.filter(({ original }) => original.type !== 'view');
@@ -123,24 +126,17 @@ export class Staging {
       return collection;
     });
     const definition = { options: redirected, indexes: [] };
-    const step = {
-      action: 'createView',
-      to,
-      copy: '',
-      uuid: '',
-      definition,
-      checksum: emptyChecksum(),
-    } as const;
-    return { step, others: [...others] };
+    return { step: stepOf('createView', to, { definition }), others: [...others] };
   }
 
   /** The views come first, so that a temporary name is listed until the last step. */
-  finish(): { readonly steps: readonly Step[]; readonly result: Result } {
-    const { names } = this.#options;
+  async finish(): Promise<{ readonly steps: readonly Step[]; readonly result: Result }> {
+    const { names, replaces } = this.#options;
     const views = [...this.#views].map(([from, options]) => this.#viewStep(from, options));
     const copies = [...this.#copies.values()];
     const steps = [...views, ...copies].map(({ step }) => step);
-    const subject = `${formatList(names.from)} as ${names.to}`;
+    await this.#checkUnused(steps.map(({ to }) => to));
+    const subject = `${formatList(names.from)} ${replaces ? 'in place' : `as ${names.to}`}`;
     const [view] = views;
     if (view !== undefined && isOneCollection(names)) {
       const db = databaseOf(names.from[0] ?? '');
@@ -152,7 +148,7 @@ export class Staging {
       return { steps, result: { message, warnings: [] } };
     }
     const viewNotes = views
-      .filter(({ others }) => others.length > 0)
+      .filter(({ others }) => others.length > 0 && !replaces)
       .map(
         ({ step, others }) =>
           `the view ${step.to} reads the current ${formatList(others)}, which this restore did not create`,

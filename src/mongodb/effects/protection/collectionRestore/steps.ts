@@ -31,12 +31,22 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
   restoreCollection: (work, { member, request }) =>
     startRecovery(work, member, requestIdOf(request.uid), async () => {
       const names = namesOf(request);
+      const router = await routerAccess(work);
+      if (request.replaced !== undefined) {
+        const { action, by } = request.replaced;
+        return {
+          kind: 'replaced',
+          action,
+          by: requestIdOf(by),
+          from: names.from,
+          ...(router && { cluster: { router } }),
+        };
+      }
       const source = sourceOf(request);
       if (source === null) throw new BelayError('StorageNotFound', 'the backup is no longer available');
       const [own, ...shards] = source.replicaSets.toSorted(
         (a, b) => (a.shardIndex ?? -1) - (b.shardIndex ?? -1),
       );
-      const router = await routerAccess(work);
       const cluster = router && {
         router,
         shards: await Promise.all(shards.map((set) => recoverySource(work, source, set))),
@@ -48,6 +58,7 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
         source: await recoverySource(work, source, own),
         ...replayTargetOf(source, request, views(work.state, work.reading)),
         to: names.to,
+        ...(request.replaces && { replace: { keepsExpiry: !request.pauseExpiry } }),
         ...(cluster && { cluster }),
       };
     }),

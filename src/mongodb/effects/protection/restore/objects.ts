@@ -10,9 +10,10 @@ import type { DataSource } from '../../../../model/index.ts';
 import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/backup.ts';
 import type { Plan } from '../../../plan/core/decisions.ts';
 import { type PlannerInput, withViews } from '../../../plan/core/planner.ts';
-import type { Observed } from '../../../plan/core/types.ts';
+import type { Observed, State } from '../../../plan/core/types.ts';
 import { adviceAfter } from '../../../plan/protection/backup/catalog/failedRestores.ts';
 import { millisOf } from '../../../plan/protection/backup/desired.ts';
+import { collectionRequest } from '../../../plan/protection/collectionRestore/replaced.ts';
 import { collectionStatus } from '../../../plan/protection/collectionRestore/status.ts';
 import type { CollectionRequest } from '../../../plan/protection/collectionRestore/types.ts';
 import { sourceOf } from '../../../plan/protection/restore/source.ts';
@@ -99,6 +100,7 @@ const openRestores = (
 export function observeRestores(
   informer: Informer,
   cluster: StoredObject,
+  state: State,
   objects: readonly StoredObject<'Restore'>[],
 ): Pick<Observed, 'restores' | 'restoreUids' | 'collectionRestores'> {
   if (objects.length === 0) return {};
@@ -109,8 +111,9 @@ export function observeRestores(
     const backup = informer.get(backupKeyOf(metadata.namespace, spec));
     const request = restoreRequest(metadata, spec, backup, backup && informer.get(storageKeyOf(backup)));
     const next = backup && nextBase(informer, backup, request.time ?? undefined);
-    if (spec.restoreAs === undefined) restores.push({ ...request, ...(next && { nextBase: next }) });
-    else collectionRestores.push({ ...request, restoreAs: spec.restoreAs });
+    const collections = collectionRequest(state, request, spec);
+    if (collections === null) restores.push({ ...request, ...(next && { nextBase: next }) });
+    else collectionRestores.push(collections);
   }
   return { restores, collectionRestores, restoreUids: objects.map(({ metadata }) => metadata.uid) };
 }

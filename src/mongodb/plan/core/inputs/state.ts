@@ -14,7 +14,10 @@ import type { AdoptionState } from '../../external/adoption/types.ts';
 import type { MigrationState } from '../../external/migration/types.ts';
 import type { PatchState } from '../../patches/types.ts';
 import type { BackupState, EarlierData } from '../../protection/backup/types.ts';
-import type { CollectionRestoreState } from '../../protection/collectionRestore/types.ts';
+import type {
+  CollectionRestoreState,
+  ReplacedCollections,
+} from '../../protection/collectionRestore/types.ts';
 import type { ProofState } from '../../protection/proof/types.ts';
 import type { RehearsalState } from '../../protection/rehearsal/types.ts';
 import type { RestoreState } from '../../protection/restore/types.ts';
@@ -288,6 +291,7 @@ export interface State extends ExposureState {
   readonly restore?: RestoreState;
   readonly clients?: ClientState;
   readonly collectionRestore?: CollectionRestoreState;
+  readonly replacedCollections?: readonly ReplacedCollections[];
   readonly rehearsal?: RehearsalState;
   readonly proofs?: ProofState;
   /** Present if the replica set existed before the database. */

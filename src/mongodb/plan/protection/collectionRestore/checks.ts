@@ -39,6 +39,7 @@ export const sourceOf = ({ source }: CollectionRequest): RestoreSource | null =>
 
 const canRun = ({ member, facts }: MemberView, request: CollectionRequest): boolean =>
   (request.time === null || !sourceOf(request)?.continuous || supports(facts, 'oplogArchive')) &&
+  (!(request.replaces || request.replaced) || supports(facts, 'replaceCollections')) &&
   (isOneCollection(namesOf(request)) || supports(facts, 'severalCollections')) &&
   !isRouter(member) &&
   supports(facts, member.role === 'replicaSet' ? 'recoveryJobs' : 'shardedSnapshots');
@@ -49,9 +50,22 @@ export function collectionProblems(
 ): readonly RestoreProblem[] {
   const source = sourceOf(request);
   const refused = (message: string): readonly RestoreProblem[] => [{ field: 'backup', message }];
+  // An older agent that found the journal would take its steps for those of a copy.
+  const dataMembers = input.all.filter(({ member }) => !isRouter(member));
+  const outdated = request.replaces ? missingFeature(dataMembers, 'replaceCollections') : null;
+  if (outdated !== null) return [{ field: request.replaced ? 'undo' : 'replace', message: outdated }];
+  if (request.replaced)
+    return request.pauseExpiry
+      ? [
+          {
+            field: 'pauseExpiry',
+            message: 'has no effect when collections are returned, which keep their TTLs; remove it',
+          },
+        ]
+      : [];
   if (source !== null && source.snapshot === undefined)
     return refused(
-      `backup ${source.name} is not a snapshot, which restoring under another name needs; choose a snapshot, or clone the backup and copy the collection`,
+      `backup ${source.name} is not a snapshot, which ${request.replaces ? 'replace' : 'restoring under another name'} needs; choose a snapshot, or clone the backup and copy the collection`,
     );
   // The temporary mongod gets the snapshot's file layout, whatever the database has.
   const replicaSets = source?.replicaSets.map(({ fileLayout: _, ...set }) => set) ?? [];
@@ -68,7 +82,6 @@ export function collectionProblems(
   ).concat(agentProblems(input.all, request), collationProblems(input, { source, namespaces: [] }));
   const reporting = input.all.filter(({ facts }) => facts !== null);
   if (problems.length > 0 || reporting.length < input.all.length) return problems;
-  const dataMembers = reporting.filter(({ member }) => !isRouter(member));
   const hasCurrentAgent = dataMembers.some(({ facts }) => supports(facts, 'severalCollections'));
   const message = hasCurrentAgent ? null : missingFeature(dataMembers, 'severalCollections');
   if (message !== null && !isOneCollection(namesOf(request))) return [{ field: 'namespaces', message }];
@@ -123,15 +136,17 @@ export function chooseMember(
   const untried = all.filter(({ member }) => !failed.includes(member.name) && member.stage !== 'removing');
   const isPrimary = (view: MemberView): number => Number(stateOf(view) === 'PRIMARY');
   const source = sourceOf(request);
+  const hasRoom = (view: MemberView): boolean =>
+    freeSpace(view) >= spaceNeeded(input, source, view) && hasMemory(input, view, JOB_MEMORY.small);
+  // A swap that has begun needs no temporary mongod either.
+  const { active } = input.state.collectionRestore ?? {};
+  const needsRoom = request.replaced === undefined && !(active?.uid === request.uid && active.swapping);
   const isCramped = (view: MemberView): number => Number(!fitsWholeSnapshot(source, view));
   return (
     untried.find((view) => reportOf(view, request.uid) !== undefined) ??
     untried
       .filter((view) => canRun(view, request) && isHealthy(view, all))
-      .filter(
-        (view) =>
-          freeSpace(view) >= spaceNeeded(input, source, view) && hasMemory(input, view, JOB_MEMORY.small),
-      )
+      .filter((view) => !needsRoom || hasRoom(view))
       .sort((a, b) => isPrimary(a) - isPrimary(b) || isCramped(a) - isCramped(b))[0]
   );
 }

@@ -1,14 +1,16 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
-import { GIB, MIB, MINUTE } from '../../../../base/units.ts';
+import { DAY, GIB, HOUR, MIB, MINUTE } from '../../../../base/units.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { withoutBackupSteps } from '../backup/plan.ts';
 import { restoreProblems } from '../restore/checks.ts';
 import type { RestoreSource } from '../restore/types.ts';
 import { collectionProblems, requestIdOf } from './checks.ts';
+import { previewCollection, previewLoss } from './preview.ts';
+import { collectionRequest } from './replaced.ts';
 import type { CollectionSizes } from './space.ts';
-import { collectionStatus, previewCollection } from './status.ts';
+import { collectionStatus } from './status.ts';
 import type { CollectionRequest } from './types.ts';
 
 const LOGICAL: RestoreSource = {
@@ -273,4 +275,89 @@ test("PBM's backups refuse a position, even without checks", () => {
     field: 'oplogPosition',
     message: expect.stringContaining('is not a snapshot'),
   });
+});
+
+/** A replacement of `shop.*` whose job has been sent to member 1. */
+class Replacement extends Fixture {
+  constructor(change: Partial<CollectionRequest> = {}) {
+    super({ namespaces: ['shop.*'], restoreAs: '*.*', replaces: true, keepForMillis: HOUR, ...change });
+    this.facts(ALL, { features: ['recoveryJobs', 'severalCollections', 'replaceCollections'] });
+    this.observed = { ...this.observed, restoreUids: ['r'] };
+    this.next();
+  }
+
+  /** Ends the active job, and closes its request. Returns the status of the first one. */
+  end(report: Partial<RecoveryReport>): ReturnType<typeof collectionStatus> {
+    const requestId = requestIdOf(this.scene().state.collectionRestore?.active?.uid ?? '');
+    this.report(1, { requestId, ...report });
+    this.next();
+    const { status } = this;
+    this.observed = { ...this.observed, collectionRestores: [] };
+    this.facts(ALL, { recoveries: [] });
+    return status;
+  }
+
+  undo(): CollectionRequest | null {
+    const request = { uid: 'u', name: 'undo', undo: 'back', source: null, time: null, namespaces: [] };
+    return collectionRequest(this.scene().state, { ...request, keepForMillis: HOUR }, {});
+  }
+
+  /** The next job that returns or drops replaced collections. */
+  nextAction(): unknown {
+    const steps = this.perform(this.steps().filter(({ kind }) => kind === 'restoreCollection'));
+    return steps.map((step) => step.kind === 'restoreCollection' && step.request.replaced)[0];
+  }
+}
+
+const SUCCEEDED = { state: 'succeeded' } as const;
+
+test('replaced collections are kept for their time, and dropped until that succeeds', () => {
+  const f = new Replacement();
+  expect(previewLoss(f.scene(), f.request)).toMatchObject({
+    undoable: true,
+    destroys: expect.stringContaining('shop.*'),
+  });
+  expect(f.end(SUCCEEDED)).toMatchObject({ state: 'Succeeded', undoUntil: expect.any(String) });
+  expect([f.nextAction(), f.undo()?.namespaces]).toEqual([undefined, ['shop.*']]);
+  for (const result of [{ fault: 'source' } as const, SUCCEEDED]) {
+    f.now += HOUR;
+    f.next();
+    f.next();
+    expect([f.scene().state.collectionRestore?.active?.uid, f.undo()]).toEqual([
+      expect.stringMatching(/^drop-r/),
+      null,
+    ]);
+    f.end(result);
+    expect(f.nextAction()).toBeUndefined();
+  }
+  expect(f.scene().state.replacedCollections).toBeUndefined();
+});
+
+test('an undo needs no space, outlasts the deletion of its restore, and can be undone itself', () => {
+  const f = new Replacement();
+  f.end(SUCCEEDED);
+  f.facts(ALL, { volume: { id: 'v', totalBytes: GIB, freeBytes: MIB } });
+  f.observed = { ...f.observed, restoreUids: ['u'], collectionRestores: [f.undo() as CollectionRequest] };
+  expect(f.nextAction()).toEqual({ action: 'undo', by: 'r' });
+  f.end(SUCCEEDED);
+  expect(f.scene().state.replacedCollections).toMatchObject([{ uid: 'r', dropAt: f.now }, { uid: 'u' }]);
+  expect(f.nextAction()).toEqual({ action: 'drop', by: 'r' });
+});
+
+test.each([
+  ['swap', true],
+  ['copy', false],
+] as const)(
+  'after a failure in the stage %s, the replaced collections stay for a day even with Discard',
+  (stage, isOffered) => {
+    const f = new Replacement({ previousData: 'Discard' });
+    expect(f.end({ stage, fault: 'source' }).undoUntil !== undefined).toBe(isOffered);
+    expect(f.scene().state.replacedCollections).toMatchObject([{ until: f.now + DAY }]);
+  },
+);
+
+test('a replacement needs a current agent on every member', () => {
+  const f = new Replacement();
+  f.facts([2], { features: ['recoveryJobs', 'severalCollections'] });
+  expect(collectionProblems(f.scene(), f.request)).toMatchObject([{ field: 'replace' }]);
 });

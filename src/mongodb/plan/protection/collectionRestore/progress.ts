@@ -28,8 +28,14 @@ import {
   requestIdOf,
   sourceOf,
 } from './checks.ts';
+import { replacedBy, requestsOf, withExpired, withResult } from './replaced.ts';
 import { downloadedNotes, fallbackNotes } from './space.ts';
-import type { ActiveCollectionRestore, CollectionRequest, CollectionRestoreStep } from './types.ts';
+import type {
+  ActiveCollectionRestore,
+  CollectionRequest,
+  CollectionRestoreState,
+  CollectionRestoreStep,
+} from './types.ts';
 
 /** After this, another member takes the job over from an agent that is not connected. */
 const SILENCE_LIMIT: Millis = MINUTE;
@@ -53,10 +59,12 @@ function jobOf(
   return jobState({ ...active, silentSince: active.waitingSince }, seen, now, SILENCE_LIMIT);
 }
 
-function success(request: CollectionRequest, report: RecoveryReport): Outcome {
+function success({ state }: PlannerInput, request: CollectionRequest, report: RecoveryReport): Outcome {
   const { message, warnings = [] } = report;
   const source = sourceOf(request);
-  const origin = source === null ? '' : `, from ${describeSource(source, request)}`;
+  const undone = replacedBy(state, request.undo);
+  const before = undone === undefined ? '' : ` to their state before restore ${undone.name}`;
+  const origin = source === null ? before : `, from ${describeSource(source, request)}`;
   return {
     state: 'Succeeded',
     message: [message + origin, ...downloadedNotes(source, report), ...warnings].join('; '),
@@ -67,9 +75,9 @@ function success(request: CollectionRequest, report: RecoveryReport): Outcome {
 function reassign(
   input: PlannerInput,
   request: CollectionRequest,
-  { uid, startedAt, failures, waitingSince = input.now }: ActiveCollectionRestore,
+  { uid, startedAt, failures, swapping, waitingSince = input.now }: ActiveCollectionRestore,
 ): ActiveCollectionRestore | Outcome {
-  const base = { uid, startedAt, failures, attempts: 0 };
+  const base = { uid, startedAt, failures, attempts: 0, ...(swapping && { swapping }) };
   const next = chooseMember(input, request, Object.keys(failures));
   if (next !== undefined) return { ...base, member: next.member.name };
   const reasons = [...Map.groupBy(Object.keys(failures), (name) => failures[name])].map(
@@ -89,7 +97,7 @@ function follow(
 ): ActiveCollectionRestore | Outcome {
   const { all, state, desired } = input;
   const done = all.map((view) => reportOf(view, active.uid)).find((each) => each?.state === 'succeeded');
-  if (done !== undefined) return success(request, done);
+  if (done !== undefined) return success(input, request, done);
   if (desired.deleting !== null) return failed(DELETED);
   const full = state.restore?.active;
   if (full?.exclusive) return failed(`restore ${full.name} is replacing the data`);
@@ -113,8 +121,8 @@ function follow(
   // The agent finds the primary through its own member.
   const stranded = report?.fault === 'transient' && !isHealthy(view, all);
   const other = stranded && chooseMember(input, request, [name, ...Object.keys(active.failures)]);
-  const { uid, startedAt, failures } = active;
-  if (other) return { uid, startedAt, failures, attempts: 0, member: other.member.name };
+  const { sentAt: _, ...unsent } = running;
+  if (other) return { ...unsent, attempts: 0, member: other.member.name };
   if (job.kind !== 'failed') return running;
   const reason = withFallbacks(report?.outOfMemory ? withMemoryRemedy(input, view, job.reason) : job.reason);
   return reassign(input, request, { ...running, failures: { ...active.failures, [name]: reason } });
@@ -123,8 +131,9 @@ function follow(
 /** Why a request that has not begun must wait. */
 export function waitReason(input: PlannerInput, request: CollectionRequest): string | null {
   const { active, ended = [] } = input.state.collectionRestore ?? {};
-  const requests = input.observed.collectionRestores ?? [];
-  const first = requests.find(({ uid }) => (active ? uid === active.uid : !ended.some((e) => e.uid === uid)));
+  const first = requestsOf(input).find(({ uid }) =>
+    active ? uid === active.uid : !ended.some((e) => e.uid === uid),
+  );
   if (first !== undefined && first.uid !== request.uid) return `restore ${first.name} is ahead in the queue`;
   return databaseObstacle(input) ?? (chooseMember(input, request) === undefined ? NO_MEMBER : null);
 }
@@ -143,23 +152,44 @@ function begin(input: PlannerInput, request: CollectionRequest): ActiveCollectio
   return reassign(input, request, { uid, startedAt: now, member: null, attempts: 0, failures: {} });
 }
 
-export function trackCollectionRestores(input: PlannerInput): State {
-  const { state: before, observed } = input;
-  const requests = observed.collectionRestores ?? [];
-  if (requests.length === 0 && before.collectionRestore === undefined) return before;
-  const queue = before.collectionRestore;
+/** Remembers that the swap has begun, because the job's report goes with its agent. */
+function queueOf({ state, all }: PlannerInput): CollectionRestoreState | undefined {
+  const queue = state.collectionRestore;
   const active = queue?.active;
-  const current = advanceQueue<CollectionRequest, ActiveCollectionRestore, Outcome>(queue, requests, {
-    inputWith: (collectionRestore) => ({ ...input, state: { ...before, collectionRestore } }),
-    begin,
-    follow,
-    kept: ({ startedAt }) => ({ startedAt }),
-  });
-  if (requests.length > 0 && equalValues(current, before.collectionRestore)) return before;
-  const { collectionRestore: _, ...state } = before;
-  const sameJob = current.active?.uid === active?.uid && current.active?.member === active?.member;
-  const retries = state.retries.filter(({ action }) => sameJob || action !== 'restoreCollection');
-  return { ...state, retries, ...(requests.length > 0 && { collectionRestore: current }) };
+  if (queue === undefined || active === undefined) return queue;
+  const isSwapping = all.some((view) => reportOf(view, active.uid)?.stage === 'swap');
+  return isSwapping ? { ...queue, active: { ...active, swapping: true } } : queue;
+}
+
+export function trackCollectionRestores(input: PlannerInput): State {
+  const { state: before } = input;
+  const { collectionRestore: queue, replacedCollections = [], ...state } = before;
+  const requests = requestsOf(input);
+  if (requests.length + replacedCollections.length === 0 && queue === undefined) return before;
+  const current = advanceQueue<CollectionRequest, ActiveCollectionRestore, Outcome>(
+    queueOf(input),
+    requests,
+    {
+      inputWith: (collectionRestore) => ({ ...input, state: { ...before, collectionRestore } }),
+      begin,
+      follow,
+      kept: ({ startedAt, swapping }) => ({ startedAt, ...(swapping && { swapping }) }),
+    },
+  );
+  let replaced = replacedCollections;
+  for (const request of requests.filter(({ uid }) => !queue?.ended.some((result) => result.uid === uid))) {
+    const result = current.ended.find(({ uid }) => uid === request.uid);
+    if (result !== undefined) replaced = withResult(replaced, request, result);
+  }
+  const sameJob =
+    current.active?.uid === queue?.active?.uid && current.active?.member === queue?.active?.member;
+  const next = {
+    ...state,
+    retries: state.retries.filter(({ action }) => sameJob || action !== 'restoreCollection'),
+    ...(requests.length > 0 && { collectionRestore: current }),
+    ...(replaced.length > 0 && { replacedCollections: withExpired(input, replaced) }),
+  };
+  return equalValues(next, before) ? before : next;
 }
 
 function isWanted({ collectionRestore }: State, member: string, requestId: string): boolean {
@@ -168,9 +198,9 @@ function isWanted({ collectionRestore }: State, member: string, requestId: strin
 }
 
 function stepsOf(input: PlannerInput): readonly CollectionRestoreStep[] {
-  const { state, observed, all } = input;
+  const { state, all } = input;
   const active = state.collectionRestore?.active;
-  const request = observed.collectionRestores?.find(({ uid }) => uid === active?.uid);
+  const request = requestsOf(input).find(({ uid }) => uid === active?.uid);
   // Removing a failed job gives its committed copies their names, which the next member would then find taken.
   const mayBeResumed = ({ requestId, state }: RecoveryReport): boolean =>
     state === 'failed' && active !== undefined && requestId === requestIdOf(active.uid);

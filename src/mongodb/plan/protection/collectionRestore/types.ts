@@ -1,4 +1,4 @@
-/** A Restore with `spec.restoreAs`. It adds collections to the running database, so it takes no lock and keeps no data. */
+/** A Restore that adds or replaces collections in the running database, or its undo. It stops no member, so it takes no lock. */
 
 import type { Millis } from '../../../../base/units.ts';
 import type { JobQueue, JobRecord } from '../../core/jobRecord.ts';
@@ -7,6 +7,20 @@ import type { EndedRestore, RestoreRequest } from '../restore/types.ts';
 export interface CollectionRequest extends RestoreRequest {
   /** The new name, or the pattern of the new names. `namespaces` holds the old ones. */
   readonly restoreAs: string;
+  /** The collections that have the new names are set aside. */
+  readonly replaces?: true;
+  /** The request has no backup. It returns or drops the collections that the restore with the uid `by` has replaced. */
+  readonly replaced?: { readonly action: 'undo' | 'drop'; readonly by: string };
+}
+
+/** The collections that a Restore has set aside in the database. */
+export interface ReplacedCollections extends Pick<RestoreRequest, 'uid' | 'name' | 'namespaces'> {
+  readonly at: Millis;
+  readonly until: Millis;
+  /** The restore failed, and its swap was not seen to begin. */
+  readonly doubtful?: true;
+  /** They can no longer be returned, and are dropped from this time on. */
+  readonly dropAt?: Millis;
 }
 
 export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> {
@@ -16,12 +30,16 @@ export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> 
   readonly member: string | null;
   /** Since when there has been no primary, no member, or no report from it. */
   readonly waitingSince?: Millis;
+  /** The job has begun to swap the collections. */
+  readonly swapping?: true;
   /** By member, why it could not run the job. */
   readonly failures: Readonly<Record<string, string>>;
 }
 
+export type EndedCollectionRestore = EndedRestore & Pick<ActiveCollectionRestore, 'swapping'>;
+
 /** One runs at a time, because each may need the space of a whole snapshot. */
-export type CollectionRestoreState = JobQueue<ActiveCollectionRestore, EndedRestore>;
+export type CollectionRestoreState = JobQueue<ActiveCollectionRestore, EndedCollectionRestore>;
 
 export type CollectionRestoreStep =
   | { readonly kind: 'restoreCollection'; readonly member: string; readonly request: CollectionRequest }

@@ -42,7 +42,7 @@ export function acceptRestore(
 }
 
 const notInPlace = ({ desired: { namespace, name } }: PlannerInput): string =>
-  `${ownerManages(name)}, so its data is not replaced; restore into a new database with ${belay(namespace, 'restore', 'clone', name, 'NEW_NAME')}, or restore a collection under a new name with --as`;
+  `${ownerManages(name)}, so its data is not replaced; restore into a new database with ${belay(namespace, 'restore', 'clone', name, 'NEW_NAME')}, or restore collections with --replace or --as`;
 
 function withEncryptionNote(input: PlannerInput, request: AcceptedRestore): AcceptedRestore {
   const { keeps, safetyStorage, sourceStorage } = request;

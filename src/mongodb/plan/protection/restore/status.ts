@@ -89,7 +89,10 @@ export function statusWithoutUndo(
 ): Partial<Status> | undefined {
   const { undoUntil, undoNote: _note, safetyBackup: _backup, ...rest } = status;
   const kept = keptBy(state, uid);
-  if (undoUntil === undefined || (kept !== undefined && !kept.expired)) return undefined;
+  const hasCollections = state.replacedCollections?.some(
+    (each) => each.uid === uid && each.dropAt === undefined,
+  );
+  if (undoUntil === undefined || hasCollections || (kept !== undefined && !kept.expired)) return undefined;
   const why = 'the previous data has expired, was deleted or is in use again';
   return { ...rest, message: withoutUndo(status, why) };
 }

@@ -106,7 +106,7 @@ export async function startRecovery(
     const own = views(work.state, work.reading).filter((view) => view.member.name === member);
     const needsRclone = 'source' in job && usesRclone(job.source.storage);
     const unreachable = needsRclone ? missingFeature(own, 'rcloneStorages') : null;
-    const message = unreachable ?? agentProblems(own, job.kind === 'seed' ? {} : job)[0]?.message;
+    const message = unreachable ?? agentProblems(own, 'increment' in job ? job : {})[0]?.message;
     if (message !== undefined) return failed('Refused', message, 'never');
     return await command(work, member, { kind: 'startRecovery', requestId, job });
   } catch (failure) {

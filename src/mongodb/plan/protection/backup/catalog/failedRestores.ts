@@ -1,8 +1,10 @@
 /** What the result of a restore says about its backup and the saved oplog. */
+
 import { type Millis, SECOND } from '../../../../../base/units.ts';
 import type { Restore } from '../../../../../model/kinds/backup.ts';
 import { RANGE_ENDS } from '../../../../../model/kinds/rangeEnd.ts';
 import type { RestoreCause } from '../../../../../model/kinds/restoreCause.ts';
+import { copiesCollections } from '../../../../../model/kinds/restoreNames.ts';
 import { translateReleased } from '../../../../../model/released/texts.ts';
 import { UNKNOWN } from '../../../../../protocol/restoreCause.ts';
 import type { ReplayLimit } from '../types.ts';
@@ -10,7 +12,7 @@ import { timeOf } from './restorePoints.ts';
 
 export interface RestoreResult {
   readonly name: string;
-  readonly spec: Pick<Restore['spec'], 'namespaces' | 'skipChecks' | 'restoreAs'>;
+  readonly spec: Pick<Restore['spec'], 'namespaces' | 'skipChecks' | 'restoreAs' | 'replace'>;
   /** Its point in time; 0 without one. */
   readonly time: Millis;
   /** That of its backup. */
@@ -34,9 +36,9 @@ export const blamesBackup = (cause: RestoreCause, time: Millis, restoreTo: Milli
   cause.code === 'BackupUnusable' ||
   (cause.code === 'ReplayFailed' && lastReplayable(cause, time, restoreTo) === null);
 
-/** A restore under new names reads only some files. It tries the whole snapshot before it fails on anything but their damage. */
-const isFullTest = ({ namespaces, skipChecks, restoreAs }: RestoreResult['spec']): boolean =>
-  (namespaces.length === 0 || restoreAs !== undefined) && !skipChecks;
+/** A restore of collections reads only some files. It tries the whole snapshot before it fails on anything but their damage. */
+const isFullTest = (spec: RestoreResult['spec']): boolean =>
+  (spec.namespaces.length === 0 || copiesCollections(spec)) && !spec.skipChecks;
 
 /** `next` is the best other backup. */
 export function adviceAfter(
@@ -116,7 +118,7 @@ function afterFailure(mark: RestoreMark, backup: MarkedBackup, restore: RelatedR
 function afterSuccess(mark: RestoreMark, restore: RelatedResult): RestoreMark | null {
   const { failure, replayLimit } = mark;
   const { spec, time, restoreTo, own } = restore;
-  const readAll = isFullTest(spec) && spec.restoreAs === undefined;
+  const readAll = isFullTest(spec) && !copiesCollections(spec);
   const backupWorks = own && readAll && failure !== undefined && time >= failure.time;
   const damagedUntil = replayLimit?.damagedUntil;
   const oplogWorks =

@@ -7,6 +7,7 @@ import { formatMoment, type Millis, SECOND } from '../../../../../base/units.ts'
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import type { Backup } from '../../../../../model/kinds/backup.ts';
 import { WRONG_CLOCK } from '../../../../../model/kinds/clockSkew.ts';
+import { copiesCollections } from '../../../../../model/kinds/restoreNames.ts';
 import { isLaterHistory } from '../../../../../protocol/dataDirectory.ts';
 import { hasFailedProof } from './proofs.ts';
 import {
@@ -202,13 +203,14 @@ const preferring =
 
 export const selectSnapshot: typeof selectBackup = preferring(({ status }) => status.snapshot !== undefined);
 
-/** Only a snapshot restores to a position or under a new name, and only a logical backup restores a collection in place. */
+/** Only a snapshot restores to a position or copies collections. Other restores of collections need a logical backup. */
 export function selectorFor(restore: {
   namespaces?: unknown;
   restoreAs?: unknown;
+  replace?: unknown;
   oplogPosition?: unknown;
 }): typeof selectBackup {
-  if ((restore.restoreAs ?? restore.oplogPosition) !== undefined) return selectSnapshot;
+  if (copiesCollections(restore) || restore.oplogPosition !== undefined) return selectSnapshot;
   const isSelective = Array.isArray(restore.namespaces) && restore.namespaces.length > 0;
   return isSelective ? preferring(({ type }) => type === 'logical') : selectBackup;
 }

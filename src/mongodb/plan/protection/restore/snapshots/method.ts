@@ -274,7 +274,7 @@ export function snapshotRestore(saveOplog: Stages): RestoreMethod {
   return {
     versionProblem,
     selectionProblem: () =>
-      'a snapshot replaces all data; omit namespaces, or get collections back under new names with restoreAs (--as)',
+      'a snapshot replaces all data; omit namespaces, or get collections back with replace (--replace) or restoreAs (--as)',
     strategy,
     procedure: (restore) => (stopsRoutersFirst(restore) ? routersFirst : routersLast),
   };

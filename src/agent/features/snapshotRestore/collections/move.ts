@@ -1,0 +1,86 @@
+/** Moves documents within the running database, while applications write to it. */
+import { type Db, type Document, MongoServerError } from 'mongodb';
+import { rawBatches } from '../../../../collections/cursor.ts';
+import { idOf, idValue } from '../../../../collections/ids.ts';
+import { RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
+import { RawDocument } from '../../../../collections/rawDocument.ts';
+import { insertOf } from '../../../../collections/write.ts';
+import { LOCAL } from '../../../../driver/command.ts';
+import { type Copy, create } from './commands.ts';
+import { find, mayPass, write } from './live.ts';
+
+/** How often a bucket that keeps getting measurements is read again, before it is deleted as it is. */
+const READ_ATTEMPTS = 20;
+
+const idIn = (document: Buffer): unknown => idValue(idOf(document));
+
+export const batchesOf = (
+  { db, name, access }: Omit<Copy, 'uuid'>,
+  filter: Document = {},
+): AsyncGenerator<Buffer[]> =>
+  rawBatches(db, { find: name, filter, ...access, ...LOCAL }, { batchBytes: RESTORE_BATCH_BYTES });
+
+async function writeAll(db: Db, command: Document): Promise<void> {
+  const { writeErrors } = await write(db, command);
+  if (writeErrors !== undefined) throw new MongoServerError(writeErrors[0]);
+}
+
+/** Inserts like an application, and returns the documents that the collection has refused. */
+export async function insertAll(
+  db: Db,
+  name: string,
+  documents: readonly Buffer[],
+): Promise<readonly Buffer[]> {
+  if (documents.length === 0) return [];
+  const { writeErrors = [] } = await write(db, { insert: name, ordered: false, ...insertOf(documents) });
+  return (writeErrors as readonly Document[]).map((entry) => {
+    const error = new MongoServerError(entry);
+    if (mayPass(error)) throw error;
+    return documents[entry['index']]!;
+  });
+}
+
+/** Stores documents in a plain collection, in the place of their earlier versions. */
+export async function keepAll(db: Db, name: string, documents: readonly Buffer[]): Promise<void> {
+  for (const document of await insertAll(db, name, documents)) {
+    const replacement = { q: { _id: idIn(document) }, u: new RawDocument(document).fields(), upsert: true };
+    await writeAll(db, { update: name, updates: [replacement] });
+  }
+}
+
+/** A new measurement raises the count of a compressed bucket, and the size of any other. */
+function unchanged(bucket: Buffer): Document {
+  const count = new RawDocument(bucket).document('control').rawField('count');
+  return {
+    'control.count': count === undefined ? null : RawDocument.decode(count),
+    $expr: { $eq: [{ $bsonSize: '$$ROOT' }, bucket.length] },
+  };
+}
+
+/**
+ * Moves the buckets of a time series collection into a plain collection. Renaming them is no alternative: a sharded cluster
+ * refuses it, and MongoDB 7.0 crashes at the next insert into a bucket that was open. `beforeDelete` may end the move.
+ */
+export async function moveBuckets(
+  buckets: Copy,
+  into: string,
+  beforeDelete: () => Promise<void>,
+): Promise<void> {
+  const { db, name, access } = buckets;
+  const remove = (batch: readonly Buffer[], condition: (bucket: Buffer) => Document): Promise<void> => {
+    const deletes = batch.map((bucket) => ({ q: { _id: idIn(bucket), ...condition(bucket) }, limit: 0 }));
+    return writeAll(db, { delete: name, deletes, ordered: false, ...access });
+  };
+  if ((await find(db, into)) === null) await create(db, into, new Map());
+  for await (const batch of batchesOf(buckets)) {
+    await keepAll(db, into, batch);
+    await beforeDelete();
+    await remove(batch, unchanged);
+    // A bucket that has changed since is deleted directly after it is read, and stored afterwards.
+    for (let attempt = 1, changed = batch; changed.length > 0; attempt++) {
+      changed = (await Array.fromAsync(batchesOf(buckets, { _id: { $in: changed.map(idIn) } }))).flat();
+      if (changed.length > 0) await remove(changed, attempt < READ_ATTEMPTS ? unchanged : () => ({}));
+      await keepAll(db, into, changed);
+    }
+  }
+}

@@ -1,0 +1,90 @@
+/** The plan of a collection restore, or of its undo. */
+
+import type { PlannedSteps } from '../../../../api/preview.ts';
+import { formatDuration, formatList } from '../../../../base/units.ts';
+import { isOneCollection, newNameOf } from '../../../../model/kinds/restoreNames.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { NO_IMPACT } from '../../core/stepDefinition.ts';
+import { describeUndo } from '../restore/outcome.ts';
+import { describeSource, formatTime } from '../restore/source.ts';
+import { chooseMember, namesOf, sourceOf } from './checks.ts';
+import { replacedBy } from './replaced.ts';
+import { type CollectionSizes, downloadNotes } from './space.ts';
+import { COPYING, PREPARING, SWAPPING } from './status.ts';
+import type { CollectionRequest } from './types.ts';
+
+type Step = Omit<PlannedSteps['steps'][number], 'number' | 'reason'>;
+
+function describeCopy(request: CollectionRequest): string {
+  const names = namesOf(request);
+  const from = formatList(names.from);
+  if (request.replaces) return `copy ${from} under temporary names, and check the copies`;
+  if (isOneCollection(names)) return `copy ${from} with its indexes to the new collection ${names.to}`;
+  const to = formatList(names.from.map((namespace) => newNameOf(names, namespace)));
+  return `copy ${from} under temporary names, check the copies, and then rename them to ${to}`;
+}
+
+function copySteps(input: PlannerInput, request: CollectionRequest, sizes: CollectionSizes): readonly Step[] {
+  const source = sourceOf(request);
+  const view = chooseMember(input, request);
+  const notes = downloadNotes(input, source, request.namespaces, view, sizes);
+  const restore = `restore ${source && describeSource(source, request)} into a temporary directory`;
+  return [
+    {
+      verb: PREPARING,
+      targets: [view?.member.name ?? input.desired.name],
+      detail: [restore, ...notes].join('; '),
+      ...NO_IMPACT,
+    },
+    { verb: COPYING, targets: [input.desired.name], detail: describeCopy(request), ...NO_IMPACT },
+  ];
+}
+
+function swapStep({ desired }: PlannerInput, { namespaces, replaced }: CollectionRequest): Step {
+  const details = [
+    `set ${formatList(namespaces)} aside as belay.replaced.*, and rename ${replaced ? 'the earlier collections' : 'the copies'} one after the other`,
+    'the swap is not atomic across collections',
+    'cursors and change streams on them end',
+    'time series are moved bucket by bucket, and are incomplete meanwhile',
+  ];
+  return {
+    verb: SWAPPING,
+    targets: [desired.name],
+    detail: details.join('; '),
+    impact: 'for a moment, each collection looks empty and writes to it can fail',
+    effect: 'Other',
+  };
+}
+
+export function previewCollection(
+  input: PlannerInput,
+  request: CollectionRequest,
+  sizes: CollectionSizes,
+): PlannedSteps['steps'] {
+  const steps = [
+    ...(request.replaced ? [] : copySteps(input, request, sizes)),
+    ...(request.replaces ? [swapStep(input, request)] : []),
+  ];
+  return steps.map((step, index) => ({ ...step, number: index + 1, reason: 'Restoring' }));
+}
+
+/** Which writes a replacement gives up. Empty for a copy. */
+export function previewLoss(
+  { state, desired }: PlannerInput,
+  request: CollectionRequest,
+): Pick<PlannedSteps, 'destroys' | 'undoable'> {
+  const { replaces, namespaces, time, undo, previousData, keepForMillis = 0 } = request;
+  if (!replaces) return {};
+  const source = sourceOf(request);
+  const since = formatTime(time ?? source?.restoreTo ?? replacedBy(state, undo)?.at ?? 0);
+  const lost =
+    source === null || source.prefix === state.backupPrefix
+      ? `their writes from ${since} until the swap are replaced`
+      : `they are replaced by those of ${source.database}`;
+  const undoable = previousData !== 'Discard' && keepForMillis > 0;
+  const kept = undoable ? describeUndo({}, `for ${formatDuration(keepForMillis)}`) : 'it cannot be undone';
+  return {
+    destroys: `the contents of ${formatList(namespaces)} in ${desired.namespace}/${desired.name}: ${lost}, and other collections keep theirs; ${kept}`,
+    undoable,
+  };
+}

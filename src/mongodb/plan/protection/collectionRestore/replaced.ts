@@ -1,0 +1,89 @@
+/** Keeps track of the collections that restores have replaced, until they are returned or dropped. */
+
+import { DAY, HOUR } from '../../../../base/units.ts';
+import { copiesCollections, OLD_NAMES } from '../../../../model/kinds/restoreNames.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { State } from '../../core/types.ts';
+import type { RestoreRequest } from '../restore/types.ts';
+import type { CollectionRequest, EndedCollectionRestore, ReplacedCollections } from './types.ts';
+
+const DROP_RETRY = HOUR;
+/** After a failure, the user may need the replaced collections, whatever the request said. */
+const KEPT_AFTER_FAILURE = DAY;
+
+const IN_PLACE = { restoreAs: OLD_NAMES, replaces: true } as const;
+
+/** The collections that the restore with this name has replaced, while they can be returned. */
+export const replacedBy = (state: State, name: string | undefined): ReplacedCollections | undefined =>
+  state.replacedCollections?.findLast((each) => each.name === name && each.dropAt === undefined);
+
+/** Null for a restore of all data or of a logical backup, and for their undo. */
+export function collectionRequest(
+  state: State,
+  request: RestoreRequest,
+  spec: { readonly restoreAs?: string | undefined; readonly replace?: boolean | undefined },
+): CollectionRequest | null {
+  if (copiesCollections(spec))
+    return { ...request, ...(spec.restoreAs === undefined ? IN_PLACE : { restoreAs: spec.restoreAs }) };
+  const undone = replacedBy(state, request.undo);
+  // An undo stays open after its end until its status is stored.
+  const hasEnded = state.collectionRestore?.ended.some(({ uid }) => uid === request.uid);
+  if (undone === undefined) return hasEnded ? { ...request, ...IN_PLACE } : null;
+  return {
+    ...request,
+    ...IN_PLACE,
+    namespaces: undone.namespaces,
+    replaced: { action: 'undo', by: undone.uid },
+  };
+}
+
+/** Each retry has a new uid, so that an agent does not report the earlier job again. */
+const dropRequest = ({ uid, name, namespaces, dropAt }: ReplacedCollections): CollectionRequest => ({
+  uid: `drop-${uid}-${dropAt}`,
+  name: `${name} (dropping its replaced collections)`,
+  source: null,
+  time: null,
+  namespaces,
+  restoreAs: OLD_NAMES,
+  replaced: { action: 'drop', by: uid },
+});
+
+/** The users' requests, followed by the drops that are due. */
+export const requestsOf = ({ state, observed, now }: PlannerInput): readonly CollectionRequest[] => [
+  ...(observed.collectionRestores ?? []),
+  ...(state.replacedCollections ?? [])
+    .filter(({ dropAt }) => dropAt !== undefined && dropAt <= now)
+    .map(dropRequest),
+];
+
+/** Applies the result of a request that has just ended. */
+export function withResult(
+  all: readonly ReplacedCollections[],
+  { uid, name, namespaces, replaces, replaced, previousData, keepForMillis = 0 }: CollectionRequest,
+  { state, at, startedAt, swapping }: EndedCollectionRestore,
+): readonly ReplacedCollections[] {
+  const succeeded = state === 'Succeeded';
+  const keptFor = previousData === 'Discard' ? 0 : keepForMillis;
+  const until = at + (succeeded ? keptFor : Math.max(keptFor, KEPT_AFTER_FAILURE));
+  const earlier = all.flatMap((each): readonly ReplacedCollections[] => {
+    if (each.uid !== replaced?.by) return [each];
+    if (replaced.action === 'drop') return succeeded ? [] : [{ ...each, dropAt: at + DROP_RETRY }];
+    return [succeeded ? { ...each, dropAt: at } : { ...each, until: Math.max(each.until, until) }];
+  });
+  if (!replaces || startedAt === undefined) return earlier;
+  return [
+    ...earlier,
+    { uid, name, namespaces, at, until, ...(!succeeded && !swapping && { doubtful: true }) },
+  ];
+}
+
+/** Marks the collections whose time has passed, or whose Restore was deleted. Those that an undo asks for stay. */
+export function withExpired(
+  { observed, now }: PlannerInput,
+  all: readonly ReplacedCollections[],
+): readonly ReplacedCollections[] {
+  const isWanted = ({ uid, until }: ReplacedCollections): boolean =>
+    (now < until && observed.restoreUids?.includes(uid) === true) ||
+    observed.collectionRestores?.some(({ replaced }) => replaced?.by === uid) === true;
+  return all.map((each) => (each.dropAt !== undefined || isWanted(each) ? each : { ...each, dropAt: now }));
+}
