@@ -341,7 +341,7 @@ test('an undo needs no space, outlasts the deletion of its restore, and can be u
   expect(f.nextAction()).toEqual({ action: 'undo', by: 'r' });
   f.end(SUCCEEDED);
   expect(f.scene().state.replacedCollections).toMatchObject([{ uid: 'r', dropAt: f.now }, { uid: 'u' }]);
-  expect(f.nextAction()).toEqual({ action: 'drop', by: 'r' });
+  expect(f.scene().state.collectionRestore?.active?.uid).toMatch(/^drop-r/);
 });
 
 test.each([

@@ -1,0 +1,11 @@
+/** Kills the agent in the middle of a tenant's swap. */
+import type { Change } from '../../event.ts';
+import { rewind } from '../../rewind.ts';
+
+export default {
+  run: (scenario) =>
+    rewind(scenario, async () => {
+      await scenario.site.killAgent();
+      await scenario.site.startAgent();
+    }),
+} satisfies Change;
