@@ -18,7 +18,7 @@ services:
     sysctls:
       net.ipv4.tcp_keepalive_time: 120
     ports:
-      - 127.0.0.1:27017:27017
+      - 127.0.0.1:${MONGO_PORT:-27017}:27017
     volumes:
       - data:/var/lib/belay
       - ./belay.yaml:/etc/belay/belay.yaml:ro

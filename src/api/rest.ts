@@ -17,6 +17,7 @@ import type { PODS } from './pods.ts';
 import type { PRODUCTION } from './production.ts';
 import type { API_KEYS } from './projects.ts';
 import type { QUERIES } from './queries.ts';
+import type { RECOVERY } from './recovery.ts';
 import type { KindRoutes, RESOURCES } from './resources.ts';
 import type { SECRETS } from './secrets.ts';
 import type { STATE } from './state.ts';
@@ -43,6 +44,7 @@ export type RestRoute = Values<
   | typeof PODS
   | typeof API_KEYS
   | typeof QUERIES
+  | typeof RECOVERY
   | typeof RESOURCES
   | typeof SECRETS
   | typeof PRODUCTION

@@ -62,6 +62,7 @@ const LIMITATIONS = {
   sftpConnections: 'keep to spec.maxConnections',
   /** Includes taking snapshots without PBM. */
   oplogArchive: 'use the oplog archive',
+  databaseRecords: "keep a database's record on a storage, or use a read-only storage",
   previousArchive: 'archive the oplog to two storages at once',
   lastPosition: 'restore to the position after the last archived entry',
   migration: 'run a migration',

@@ -1,6 +1,8 @@
 import { z } from 'zod';
 import { flag, list, number, object, secretText, text, union } from './schema.ts';
 
+/** Nothing may be written to the storage, or removed from it. */
+const readOnly = flag.exactOptional();
 /** The credential is absent only where a storage is described and not used. */
 const remote = { prefix: text, credential: secretText.exactOptional() };
 const remoteBucket = { ...remote, bucket: text, endpointUrl: text.exactOptional() };
@@ -11,6 +13,7 @@ export const storage = union('type', {
     path: text.startsWith('/'),
     /** The path of the storage's marker file. A host that does not see it must not use the storage. */
     marker: text.startsWith('/').exactOptional(),
+    readOnly,
   },
   s3: {
     bucket: text,
@@ -24,10 +27,11 @@ export const storage = union('type', {
     /** Absent: the identity of the host. */
     credentials: object({ accessKeyId: secretText, secretAccessKey: secretText }).exactOptional(),
     serverSideEncryption: object({ algorithm: text, kmsKeyId: text.exactOptional() }).exactOptional(),
+    readOnly,
   },
   /** `bucket` is the container. */
-  azure: { ...remoteBucket, account: text },
-  gcs: remoteBucket,
+  azure: { ...remoteBucket, account: text, readOnly },
+  gcs: { ...remoteBucket, readOnly },
   sftp: {
     ...remote,
     host: text,
@@ -35,6 +39,7 @@ export const storage = union('type', {
     user: text,
     hostKeys: list(text),
     maxConnections: number.exactOptional(),
+    readOnly,
   },
 });
 export type StorageTarget = z.output<typeof storage>;

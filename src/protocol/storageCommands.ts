@@ -25,7 +25,7 @@ const withoutSnapshots = { snapshots: unchecked<never>() };
 
 /** Direct access to a storage from a host. Needs no database. All are idempotent. */
 export const storageCommand = union('kind', {
-  /** Writes, reads, lists and deletes a small file. `withRestic` also tries restic, if that has its own client for the storage. */
+  /** Lists the storage and, unless it is read-only, writes, reads and deletes a small file. `withRestic` also tries restic, if that has its own client for the storage. */
   check: { storage, withRestic: flag.exactOptional(), ...withoutSnapshots },
   /** Reads the marker file at the top of a storage, after writing or removing it. */
   marker: {
@@ -34,6 +34,8 @@ export const storageCommand = union('kind', {
     action: z.enum(['read', 'write', 'remove']),
     ...withoutSnapshots,
   },
+  /** Reads the encrypted record of a database in its directory, or replaces it with `data`. Both are in base64. */
+  record: { storage, data: text.exactOptional(), ...withoutSnapshots },
   /** Finds the directories of databases at or below the prefix. */
   list: {
     storage,
@@ -97,6 +99,8 @@ const succeeded = {
   /** For `measureOplog`. */
   replayBytes: number.exactOptional(),
   search: searchResult.exactOptional(),
+  /** For reading a `record`. Absent if the directory has none. */
+  record: text.exactOptional(),
   /** For `check`. */
   restic: resticTrial.exactOptional(),
   /** For `marker`. `mounted`: it is on another file system than the root directory. */

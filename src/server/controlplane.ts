@@ -41,8 +41,8 @@ async function compose(options: ControlPlaneOptions, shutdown: Shutdown): Promis
   const core: Core = await openCore(options, state, () => maintenance, shutdown);
   const databases = await openDatabases(options, core, shutdown);
   const { engine, store, ca, installation } = core;
-  const { maintenance, watcher } = databases;
-  startBackgroundWork(options, core, watcher, shutdown);
+  const { maintenance } = databases;
+  startBackgroundWork(options, core, databases, shutdown);
   await maintenance.open();
   shutdown.resources.defer(() => maintenance.close());
   const pods = new Pods({ ...core, maintenance });

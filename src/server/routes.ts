@@ -23,6 +23,7 @@ import { podRoutes } from './features/pods/routes.ts';
 import { productionRoutes } from './features/production/routes.ts';
 import { apiKeyRoutes } from './features/projects/routes.ts';
 import { queryRoutes } from './features/queries/routes.ts';
+import { recoveryRoutes } from './features/recovery/routes.ts';
 import { resourceRoutes } from './features/resources/routes.ts';
 import { secretRoutes } from './features/secrets/routes.ts';
 import { stateRoutes } from './features/state/routes.ts';
@@ -58,6 +59,7 @@ export function apiRoutes(
     ...stateRoutes(deps),
     ...operationRoutes(deps),
     ...backupRoutes(deps),
+    ...recoveryRoutes(deps),
     ...resourceRoutes(deps),
   ];
   return routes;

@@ -28,6 +28,8 @@ export const DISASTER_RECOVERY = 'docs/tasks/disaster-recovery.md';
 export const [WATCH, ADOPT] = ['docs/tasks/watch.md', 'docs/tasks/adopt.md'] as const;
 /** Its commands need an external replica set, so test/real/manual/backups-only.test.ts runs them. */
 export const BACKUPS_ONLY = 'docs/tasks/backups-only.md';
+/** It ends on a new installation, so test/real/manual/docs.test.ts has a test of its own for it. */
+export const RESTORE = 'docs/tasks/restore.md';
 /** Its commands need a source, so test/real/manual/migration.test.ts runs them. */
 export const MIGRATE = 'docs/tasks/migrate.md';
 export const read = (name: string): string => readFileSync(path.join(ROOT, name), 'utf8');
@@ -82,19 +84,21 @@ function shell(
   });
 }
 
-export async function expectPageToRun(page: string): Promise<void> {
-  const stack = await installation(read(page));
-  const home = path.join(stack.dir, 'home');
-  mkdirSync(home);
+/** Fills a reader's home directory with the examples and the page's files. Their backups go into it too. */
+export function prepareHome(home: string, page: string): string {
+  mkdirSync(home, { recursive: true });
   symlinkSync(path.join(ROOT, 'simulator'), path.join(home, 'simulator'));
   cpSync(path.join(ROOT, 'examples'), path.join(home, 'examples'), { recursive: true });
   const files = new Map(filesOf(read(page))).set('examples/backup.yaml', read('examples/backup.yaml'));
-  // Backups must not outlive the test.
-  for (const [name, text] of files)
-    writeFileSync(path.join(home, name), text.replaceAll('/var/tmp', stack.dir));
+  for (const [name, text] of files) writeFileSync(path.join(home, name), text.replaceAll('/var/tmp', home));
+  return home;
+}
+
+export async function expectPageToRun(page: string): Promise<void> {
+  const stack = await installation(read(page));
   await expectCommandsToRun(
     stack,
-    home,
+    prepareHome(path.join(stack.dir, 'home'), page),
     page,
     commandsOf(read(page)).filter(({ text }) => isRun(text)),
   );
@@ -102,23 +106,24 @@ export async function expectPageToRun(page: string): Promise<void> {
 
 /**
  * Checks the exit code of each command, and that it prints the lines the page shows. A command that copies a time or an
- * oplog position from earlier output gets the real one.
+ * oplog position from earlier output gets the real one. `moments` carries those from one call to the next.
  */
 export const expectCommandsToRun = (
   stack: Stack,
   home: string,
   page: string,
   commands: readonly ShownCommand[],
-): Promise<void> => expectCommandsToRunIn((command) => shell(stack, home, command), page, commands);
+  moments?: Map<string, string>,
+): Promise<void> => expectCommandsToRunIn((command) => shell(stack, home, command), page, commands, moments);
 
 /** The same in another shell. */
 export async function expectCommandsToRunIn(
   execute: (command: string) => ReturnType<typeof shell>,
   page: string,
   commands: readonly ShownCommand[],
+  moments = new Map<string, string>(),
 ): Promise<void> {
   expect(commands).not.toEqual([]);
-  const moments = new Map<string, string>();
   for (const { line, text, exit, repeat, output } of commands) {
     const command = text.replace(MOMENT, (shown) => moments.get(shown) ?? shown);
     const deadline = Date.now() + LONG;

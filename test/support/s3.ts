@@ -25,6 +25,8 @@ export interface TestS3 {
   readonly bucket: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
+  /** These keys may only list and read. */
+  readonly readOnlyKeys: Pick<TestS3, 'accessKeyId' | 'secretAccessKey'>;
   /** Empty without TLS. */
   readonly caPem: string;
   storage(prefix?: string): S3Storage;
@@ -112,7 +114,13 @@ export async function startS3({
     credentials: [{ accessKey, secretKey }],
     actions: ['Admin', 'Read', 'Write', 'List'],
   };
-  writeFileSync(join(directory, 's3.json'), JSON.stringify({ identities: [identity] }));
+  const readOnlyKeys = { accessKeyId: `${accessKey}ro`, secretAccessKey: randomBytes(20).toString('hex') };
+  const reader = {
+    name: 'reader',
+    credentials: [{ accessKey: readOnlyKeys.accessKeyId, secretKey: readOnlyKeys.secretAccessKey }],
+    actions: ['Read', 'List'],
+  };
+  writeFileSync(join(directory, 's3.json'), JSON.stringify({ identities: [identity, reader] }));
   const caPem = tls ? await writeCertificate(directory) : '';
   const port = await freePort();
   const args = [
@@ -141,6 +149,7 @@ export async function startS3({
     ...location,
     accessKeyId: accessKey,
     secretAccessKey: secretKey,
+    readOnlyKeys,
     caPem,
     storage,
     keys: async (prefix = '') => {

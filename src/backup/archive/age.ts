@@ -3,6 +3,7 @@
  * scrypt are written in JavaScript, so the payload and the password go through OpenSSL, which is several times faster.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, scrypt } from 'node:crypto';
+import { text } from 'node:stream/consumers';
 import { setImmediate as yieldToOthers } from 'node:timers/promises';
 import type { Identity } from 'age-encryption';
 import { type Bytes, KIB } from '../../base/units.ts';
@@ -18,6 +19,8 @@ const CHUNKS_PER_TURN = 8;
 const MAX_HEADER: Bytes = 16 * KIB;
 /** The library's limit. This work factor takes 1 GiB. */
 const MAX_WORK_FACTOR = 20;
+/** As in restic, whose keys the same password protects. It takes 32 MiB, and age's default would not fit a small pod. */
+const WORK_FACTOR = 15;
 
 export type Data = AsyncIterable<Buffer> | Iterable<Buffer>;
 
@@ -183,7 +186,7 @@ function passwordKey(password: string, salt: Buffer, workFactor: number): Promis
 }
 
 /** Opens a file that was encrypted with a password. Unlike the library's identity, it does not block the main thread. */
-export const passwordIdentity = (password: string): Identity => ({
+const passwordIdentity = (password: string): Identity => ({
   async unwrapFileKey([stanza, ...others]) {
     const [, salt, workFactor] = /^scrypt (\S{22}) ([1-9]\d*)$/.exec(stanza?.args.join(' ') ?? '') ?? [];
     if (!stanza || !salt || others.length > 0 || Number(workFactor) > MAX_WORK_FACTOR) return null;
@@ -191,3 +194,29 @@ export const passwordIdentity = (password: string): Identity => ({
     return unseal(key, Buffer.alloc(12), Buffer.from(stanza.body));
   },
 });
+
+/** Encrypts a small file. Unlike the library's recipient, this one does not block the main thread. */
+export async function encryptWithPassword(password: string, plain: string): Promise<Buffer> {
+  const { Encrypter, Stanza } = await ageLibrary();
+  const salt = randomBytes(16);
+  const key = await passwordKey(password, salt, WORK_FACTOR);
+  const encrypter = new Encrypter();
+  encrypter.addRecipient({
+    wrapFileKey(fileKey) {
+      const cipher = createCipheriv(CIPHER, key, Buffer.alloc(12), { authTagLength: TAG });
+      const body = Buffer.concat([cipher.update(fileKey), cipher.final(), cipher.getAuthTag()]);
+      return [new Stanza(['scrypt', salt.toString('base64').replaceAll('=', ''), String(WORK_FACTOR)], body)];
+    },
+  });
+  return Buffer.from(await encrypter.encrypt(plain));
+}
+
+/** Null if the password does not open the file, or the file is damaged. */
+export async function decryptWithPassword(password: string, file: Buffer): Promise<string | null> {
+  try {
+    return await text(decrypt(passwordIdentity(password), [file]));
+  } catch (error) {
+    if (error instanceof NotAuthentic) return null;
+    throw error;
+  }
+}

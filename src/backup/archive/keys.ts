@@ -3,7 +3,6 @@
  * writers, so the public half of the key is never stored.
  */
 import { randomBytes } from 'node:crypto';
-import { text } from 'node:stream/consumers';
 import { Secret } from '../../base/secret.ts';
 import { type Bytes, MINUTE } from '../../base/units.ts';
 import { LINE_BREAK_HINT } from '../../model/kinds/storagePassword.ts';
@@ -14,15 +13,13 @@ import {
   ageLibrary,
   type Data,
   decrypt,
+  decryptWithPassword,
   type Encrypted,
   encrypt,
+  encryptWithPassword,
   NotAuthentic,
-  passwordIdentity,
 } from './age.ts';
 import { keyFileOf } from './layout.ts';
-
-/** As in restic, whose keys the same password protects. It takes 32 MiB, and age's default would not fit a small pod. */
-const SCRYPT_WORK_FACTOR = 15;
 
 /** Another attempt needs another password. */
 export class WrongKey extends Error {
@@ -60,12 +57,9 @@ export class ArchiveKeys {
 
   /** Returns the id of a new key. */
   async create(files: StorageFiles): Promise<string> {
-    const { Encrypter, generateX25519Identity } = await ageLibrary();
-    const encrypter = new Encrypter();
-    encrypter.setPassphrase(this.#password.reveal());
-    encrypter.setScryptWorkFactor(SCRYPT_WORK_FACTOR);
+    const { generateX25519Identity } = await ageLibrary();
     const [id, identity] = [randomBytes(4).toString('hex'), await generateX25519Identity()];
-    const file = Buffer.from(await encrypter.encrypt(`${identity}\n`));
+    const file = await encryptWithPassword(this.#password.reveal(), `${identity}\n`);
     await files.write(keyFileOf(this.set, id), file);
     this.#remember(id, new Secret(identity), file);
     return id;
@@ -110,12 +104,8 @@ export class ArchiveKeys {
 
   /** Null if the password does not open the file. */
   async #unwrap(file: Buffer): Promise<Secret<string> | null> {
-    try {
-      return new Secret((await text(decrypt(passwordIdentity(this.#password.reveal()), [file]))).trim());
-    } catch (error) {
-      if (error instanceof NotAuthentic) return null;
-      throw error;
-    }
+    const identity = await decryptWithPassword(this.#password.reveal(), file);
+    return identity === null ? null : new Secret(identity.trim());
   }
 
   #remember(id: string, identity: Secret<string>, file: Buffer): Secret<string> {

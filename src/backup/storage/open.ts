@@ -13,6 +13,20 @@ export async function openStorage(
   signal: AbortSignal,
   sftpConnections = 1,
 ): Promise<StorageFiles> {
+  const files = await openFiles(storage, signal, sftpConnections);
+  return storage.readOnly ? withoutWrites(files) : files;
+}
+
+function withoutWrites({ rename: _, removeEmpty: __, ...files }: StorageFiles): StorageFiles {
+  const refuse = (): Promise<never> => Promise.reject(new Error('the BackupStorage has spec.readOnly'));
+  return { ...files, write: refuse, remove: refuse };
+}
+
+async function openFiles(
+  storage: StorageTarget,
+  signal: AbortSignal,
+  sftpConnections: number,
+): Promise<StorageFiles> {
   if (storage.type === 's3') return (await import('./s3.ts')).s3Files(storage, signal);
   if (storage.type !== 'filesystem')
     return (await import('./rclone.ts')).rcloneFiles(storage, signal, sftpConnections);

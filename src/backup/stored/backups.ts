@@ -6,6 +6,9 @@ import { REPOSITORY } from '../snapshots/cli.ts';
 import { inBatches, type StorageFiles, type StoredFile, sizesByKey } from '../storage/files.ts';
 import { ListingCache } from '../storage/listingCache.ts';
 
+/** In a database's directory: its spec, users and CA, which the control plane has encrypted with the storage's password. */
+export const RECORD_FILE = 'database.json.age';
+
 /** Below the directories of databases, one request for each subdirectory would cost more than it saves. */
 const DEEP_DIRECTORY = /^(?:[^/]*\/){4}/;
 const LISTED_FILES = METHODS.flatMap(({ listed }) => listed);
@@ -71,13 +74,14 @@ export async function listBackups(
   return found;
 }
 
-/** Deletes all backups and the saved oplog. Metadata goes first, so a partly deleted backup is never listed. */
+/** Deletes all backups, the saved oplog and the record. Metadata goes first, so a partly deleted backup is never listed. */
 export async function deleteBackups(files: StorageFiles): Promise<void> {
   const metadataKeys: string[] = [];
   const otherKeys: string[] = [];
   for await (const { key } of files.list('')) {
     const owner = METHODS.find((method) => method.owns(key));
     if (owner !== undefined) (owner.metadata?.test(key) ? metadataKeys : otherKeys).push(key);
+    else if (key.startsWith(RECORD_FILE)) otherKeys.push(key);
   }
   await inBatches(metadataKeys, (key) => files.remove(key));
   await inBatches(otherKeys, (key) => files.remove(key));

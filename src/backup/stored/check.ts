@@ -42,6 +42,7 @@ export async function checkFiles(files: StorageFiles, storage: StorageTarget): P
   const key = undeleted.get(location) ?? `.belay-check-${randomUUID()}`;
   // Listing comes first, because some services create a missing bucket on the first write.
   await attempt('list', files.list(`${key}.d/`)[Symbol.asyncIterator]().next());
+  if (storage.readOnly) return;
   undeleted.delete(location);
   try {
     await attempt('write', files.write(key, key));

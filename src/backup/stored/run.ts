@@ -18,7 +18,7 @@ import { inBatches, type StorageFiles, withReadProgress } from '../storage/files
 import { listingCacheOf } from '../storage/listingCache.ts';
 import { requireMarker, runMarkerCommand } from '../storage/marker.ts';
 import { openStorage, withStorage, withStorageProgress } from '../storage/open.ts';
-import { deleteBackups, listBackups } from './backups.ts';
+import { deleteBackups, listBackups, RECORD_FILE } from './backups.ts';
 import { checkFiles, tryRestic } from './check.ts';
 
 export { openStorage, withStorage, withStorageProgress };
@@ -112,6 +112,12 @@ async function dispatch(
   switch (command.kind) {
     case 'marker':
       return runMarkerCommand(files, command);
+    case 'record': {
+      if (command.data !== undefined)
+        return files.write(RECORD_FILE, Buffer.from(command.data, 'base64')).then(() => done);
+      const record = await files.read(RECORD_FILE);
+      return record === null ? done : { ...done, record: record.toString('base64') };
+    }
     case 'verify':
       return verifyBackup(files, command);
     case 'measureOplog': {
@@ -128,7 +134,7 @@ async function dispatch(
     case 'check': {
       const { storage, withRestic } = command;
       await checkFiles(files, storage);
-      return withRestic && storage.type === 's3'
+      return withRestic && storage.type === 's3' && !storage.readOnly
         ? { ...done, restic: await tryRestic(tools, storage) }
         : done;
     }

@@ -96,6 +96,11 @@ const requireEncryptedClones = z
   .optional()
   .describe('Refuse a clone without encryption at rest if the source of its backup had it.');
 
+const readOnly = z
+  .boolean()
+  .optional()
+  .describe('Only restore snapshots from the storage, and write nothing to it, not even a test file.');
+
 const s3Schema = z.strictObject({
   type: z.literal('S3').describe(STORAGE_TYPE),
   bucket: bucket.describe('Name of the bucket.'),
@@ -149,12 +154,14 @@ const s3Schema = z.strictObject({
     .describe('Server-side encryption.'),
   encryption,
   requireEncryptedClones,
+  readOnly,
 });
 const filesystemSchema = z.strictObject({
   type: z.literal('Filesystem').describe(STORAGE_TYPE),
   path: absolutePath.describe('Directory path: identical on every host, or on the SFTP server.'),
   encryption,
   requireEncryptedClones,
+  readOnly,
 });
 
 const matching = (example: string, pattern: RegExp, rule: string): z.ZodString =>
@@ -163,6 +170,7 @@ const matching = (example: string, pattern: RegExp, rule: string): z.ZodString =
 const alwaysEncrypted = {
   encryption: encryption.unwrap().describe('Encryption of snapshots and of the oplog archive.'),
   requireEncryptedClones,
+  readOnly,
 };
 const azureSchema = z.strictObject({
   type: z.literal('Azure').describe(STORAGE_TYPE),

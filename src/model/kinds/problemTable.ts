@@ -263,6 +263,7 @@ const WARNINGS = {
     ReplacedDataKept: 'Many backups of replaced data do not expire.',
     EarlierDataUnknown: 'The search for backups of earlier data failed.',
     StorageNotCompared: 'The comparison of the members with the storage failed, so they may lack writes that it has.',
+    RecordOutdated: 'The record on a storage, from which a lost database gets its spec and users, could not be updated.',
     StorageSearchFailed: "The search for backups that are newer than the control plane's restored state failed.",
     DataSourceIgnored: 'spec.dataSource was not restored, because the volumes have data.',
     BackupsUnencrypted: 'Some backups are not encrypted, although their storage has a password.',

@@ -24,6 +24,7 @@ import { plan } from '../plan/plan.ts';
 import { withoutBackupSteps } from '../plan/protection/backup/plan.ts';
 import { backupEvents, backupStatuses } from '../plan/protection/backup/status.ts';
 import { drillSummary } from '../plan/protection/drill/summary.ts';
+import { recordWarnings } from '../plan/protection/recovery/record.ts';
 import { desiredFrom } from '../plan/spec/desired.ts';
 import { diskReportOf, diskWarnings } from '../plan/status/diskReport.ts';
 import { eventsFor } from '../plan/status/events.ts';
@@ -42,7 +43,13 @@ import {
 import { advance } from '../plan/updateState.ts';
 import type { UserObject } from './changes/users/userObjects.ts';
 import { userStatus, userWarnings } from './changes/users/userStatus.ts';
-import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './core/names.ts';
+import {
+  CLUSTER_FINALIZER,
+  OPERATION_FINALIZER,
+  RECORD_FAILURE_ANNOTATION,
+  USER_FINALIZER,
+  WARNINGS_ANNOTATION,
+} from './core/names.ts';
 import { askedBy, requestOf } from './core/operationObjects.ts';
 import type { EffectDeps } from './core/work.ts';
 import { perform } from './effects.ts';
@@ -149,6 +156,7 @@ function report(
     ...riskProblems('DataAtRisk', risksOf(object.metadata.annotations)),
     ...riskProblems('Placement', risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION)),
     ...diskWarnings(plannerInput, diskReportOf(object.metadata.annotations)),
+    ...recordWarnings(object.metadata.annotations[RECORD_FAILURE_ANNOTATION]),
     ...problemsOf('SpecWarning', warningsOf(object)),
     ...problemsOf('UserNotReady', userWarnings(observation.userObjects, state)),
   ];

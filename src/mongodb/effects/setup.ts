@@ -56,10 +56,15 @@ export interface ProviderOptions {
 export interface RunningProvider {
   /** For read-only use, such as `belay plan`. */
   readonly provider: MongoDBProvider;
+  readonly userIndex: UserIndex;
+  readonly backupIndex: BackupIndex;
+  readonly storages: Storages;
   /** The members on a host, as `namespace/member`. */
   membersOn(host: string): readonly string[];
   /** Requeues the users that refer to a changed or deleted secret. */
   secretChanged(name: string): void;
+  /** Notifies of the same changes, and of those that another control plane has made. */
+  onSecretChange(listener: (name: string) => void): void;
   /** Requeues all clusters after a change of the CA bundle or issuer. */
   authorityChanged(): void;
   close(): void;
@@ -145,8 +150,10 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     if (after?.kind === 'MongoDB' && !isWatched(after) && leases.fence(after.metadata.uid) === null)
       places.learnStatus(after);
   });
+  const secretListeners: ((name: string) => void)[] = [];
   const secretChanged = (name: string): void => {
     userSecrets.changed(name);
+    for (const listener of secretListeners) listener(name);
     backups.secretChanged(name);
     for (const uid of certificates.secretChanged(name)) wake('MongoDB', uid);
     for (const user of informer.all('MongoDBUser')) {
@@ -166,6 +173,10 @@ export function addProvider(options: ProviderOptions): RunningProvider {
   });
   return {
     provider,
+    userIndex,
+    backupIndex: deps.backupIndex,
+    storages: deps.storages,
+    onSecretChange: (listener) => void secretListeners.push(listener),
     membersOn: (host) => places.membersOn(host),
     secretChanged,
     authorityChanged: () => {

@@ -8,7 +8,12 @@ import { BelayError } from '../../base/error.ts';
 import { DATABASE_CA_NAME } from '../../channel/serverIdentity.ts';
 import type { Store } from '../../engine/store.ts';
 import type { DatabaseCas } from '../../mongodb/effects/core/databaseCas.ts';
-import { clusterSecrets, databaseCaSecrets, keyFileSecret } from '../../mongodb/effects/core/names.ts';
+import {
+  clusterSecrets,
+  databaseCaSecret,
+  databaseCaSecrets,
+  keyFileSecret,
+} from '../../mongodb/effects/core/names.ts';
 import { type CaOptions, openCertificateAuthority, type ReplaceableAuthority } from '../../security/ca.ts';
 import type { Secrets } from '../../security/types.ts';
 
@@ -80,7 +85,7 @@ export class StoredDatabaseCas implements DatabaseCas {
 
   /** Reads in the reverse order of creation, because another control plane may be creating the database. */
   async #find(uid: string): Promise<ReplaceableAuthority> {
-    const name = `${databaseCaSecrets(uid)}ca`;
+    const name = databaseCaSecret(uid);
     const created = await this.#exists(keyFileSecret(uid));
     const marked = await this.#exists(ownCaMarker(uid));
     if (await this.#exists(name)) return this.#open(uid);
@@ -96,7 +101,7 @@ export class StoredDatabaseCas implements DatabaseCas {
   async #open(uid: string): Promise<ReplaceableAuthority> {
     const { secrets, clock, changed } = this.#deps;
     const ca = await openCertificateAuthority(secrets, clock, optionsOf(uid));
-    await secrets.ensure(ownCaMarker(uid), () => `created as ${databaseCaSecrets(uid)}ca`);
+    await secrets.ensure(ownCaMarker(uid), () => `created as ${databaseCaSecret(uid)}`);
     const concurrent = this.#own.get(uid);
     if (concurrent !== undefined) return concurrent;
     this.#own.set(uid, ca);

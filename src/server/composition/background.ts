@@ -1,22 +1,23 @@
-/** Starts the work that runs beside the reconciles of databases: schedules, incidents, notifications and metric history. */
+/** Starts the work that runs beside the reconciles of databases: schedules, records, incidents, notifications and metric history. */
 
 import { drillReconciler } from '../features/drills/reconciler.ts';
 import { scheduleDrills } from '../features/drills/schedule.ts';
-import type { Watcher } from '../features/external/watcher.ts';
 import { startHistory } from '../features/history/start.ts';
 import { IncidentRecorder } from '../features/incidents/recorder.ts';
 import { DatabaseMetrics } from '../features/metrics/databases.ts';
 import { Notifier } from '../features/notifications/notifier.ts';
 import { collectIndexUse } from '../features/queries/useCollector.ts';
+import { RecordKeeper } from '../features/recovery/recordKeeper.ts';
 import { resolveStoredVersions } from '../objects/versions.ts';
 import { stateScheduler } from '../stateScheduler.ts';
 import type { Core } from './core.ts';
+import type { Databases } from './databases.ts';
 import type { ControlPlaneOptions, Shutdown } from './options.ts';
 
 export function startBackgroundWork(
   options: ControlPlaneOptions,
   core: Core,
-  watcher: Watcher,
+  { watcher, provider }: Databases,
   { producers, resources }: Shutdown,
 ): void {
   const { engine } = core;
@@ -31,6 +32,8 @@ export function startBackgroundWork(
   engine.add(
     new Notifier({ ...core, consoleUrl, quietPeriod, rows: (databases) => metrics.rows(databases) }),
   );
+  const records = new RecordKeeper({ ...core, provider });
+  producers.defer(() => records.close());
   producers.defer(scheduleDrills(core));
   producers.defer(collectIndexUse(core));
   resources.defer(startHistory(core, options.metricHistory !== false));

@@ -9,7 +9,11 @@ import {
 } from '../../model/index.ts';
 import { REVISION_ANNOTATION } from '../../model/kinds/specRevision.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../model/kinds/storageSource.ts';
-import { KEPT_ANNOTATION, WARNINGS_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import {
+  KEPT_ANNOTATION,
+  RECORD_FAILURE_ANNOTATION,
+  WARNINGS_ANNOTATION,
+} from '../../mongodb/effects/core/names.ts';
 import { DRILLS_ANNOTATION } from '../../mongodb/plan/protection/drill/summary.ts';
 import { DISKS_ANNOTATION } from '../../mongodb/plan/status/diskReport.ts';
 
@@ -39,7 +43,7 @@ export function annotationsOf(
     ([name, value]) =>
       isOurs(name) &&
       !COMPUTED.has(name) &&
-      ![DRILLS_ANNOTATION, DISKS_ANNOTATION].includes(name) &&
+      ![DRILLS_ANNOTATION, DISKS_ANNOTATION, RECORD_FAILURE_ANNOTATION].includes(name) &&
       before[name] !== value,
   );
   const kept = [

@@ -176,3 +176,18 @@ test.each([
     expect((await api.call('DELETE', ORDERS)).status).toBe(202);
   },
 );
+
+test('nothing may write to a read-only storage, in whichever order it is applied', async () => {
+  const storage = (readOnly: boolean): Promise<Answer> =>
+    apply('BackupStorage', 'main', { type: 'Filesystem', path: '/mnt', readOnly });
+  await storage(true);
+  expect((await database('orders', { backup: POLICY })).text).toContain('remove spec.readOnly');
+  expect((await apply('Backup', 'b', { ...OF_ORDERS, storage: 'main' })).text).toContain(
+    'remove spec.readOnly',
+  );
+  await storage(false);
+  await storeBackup();
+  expect((await storage(true)).text).toContain('Backup default/b changes the');
+  await database('orders', { backup: POLICY });
+  expect((await storage(true)).text).toContain('MongoDB default/orders changes the');
+});

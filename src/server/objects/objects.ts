@@ -26,6 +26,7 @@ import { deletionOf } from './operationDocuments.ts';
 import { storageTypeProblems } from './pbm/storageTypes.ts';
 import { pbmProblems } from './pbm/versions.ts';
 import { presentObject } from './present.ts';
+import { readOnlyProblems } from './readOnlyStorages.ts';
 import { windowProblems, withBackupType } from './recoveryWindow.ts';
 import { newRehearsalProblems, upgradeWarnings } from './rehearsals.ts';
 import {
@@ -270,13 +271,15 @@ async function checkProtection(
   current: StoredObject | null,
 ): Promise<void> {
   const { key, object } = admitted;
+  const next = dryRunResult(admitted, current).object;
   const problems = [
     ...(hasNewSource(object.spec, current) ? await newRestoreProblems(deps, key, object) : []),
     ...(current === null && object.kind === 'Rehearsal'
       ? await newRehearsalProblems(deps, key, object.spec)
       : []),
     ...(await pbmProblems(deps, key, object, current)),
-    ...(await windowProblems(deps, dryRunResult(admitted, current).object, current)),
+    ...(await windowProblems(deps, next, current)),
+    ...(await readOnlyProblems(deps, next, current === null)),
   ];
   if (problems.length > 0) throw invalid(document, problems);
 }
@@ -443,7 +446,7 @@ async function droppedTask({ maintenance }: ApiDeps, object: StoredObject, by = 
 
 /** Read-modify-write; a null change writes nothing. */
 export function changeObject<Kind extends string>(
-  deps: ApiDeps,
+  deps: Pick<ApiDeps, 'store'>,
   key: ObjectKey<Kind>,
   decide: (object: StoredObject<Kind>) => ObjectChange | null,
 ): Promise<StoredObject | null> {
@@ -455,7 +458,7 @@ export function changeObject<Kind extends string>(
 }
 
 async function replaced(
-  deps: ApiDeps,
+  deps: Pick<ApiDeps, 'store'>,
   { kind, metadata }: StoredObject,
   change: ObjectChange,
 ): Promise<StoredObject | null> {

@@ -1,8 +1,10 @@
 /** examples/compose, unchanged, on a real Docker engine. The tests build on each other. The image also has MONGODB_7. */
 import { appendFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { expectRestorableNow } from '../../support/application.ts';
 import { type Engine, noEngine, startEngine } from '../../support/compose/engine.ts';
 import { Example } from '../../support/compose/example.ts';
+import { user } from '../../support/documents.ts';
 import { commandsOf } from '../../support/markdown.ts';
 import { expectCommandsToRunIn, read } from '../../support/pages.ts';
 
@@ -22,14 +24,22 @@ describe.skipIf(noEngine)('the Compose example', () => {
   afterAll(() => engine?.stop());
 
   /** The shell of the example is already in its directory. */
-  function runSection(heading: string): Promise<void> {
+  function runSection(heading: string, only = /./): Promise<void> {
     const commands = commandsOf(sections.find((section) => section.startsWith(heading)) ?? '');
-    const inExample = commands.filter(({ text }) => text !== 'cd examples/compose');
+    const inExample = commands.filter(({ text }) => text !== 'cd examples/compose' && only.test(text));
     return expectCommandsToRunIn((command) => example.attempt(command), PAGE, inExample);
   }
 
   async function connectionStrings(): Promise<readonly string[]> {
     return [...new Set((await example.untilLogged(/from the host/)).match(/mongodb:\/\/\S+/g))];
+  }
+
+  const status = async (): Promise<unknown> =>
+    JSON.parse(await example.run('docker compose exec -T mongo belay get mongodb shop -o json')).status;
+
+  async function expectWorkingAgain(): Promise<void> {
+    await example.untilWriting();
+    await expectRestorableNow(status);
   }
 
   async function expectSameDatabase(): Promise<void> {
@@ -75,6 +85,7 @@ describe.skipIf(noEngine)('the Compose example', () => {
     await runSection('Get a collection back');
     expect(await example.idsIn('orders_before')).toEqual(expect.arrayContaining([...before]));
     await example.forget();
+    await expectWorkingAgain();
   });
 
   test('keeps every write through down and up', async () => {
@@ -96,10 +107,30 @@ describe.skipIf(noEngine)('the Compose example', () => {
     await expectSameDatabase();
   });
 
-  test('restores every write after its volume is deleted', async () => {
+  test('a trial in a second project needs no write access, also after a restart without its variable', async () => {
+    const orders = await example.idsIn('orders');
+    await expectRestorableNow(status);
+    example.edit('compose.yaml', 'belay-backups\n', 'belay-backups:ro\n');
+    await runSection('Lose the volume', /trial up/);
+    await example.run('MONGO_PORT=27018 docker compose -p trial up --wait');
+    const uri = `mongodb://app:${example.read('secrets/app-password')}@127.0.0.1:27018/?directConnection=true`;
+    expect(await example.idsIn('orders', uri)).toEqual(expect.arrayContaining([...orders]));
+    const log = await example.run('docker compose -p trial logs mongo');
+    expect(log.match(/warning: .*/g)).toEqual([expect.stringContaining('this volume is a trial')]);
+    await runSection('Lose the volume', /trial down/);
+    example.edit('compose.yaml', 'belay-backups:ro', 'belay-backups');
+  });
+
+  test('restores every write after its volume is deleted, and a user that the file does not declare', async () => {
+    const belay = 'docker compose exec -T mongo belay';
+    const printLogin = `${belay} connect shop --user shop-reports --print`;
+    await example.run(`echo '${JSON.stringify(user('shop', 'reports'))}' | ${belay} apply -f - --wait`);
+    const login = await example.run(printLogin);
     await example.stopDatabase();
-    await runSection('Lose the volume');
+    await runSection('Lose the volume', /^(?!.*trial)/);
     await expectSameDatabase();
+    await expectWorkingAgain();
+    expect(await example.run(printLogin)).toBe(login);
     expect(await example.idsIn('orders_before')).not.toEqual([]);
   });
 

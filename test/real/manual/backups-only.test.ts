@@ -3,10 +3,13 @@
  * authentication. In a network namespace, where that port is free. The tests build on each other.
  */
 import { execSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { MongoDBStatus } from '../../../src/model/index.ts';
+import type { Backup, MongoDBStatus } from '../../../src/model/index.ts';
+import { countWrites, expectRestorableNow, expectWorkingAgain } from '../../support/application.ts';
 import { documentOf } from '../../support/backups.ts';
 import { adopt, blockersOf } from '../../support/external/adopt.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
@@ -23,7 +26,14 @@ const URI = 'mongodb://localhost:27017/';
 const [tools, restic] = await Promise.all([installMongoTools(), resticEnvironment()]);
 let stack: Stack;
 let set: ExternalSet;
+/** It has the backups, and outlasts an installation. */
 let home: string;
+let application: MongoClient;
+
+async function install(): Promise<void> {
+  stack = await Stack.up(['--bin-dir', MONGODB_DIR], restic);
+  await stack.apply(documentOf('Host', 'local', { firstPort: 27017 }));
+}
 
 /** Runs the commands of the section that starts with these words. */
 function follow(start: string, ...only: readonly string[]): Promise<void> {
@@ -55,16 +65,20 @@ const status = async (): Promise<MongoDBStatus> => (await stack.status('orders')
 isolated('the page on backups only', import.meta.filename, () => {
   beforeAll(async () => {
     createNetwork();
-    [stack, set] = await Promise.all([
-      Stack.up(['--bin-dir', MONGODB_DIR], restic),
+    [, set] = await Promise.all([
+      install(),
       ExternalSet.start({ version: MONGODB_7, auth: false, members: [{ port: 27017 }] }),
     ]);
-    await stack.apply(documentOf('Host', 'local', { firstPort: 27017 }));
-    home = path.join(stack.dir, 'home');
-    mkdirSync(home);
+    home = mkdtempSync(path.join(tmpdir(), 'belay-home-'));
+    const roles = ['readWriteAnyDatabase'];
+    await set.command({ createUser: 'shop', pwd: 'a-password', roles }, 'admin');
+    application = await new MongoClient('mongodb://shop:a-password@localhost:27017/?replicaSet=rs0').connect();
     await set.command({ insert: 'orders', documents: [{ _id: 1 }, { _id: 2 }, { _id: 3 }] }, 'shop');
   });
-  afterAll(() => Promise.all([stack?.stop(), set?.stop()]));
+  afterAll(async () => {
+    await Promise.all([stack?.stop(), set?.stop(), application?.close()]);
+    rmSync(home, { recursive: true, force: true });
+  });
 
   test('the steps for a set without authentication work, and its clients still need no password', async () => {
     const run = await adopt(stack, URI, 'orders', '--backups-only', '--storage', 's3');
@@ -96,9 +110,37 @@ isolated('the page on backups only', import.meta.filename, () => {
     await set.command({ drop: 'orders' }, 'shop');
     await follow('Get data back', 'mongodump', 'belay delete');
     expect(await idsIn('orders')).toEqual([1, 2, 3]);
+    await expectWorkingAgain(application, status);
+  });
+
+  test("after the loss of Belay's machine, the backups continue and the earlier ones can be restored", async () => {
+    await stack.stop();
+    await install();
+    await follow("If Belay's machine");
+    await expectWorkingAgain(application, status);
+    expect((await set.config())['members']).toHaveLength(2);
+    const { items } = JSON.parse(await stack.run('backup', 'list', '-o', 'json'));
+    expect(new Set(items.map(({ status }: Backup) => status?.prefix)).size).toBe(2);
+  });
+
+  test('a lost set returns as a managed one, with its name, address, users and latest writes', async () => {
+    const written = await countWrites(application);
+    await set.kill(set.member(0));
+    await follow('If the set is lost', 'belay delete');
+    const unconfirmed = await stack.belay(['restore', 'recover', 'orders', '--storage', 'orders-backups']);
+    expect(unconfirmed.err).toContain('its replica set may still be running');
+    await follow('If the set is lost', 'belay restore');
+    await expectWorkingAgain(application, status);
+    expect([await countWrites(application), (await status()).totalMembers]).toEqual([written + 1, 3]);
   });
 
   test('a full adoption continues with the same backups', async () => {
+    // This needs the owner's set again.
+    await stack.stop();
+    await restartWith('--keyFile', path.join(home, 'mongodb.key'), '--transitionToAuth');
+    await install();
+    await follow("If Belay's machine");
+    await expectRestorableNow(status);
     const [oldest] = (await status()).backup?.restorable ?? [];
     await restartWith('--keyFile', path.join(home, 'mongodb.key'));
     await follow('Continue');

@@ -1,15 +1,26 @@
 /** The manual on real MongoDB; its pages also use MONGODB_7 and MONGODB_8_3. Select a page with `-t tasks/users.md`. */
-import { test } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { MongoClient } from 'mongodb';
+import { expect, onTestFinished, test } from 'vitest';
+import { MINUTE } from '../../../src/base/units.ts';
+import { countWrites, expectWorkingAgain, expectWrite } from '../../support/application.ts';
 import { noMongosh } from '../../support/clients.ts';
+import { user } from '../../support/documents.ts';
 import { commandsOf } from '../../support/markdown.ts';
 import {
   ADOPT,
   BACKUPS_ONLY,
   DISASTER_RECOVERY,
+  expectCommandsToRun,
   expectPageToRun,
+  installation,
   isRun,
   MIGRATE,
   PAGES,
+  prepareHome,
+  RESTORE,
   read,
   WATCH,
 } from '../../support/pages.ts';
@@ -18,9 +29,44 @@ const runnable = PAGES.filter((page) => commandsOf(read(page)).some(({ text }) =
 
 test.for(
   runnable.filter(
-    (page) => !['README.md', DISASTER_RECOVERY, WATCH, ADOPT, BACKUPS_ONLY, MIGRATE].includes(page),
+    (page) => !['README.md', DISASTER_RECOVERY, WATCH, ADOPT, BACKUPS_ONLY, MIGRATE, RESTORE].includes(page),
   ),
 )('%s: every command does what the page shows', (page, { skip }) => {
   skip(noMongosh && /^\$ belay connect .*--eval/m.test(read(page)), 'mongosh is not installed');
   return expectPageToRun(page);
+});
+
+test(`${RESTORE}: after each procedure, a running client writes, and that write is restorable`, {
+  timeout: 20 * MINUTE,
+  skip: noMongosh,
+}, async () => {
+  const home = prepareHome(mkdtempSync(join(tmpdir(), 'belay-home-')), RESTORE);
+  onTestFinished(() => rmSync(home, { recursive: true, force: true, maxRetries: 5 }));
+  let stack = await installation(read(RESTORE));
+  await stack.apply(user('shop'));
+  const moments = new Map<string, string>();
+  const [setUp = '', ...procedures] = read(RESTORE)
+    .split(/^## /m)
+    .filter((section) => commandsOf(section).length > 0);
+  const follow = (section: string): Promise<void> =>
+    expectCommandsToRun(stack, home, RESTORE, commandsOf(section), moments);
+  await follow(setUp);
+  const client: MongoClient = await stack.connect('shop', 'shop-app');
+  onTestFinished(() => client.close());
+
+  for (const section of procedures) {
+    if (section.startsWith('Recover')) {
+      const written = await countWrites(client);
+      await stack.stop();
+      stack = await installation(read(RESTORE));
+      await follow(section);
+      await expectWrite(client);
+      expect(await countWrites(client)).toBe(written + 1);
+    } else await follow(section);
+    if (section.startsWith('Clone')) {
+      const copy = await stack.connect('shop-copy', 'databaseAdmin');
+      await expectWrite(copy).finally(() => copy.close());
+    }
+    await expectWorkingAgain(client, () => stack.status('shop'));
+  }
 });

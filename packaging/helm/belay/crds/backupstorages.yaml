@@ -68,6 +68,7 @@ spec:
                         name: {description: Name of the secret., type: string}
                         key: {description: Key in the secret that contains the value., type: string, minLength: 1}
                 requireEncryptedClones: {description: Refuse a clone without encryption at rest if the source of its backup had it., type: boolean}
+                readOnly: {description: "Only restore snapshots from the storage, and write nothing to it, not even a test file.", type: boolean}
                 opsManager:
                   description: Used while no MongoDB names this storage. Defaults to the ConfigMap belay-project.
                   type: object

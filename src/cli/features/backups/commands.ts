@@ -5,8 +5,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { BelayError, refused, usage } from '../../../base/error.ts';
 import { parsePosition, pointOf } from '../../../base/oplogPosition.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
-import { DELETED_SOURCE_ANNOTATION, unsavedWritesText } from '../../../model/kinds/deletion.ts';
-import { compareVersions, seriesOf } from '../../../model/mongodb/series.ts';
+import { unsavedWritesText } from '../../../model/kinds/deletion.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import {
@@ -19,7 +18,11 @@ import {
   selectorFor,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
-import { cloneSeries, specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
+import {
+  deletedSourceOf,
+  specForBackup,
+  specOfLost,
+} from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/source.ts';
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
 import { type Context, inform, kindOf, warn } from '../../core/context.ts';
@@ -377,30 +380,14 @@ function cloneWarnings(
   return warnings;
 }
 
-/** They applied only to the creation, or would keep the clone from starting. */
-const NOT_CLONED = ['adoption', 'migration', 'featureCompatibilityVersion', 'paused', 'suspend'];
-
 /** The settings of the backup's database, if its deletion has recorded them. */
 async function deletedSource(
   { client, namespace }: Context,
   { name, type, status }: Candidate,
 ): Promise<{ readonly labels: Loose; readonly spec: Loose } | undefined> {
   const { metadata } = await getObject(client, 'backups', namespace, name);
-  const record: unknown = JSON.parse(metadata.annotations?.[DELETED_SOURCE_ANNOTATION] ?? 'null');
-  if (record === null) return undefined;
-  const spec = Object.fromEntries(
-    Object.entries(mapAt(record, 'spec')).filter(([field]) => !NOT_CLONED.includes(field)),
-  );
-  const version = cloneSeries({ type, status });
-  const recorded = String(spec['version']);
-  // After an automatic patch, the spec names an older release than the one that wrote the backup.
-  const isOlder =
-    seriesOf(status.mongodbVersion ?? '') === version &&
-    compareVersions(recorded, status.mongodbVersion ?? '') < 0;
-  return {
-    labels: mapAt(record, 'labels'),
-    spec: seriesOf(recorded) === version && !isOlder ? spec : { ...spec, version },
-  };
+  const deleted = deletedSourceOf(metadata.annotations);
+  return deleted && { ...deleted, spec: specOfLost(deleted.spec, { type, status }) };
 }
 
 /** Never those of an existing database with this name, or imported ones, whose database may run elsewhere. */

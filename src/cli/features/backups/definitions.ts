@@ -185,6 +185,26 @@ export function restoreCommands(program: CliCommand): void {
     )
     .run(action('clone'));
   restore
+    .subcommand('recover <database>', 'create a lost database again, with its spec, users and latest data')
+    .waits(FINISH, '24h')
+    .option('--storage <name>', 'BackupStorage that has its backups (default: the one in the files)')
+    .option(
+      '-f, --filename <file>',
+      'first apply the Secrets, BackupStorages and users in this file; a MongoDB in it replaces the recorded spec (repeatable)',
+      collect,
+    )
+    .option('--trial', 'give it no backups, and make the storages in the files read-only')
+    .option('--backup <name>', 'backup to restore with its oplog (default: the latest data)')
+    .option('--from-namespace <name>', 'namespace that the database had (default: the current one)')
+    .option('--members <number>', 'members of each replica set (default: as recorded)', parseCount)
+    .option('--set-is-lost', 'confirm the loss of a replica set that Belay only backed up')
+    .option('--print', 'print the MongoDB instead of creating it, to edit it for -f')
+    .examples(
+      'belay restore recover orders -f storage.yaml',
+      'belay restore recover orders -f storage.yaml --trial --members 1',
+    )
+    .run(async (c, o, name) => (await import('./recover.ts')).recover(c, o, bare(name)));
+  restore
     .subcommand(
       'find <database>',
       'find drops and bursts of deletes or updates, and how to restore to before them',

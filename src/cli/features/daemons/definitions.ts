@@ -126,7 +126,7 @@ export function upCommand(program: CliCommand): void {
     )
     .option(
       '--start-from <backup>',
-      'with --container, what an empty volume gets: latest, empty, or a backup with its oplog (default: latest)',
+      'with --container, what an empty volume gets: latest, empty, a backup with its oplog, or trial for the latest data without new backups (default: latest)',
     )
     .action(async (o) => {
       if (o.startFrom !== undefined && !o.container) throw usage('--start-from needs --container');

@@ -17,16 +17,19 @@ import type { Login } from '../../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../../protocol/trust.ts';
 import type { CertificateAuthority, Secrets } from '../../../security/types.ts';
 import { requiredNames } from '../../plan/core/certificates/publicNames.ts';
+import type { Recovered } from '../../plan/core/clientState.ts';
 import { isImportedKey, ORIGINAL_KEY } from '../../plan/core/keyIds.ts';
 import { serviceHostname } from '../../plan/core/topology.ts';
 import type { AssignedCertificate, Desired, MemberState } from '../../plan/core/types.ts';
 import { fingerprintOf } from '../changes/tls/chain.ts';
 import type { DatabaseCas } from './databaseCas.ts';
 import {
+  databaseCaSecret,
   importedKeySecret,
   keyFileSecret,
   memberCertificateSecret,
   ownerKeySecret,
+  recoverySecrets,
   stagedCertificateSecret,
   stagedPasswords,
   systemPasswordSecret,
@@ -54,6 +57,12 @@ export interface MemberCertificate {
   readonly staged: boolean;
 }
 
+/** What a recovered database takes over from the lost one. It is a sealed secret, named after the backup of `spec.dataSource`. */
+export interface Inheritance {
+  readonly ca?: string | undefined;
+  readonly addresses: readonly string[];
+}
+
 /** One instance per control plane. It caches no secrets. */
 export class Credentials {
   readonly #secrets: Secrets;
@@ -76,6 +85,15 @@ export class Credentials {
       this.#secrets.ensure(ownerKeySecret(uid), () => randomBytes(32).toString('base64')),
       ...SYSTEM_USERNAMES.map((user) => this.#secrets.ensure(systemPasswordSecret(uid, user), newPassword)),
     ]);
+  }
+
+  /** Gives a new database the CA that a recovery has prepared for it. Call it before `ensure`. Null if it is no recovery. */
+  async inherit(uid: string, { namespace, name, clone }: Desired): Promise<Recovered | null> {
+    const prepared = clone && (await this.#secrets.get(recoverySecrets(namespace, name) + clone.backup));
+    if (!prepared) return null;
+    const { ca, addresses }: Inheritance = JSON.parse(prepared.reveal());
+    if (ca !== undefined) await this.#secrets.ensure(databaseCaSecret(uid), () => ca);
+    return { addresses, keepsCa: ca !== undefined };
   }
 
   /** The password in this sealed secret, generated on first use. */

@@ -26,6 +26,7 @@ export const clusterSecrets = (uid: string): string => `clusters/${uid}/`;
 /** Database CAs have their own prefix so that control planes can poll them for changes cheaply. */
 export const DATABASE_CAS = 'database-cas/';
 export const databaseCaSecrets = (uid: string): string => `${DATABASE_CAS}${uid}/`;
+export const databaseCaSecret = (uid: string): string => `${databaseCaSecrets(uid)}ca`;
 export const keyFileSecret = (uid: string): string => `clusters/${uid}/keyfile`;
 /** The key that an adopted replica set had. */
 export const importedKeySecret = (uid: string): string => `clusters/${uid}/imported-key`;
@@ -36,6 +37,10 @@ export const systemPasswordSecret = (uid: string, user: string): string => `clus
 export const userPrefixSecret = (uid: string): string => `clusters/${uid}/user-prefix`;
 /** Prefix of the passwords staged during a rotation. */
 export const stagedPasswords = (uid: string): string => `clusters/${uid}/next-users/`;
+
+/** Prefix of what a recovery has prepared for a database that does not exist yet. */
+export const recoverySecrets = (namespace: string, name: string): string =>
+  `recoveries/${namespace}/${name}/`;
 
 /** Prefix of a member's secrets. The trailing slash keeps `orders-1` from matching `orders-10`. */
 export const memberSecrets = (uid: string, member: string): string => `clusters/${uid}/members/${member}/`;
@@ -61,6 +66,9 @@ export const FINGERPRINT_KEY = 'installation/fingerprint-key';
 export const DRILL_FAILURE_ANNOTATION = 'belay.dev/drill-failure';
 /** On a Backup: the last drill has validated its collections. */
 export const VALIDATED_ANNOTATION = 'belay.dev/validated';
+
+/** On a MongoDB: why its record on a storage could not be updated. */
+export const RECORD_FAILURE_ANNOTATION = 'belay.dev/record-failure';
 
 /** `project ID` or `organisation ID`. Documents cannot set it. */
 export const MANAGER_ANNOTATION = 'belay.dev/managed-by';

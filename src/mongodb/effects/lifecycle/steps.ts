@@ -8,6 +8,7 @@ import { createFirstUser } from '../changes/users/systemUsers.ts';
 import { command, commandAs, outcomeOf, runAs } from '../core/commands.ts';
 import { deploy, memberSpec, platform, resource } from '../core/infrastructure.ts';
 import { publish } from '../core/memberConfigs.ts';
+import { recoverySecrets } from '../core/names.ts';
 import { done, type EffectTable } from '../core/work.ts';
 import { prepareAdoption } from '../external/adoption/steps.ts';
 import { findPredecessor } from './removal/deletedDatabases.ts';
@@ -19,10 +20,14 @@ export const LIFECYCLE_EFFECTS: EffectTable<
   ProvisioningStep | BootstrapStep | MembershipStep | ShardingStep
 > = {
   ensureCredentials: async (work) => {
-    await work.credentials.ensure(work.state.uid);
-    if (work.state.adoption !== undefined) await prepareAdoption(work);
+    const { credentials, state, desired } = work;
+    const recovered = await credentials.inherit(state.uid, desired);
+    await credentials.ensure(state.uid);
+    if (state.adoption !== undefined) await prepareAdoption(work);
     const predecessor = await findPredecessor(work);
-    return done(predecessor && { predecessor });
+    if (recovered === null) return done(predecessor && { predecessor });
+    const secretPrefixesToDelete = [recoverySecrets(desired.namespace, desired.name)];
+    return { ...done({ recovered, ...(predecessor && { predecessor }) }), also: { secretPrefixesToDelete } };
   },
   import: async (work, { member, placement }) => {
     const spec = await memberSpec(work, member, work.desired.version);

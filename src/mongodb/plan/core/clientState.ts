@@ -10,6 +10,13 @@ export interface Predecessor {
   readonly futureClusterTime?: Millis | undefined;
 }
 
+/** What the clients of a lost database know of the one that is recovered in its place. */
+export interface Recovered {
+  /** The `host:port` that they use. The members take these where they can. */
+  readonly addresses: readonly string[];
+  readonly keepsCa: boolean;
+}
+
 export interface ClientState {
   /** The highest term that the database was given outside a restore, or that a storage has recorded. */
   readonly term?: number;
@@ -21,6 +28,7 @@ export interface ClientState {
   readonly forcedBy?: string;
   /** The database took the place of another one, whose clients do not know its CA and may not know its addresses. */
   readonly replaced?: { readonly at: Millis; readonly addresses: readonly string[] } | undefined;
+  readonly recovered?: Recovered;
   /** The latest cluster time that members have reported ahead of their clock. Drivers send it back with every command. */
   readonly futureClusterTime?: Millis | undefined;
   /** When Belay gave up raising the term. */

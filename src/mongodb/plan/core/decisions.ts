@@ -24,7 +24,7 @@ import type { RehearsalStep } from '../protection/rehearsal/types.ts';
 import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore/types.ts';
 import type { RepairStep } from '../repair/types.ts';
 import type { SeedingStep } from '../seeding/types.ts';
-import type { Predecessor } from './clientState.ts';
+import type { Predecessor, Recovered } from './clientState.ts';
 import type { AssignedConfig } from './inputs/state.ts';
 
 /** One small effect, idempotent or deduplicated by its id. `via` names the member that receives the command. */
@@ -242,6 +242,7 @@ export interface StepResult {
   readonly storageSearch?: StorageSearch;
   /** ensureCredentials */
   readonly predecessor?: Predecessor;
+  readonly recovered?: Recovered;
   /** stopBalancer: the previous settings. */
   readonly balancerWas?: boolean;
   readonly autoMergeWas?: boolean;

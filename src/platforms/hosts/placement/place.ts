@@ -1,4 +1,4 @@
-import { LAST_PORT } from '../../../base/address.ts';
+import { hostPort, LAST_PORT } from '../../../base/address.ts';
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
@@ -53,7 +53,7 @@ export function placeAll(
     const before = member.host ?? volumeHost(input, member);
     const host = before === null ? chooseHost(input, used, own, member) : connectedHost(input, before);
     if (!host.ok) return host;
-    const port = choosePort(input, host.value, used, member.lostPorts ?? []);
+    const port = choosePort(input, host.value, used, member);
     if (!port.ok) return port;
     const { name, replicaSet: group } = member;
     used.push({ name, host: host.value.name, port: port.value, group, retired: false });
@@ -149,7 +149,9 @@ function chooseHost(
     return err(noBinaries(input, connected, product, needed));
   }
   const inDomain = peersInDomain(input, peers);
-  const exposed = input.desired.allowlist !== undefined && (isRouter(member) || member.role === 'replicaSet');
+  const exposed = input.desired.allowlist !== undefined && servesClients(member);
+  const isUnknown = (h: Machine): number =>
+    Number(servesClients(member) && earlierPorts(input, h).length === 0);
   const noRoute = (h: Machine): number =>
     Number(exposed && (h.publicAddresses === undefined || h.routeProblem !== undefined));
   // Sharing a host for its public address could cost the majority, so separate hosts come first.
@@ -159,7 +161,7 @@ function chooseHost(
     own,
     replacement,
     hosts,
-    (a, b) => inDomain(a) - inDomain(b) || noRoute(a) - noRoute(b),
+    (a, b) => inDomain(a) - inDomain(b) || noRoute(a) - noRoute(b) || isUnknown(a) - isUnknown(b),
   );
   return best.maintenance === undefined ? ok(best) : err(inMaintenance(best.name, best.maintenance, member));
 }
@@ -289,19 +291,29 @@ function spread(
   return best ?? (candidates[0] as Machine);
 }
 
-/** `lost`: ports that the member failed to bind. */
+/** The ports of this host on which the clients of a recovered database expect it. */
+const earlierPorts = ({ state }: PlacementInput, { address }: Machine): readonly number[] =>
+  (state.clients?.recovered?.addresses ?? []).flatMap((earlier) => {
+    const port = Number(earlier.split(':').at(-1));
+    return hostPort(address, port) === earlier ? port : [];
+  });
+
+const servesClients = (member: MemberState): boolean => isRouter(member) || member.role === 'replicaSet';
+
 function choosePort(
   input: PlacementInput,
   host: Machine,
   used: Used,
-  lost: readonly number[],
+  member: MemberState,
 ): Result<number, PlacementError> {
   const routes = input.state.members.filter((m) => m.host === host.name).map((m) => m.route?.port ?? null);
+  const lost = member.lostPorts ?? [];
   const own = [...lost, ...routes, ...used.filter((u) => u.host === host.name).map((u) => u.port)];
   const taken = new Map(host.portsTaken.map((p) => [p.port, p.by]));
   if (input.desired.port === null) {
     const from = host.firstPort ?? FIRST_PORT;
-    const free = firstFree(from, taken, own);
+    const earlier = earlierPorts(input, host).filter((port) => !taken.has(port) && !own.includes(port));
+    const free = (servesClients(member) ? earlier[0] : null) ?? firstFree(from, taken, [...own, ...earlier]);
     const fix = manual(`lower spec.firstPort of host ${host.name}, or add hosts`);
     return free === null ? err(noPortLeft(host, from, fix)) : ok(free);
   }

@@ -72,3 +72,18 @@ test('after a start of the control plane, placement waits 20 s for agents to rec
   expect(place(hosts(-19_000), { hosts: ['a'] })).toBe('a a a');
   expect(place(hosts(-20_000), {})).toBe('a a a');
 });
+
+test('a recovered database takes its earlier addresses, unless a port is in use', () => {
+  const hosts = [
+    host('a'),
+    host('b'),
+    host('c'),
+    host('d', { portsTaken: [{ port: 27030, by: 'default/other' }] }),
+  ];
+  const want = desired();
+  const recovered = { addresses: ['b:27020', 'c:27025', 'd:27030'], keepsCa: true };
+  const state = { ...initialState(want), clients: { recovered } };
+  const placed = placeAll({ observed: observed({ hosts }), desired: want, state, now: 0 }, state.members);
+  const addresses = placed.ok && [...placed.value.values()].map(({ address, port }) => `${address}:${port}`);
+  expect(addresses).toEqual(['b:27020', 'c:27025', 'd:27017']);
+});

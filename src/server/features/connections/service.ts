@@ -24,7 +24,7 @@ import { refuseWatched } from '../../objects/watched.ts';
 
 /** Includes the password if `user` is given. Throws `NotReady` until every member has an address. */
 export async function connectionOf(
-  deps: ApiDeps,
+  deps: Pick<ApiDeps, 'store' | 'secrets' | 'databaseCaPem'>,
   object: StoredObject<'MongoDB'>,
   user: string | undefined,
 ): Promise<Connection> {

@@ -129,7 +129,7 @@ async function certificateOf(
 }
 
 /** A stored Secret may hold anything, which the plan then reports. */
-function uncertified(pem: Secret<string> | null, hosts: DiscoveryInput['hosts']): readonly string[] {
+export function uncertified(pem: Secret<string> | null, hosts: DiscoveryInput['hosts']): readonly string[] {
   try {
     const leaf = new X509Certificate(certificateBlocks(pem?.reveal() ?? '')[0] ?? '');
     return [...new Set(hosts?.map(({ address }) => address))].filter((address) => !covers(leaf, address));

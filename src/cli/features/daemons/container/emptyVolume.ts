@@ -4,20 +4,33 @@ import { asBelayError, type BelayError, permanent, usage } from '../../../../bas
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { listAll } from '../../../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../../../engine/store.ts';
-import type { DataSource, SourceDocument } from '../../../../model/index.ts';
+import { type DataSource, DEFAULT_PORT, type SourceDocument } from '../../../../model/index.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../../../model/kinds/storageSource.ts';
 import { mapAt, textAt, valueAt } from '../../../../model/schema/paths.ts';
 import type { RecoveryRefusal } from '../../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
 import { latestTargetOf, reachOf } from '../../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { addressesIn } from '../../../../mongodb/plan/protection/recovery/applications.ts';
 import { desiredFrom } from '../../../../mongodb/plan/spec/desired.ts';
 import type { ControlPlane } from '../../../../server/controlplane.ts';
-import { importRecoverySource } from '../../../../server/features/backups/recoverySource.ts';
+import {
+  missingUsers,
+  noRecordText,
+  prepareInheritance,
+  restoreSecrets,
+} from '../../../../server/features/recovery/inheritance.ts';
+import {
+  findRecoverySource,
+  importSource,
+  type RecoverySource,
+} from '../../../../server/features/recovery/source.ts';
 import { stateOf } from '../../../../server/objects/scene.ts';
 import type { Context } from '../../../core/context.ts';
 import { create, jobDocument } from '../../../core/jobs.ts';
+import { ofKind } from '../startupFile/apply.ts';
 import { databaseKey, servedDatabase } from './declaration.ts';
 import { outdatedProblem } from './health.ts';
 import { START_POLL } from './limits.ts';
+import { isTrial, TRIAL } from './trial.ts';
 
 /** The values of `--start-from`, besides the name of a backup. */
 const [LATEST, EMPTY] = ['latest', 'empty'];
@@ -49,6 +62,10 @@ interface DatabaseStart extends Progress {
   readonly documents: readonly SourceDocument[];
   /** The MongoDB among them. */
   readonly database: SourceDocument;
+  /** The value of `--address`. */
+  readonly address: string;
+  /** The BackupStorage that the file names for it. A trial's own document has none. */
+  readonly storage: string | undefined;
 }
 
 /** Returns the documents to apply. Waits while the storage cannot be read, and throws if its latest data cannot be restored. */
@@ -62,7 +79,7 @@ export async function withEarlierData(
   if (hasOwnSource) return start.documents;
   if (stored !== null) await resume(start, stored, startFrom);
   // A restore that was interrupted before it began still needs the field.
-  const dataSource = stored === null ? await findSource(start, startFrom) : stored.spec.dataSource;
+  const dataSource = stored === null ? await recover(start, startFrom) : stored.spec.dataSource;
   const annotations = {
     ...mapAt(database.value, 'metadata', 'annotations'),
     [FIND_EARLIER_DATA_ANNOTATION]: 'true',
@@ -76,12 +93,47 @@ export async function withEarlierData(
   return start.documents.map((document) => (document === database ? { ...database, value } : document));
 }
 
+/** Finds the data, and puts back the CA and the users that the file does not declare. Undefined for an empty start. */
+async function recover(start: DatabaseStart, startFrom: string): Promise<DataSource | undefined> {
+  const { context, controlPlane, documents } = start;
+  const found = await findSource(start, startFrom);
+  if (found === undefined) return undefined;
+  const { dataSource, record } = found;
+  const warn = (text: string): void => context.terminal.err(`warning: ${text}`);
+  if (typeof record === 'string') {
+    warn(noRecordText(record));
+    return dataSource;
+  }
+  const key = databaseKey(start.database, context.namespace);
+  for (const secret of await restoreSecrets(controlPlane, key.namespace, record))
+    warn(`Secret ${secret} has changed since the volume was lost; the applications need its current value`);
+  const { users, notes } = await missingUsers(controlPlane, key, record);
+  notes.forEach(warn);
+  const declared = ofKind(documents, 'MongoDBUser').map(({ value }) => textAt(value, 'metadata', 'name'));
+  for (const user of users) {
+    const name = textAt(user, 'metadata', 'name');
+    if (declared.includes(name)) continue;
+    await create({ ...context, namespace: key.namespace }, user).then(
+      () => context.terminal.out(`mongodbusers/${name} recovered`),
+      (error) => warn(`MongoDBUser ${name} was not created: ${asBelayError(error).message}`),
+    );
+  }
+  await prepareInheritance(controlPlane, key, { backup: dataSource.backup, keepsPorts: false }, record);
+  const earlier = record.connection.connectionString;
+  if (!addressesIn(earlier).includes(`${start.address}:${DEFAULT_PORT}`))
+    warn(`in the applications, change the address in ${earlier} to ${start.address}:${DEFAULT_PORT}`);
+  return dataSource;
+}
+
 /** Undefined if the database is to start empty. */
-async function findSource(start: DatabaseStart, startFrom: string): Promise<DataSource | undefined> {
+async function findSource(
+  start: DatabaseStart,
+  startFrom: string,
+): Promise<(Pick<RecoverySource, 'record'> & { readonly dataSource: DataSource }) | undefined> {
+  const { storage } = start;
   const { terminal } = start.context;
   const { namespace, name } = databaseKey(start.database, start.context.namespace);
-  const storage = textAt(start.database.value, 'spec', 'backup', 'storage');
-  const wanted = startFrom === LATEST ? undefined : startFrom;
+  const wanted = [LATEST, TRIAL].includes(startFrom) ? undefined : startFrom;
   if (startFrom === EMPTY) {
     terminal.err(
       `warning: ${name} starts empty because of --start-from ${EMPTY}. Any earlier backups stay, and its status reports them until you run: ${belay(namespace, 'accept-data-loss', name)}`,
@@ -89,7 +141,7 @@ async function findSource(start: DatabaseStart, startFrom: string): Promise<Data
     return undefined;
   }
   if (storage === undefined) {
-    if (wanted !== undefined) throw usage(`--start-from ${wanted} needs spec.backup.storage`);
+    if (startFrom !== LATEST) throw usage(`--start-from ${startFrom} needs spec.backup.storage`);
     terminal.err(
       `warning: ${name} starts empty, and has no spec.backup from which a lost volume could return`,
     );
@@ -97,15 +149,18 @@ async function findSource(start: DatabaseStart, startFrom: string): Promise<Data
   }
   const found = await search(start, storage, wanted);
   if (!found.ok) throw notRestorable(name, storage, found.error);
-  const backup = found.value;
-  if (backup === null) {
+  const source = found.value;
+  if (source === null) {
+    if (startFrom === TRIAL)
+      throw notRestorable(name, storage, { cause: 'it has no backups of it', choices: [] });
     terminal.out(`${name} starts empty: BackupStorage ${storage} has no backups of it`);
     return undefined;
   }
+  const backup = await importSource(start.controlPlane, source);
   terminal.out(
-    `restoring ${name} as of ${formatMoment(reachOf(backup))}, from backup ${backup.name} in ${backup.status.destination}`,
+    `restoring ${name} as of ${formatMoment(reachOf(source.backup))}, from backup ${backup} in ${source.backup.status.destination}`,
   );
-  return { backup: backup.name, ...latestTargetOf(backup) };
+  return { record: source.record, dataSource: { backup, ...latestTargetOf(source.backup) } };
 }
 
 /** Tries until the storage answers. No limit applies, because only the user can decide to go without its data. */
@@ -113,7 +168,7 @@ async function search(
   { context, controlPlane, database, signal, waiting }: DatabaseStart,
   storageName: string,
   backup: string | undefined,
-): ReturnType<typeof importRecoverySource> {
+): ReturnType<typeof findRecoverySource> {
   const { namespace, name } = databaseKey(database, context.namespace);
   const report = (cause = ''): void =>
     waiting(
@@ -137,7 +192,7 @@ async function search(
       continue;
     }
     try {
-      return await importRecoverySource(controlPlane, storage, name, backup);
+      return await findRecoverySource(controlPlane, storage, { namespace, name, backup });
     } catch (failure) {
       report(asBelayError(failure).message);
       await context.io.sleep(LIST_RETRY, signal);
@@ -178,7 +233,7 @@ async function resume(start: DatabaseStart, database: Database, startFrom: strin
   const { context, controlPlane } = start;
   const { namespace, name } = database.metadata;
   if (!(await awaitsData(controlPlane.store, database))) {
-    if (startFrom !== LATEST)
+    if (startFrom !== LATEST && !isTrial(database))
       context.terminal.err(
         `warning: --start-from ${startFrom} applies only to an empty volume; remove it, so that a lost volume returns with the latest data`,
       );
@@ -193,7 +248,10 @@ async function resume(start: DatabaseStart, database: Database, startFrom: strin
   if (!hasFailed(await lastRestore(controlPlane.store, database))) return;
   const source = await findSource(start, startFrom);
   if (source !== undefined)
-    await create({ ...context, namespace }, jobDocument(context, 'Restore', name, {}, { ...source }));
+    await create(
+      { ...context, namespace },
+      jobDocument(context, 'Restore', name, {}, { ...source.dataSource }),
+    );
 }
 
 /** Waits until the data is restored and a first snapshot exists. Without one, the archive cannot bring back any write. */

@@ -8,6 +8,7 @@ import { type Bytes, formatBytes, MINUTE } from '../../../../base/units.ts';
 import { limitHeapGrowth } from '../../../../internals/v8.ts';
 import { DEFAULT_PORT, type SourceDocument } from '../../../../model/index.ts';
 import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
+import { textAt } from '../../../../model/schema/paths.ts';
 import { bounded, systemClock } from '../../../../system/clock.ts';
 import { memoryLimit } from '../../../../system/memory.ts';
 import type { Io } from '../../../core/io.ts';
@@ -16,7 +17,7 @@ import { adminContext, applyStartupFiles, ofKind } from '../startupFile/apply.ts
 import { type Local, lockDataDirectory, openLocal, type UpOptions } from '../up.ts';
 import { buildsIn, keepBuilds, membersIn, reviewBuilds } from './builds.ts';
 import { connectionLines } from './connectionStrings.ts';
-import { checkDeclaration } from './declaration.ts';
+import { checkDeclaration, servedDatabase } from './declaration.ts';
 import { untilRestorable, withEarlierData } from './emptyVolume.ts';
 import { type Health, HealthCheck, unhealthy, warningsOf, withFullVolume } from './health.ts';
 import { serveHealth } from './healthSocket.ts';
@@ -36,6 +37,7 @@ import {
   requireStableAddress,
   requireVolume,
 } from './requirements.ts';
+import { forTrial, isTrial, TRIAL, TRIAL_WARNING } from './trial.ts';
 
 interface Container {
   readonly options: UpOptions;
@@ -173,6 +175,10 @@ async function applyAtStart(container: Container, local: Local): Promise<readonl
   };
   waiting(`applying ${options.apply}`);
   const progress = { context, controlPlane, dataDir, signal, waiting };
+  const served = await servedDatabase(store, dataDir);
+  const trial = served === null ? options.startFrom === TRIAL : isTrial(served);
+  if (trial) terminal.err(`warning: ${TRIAL_WARNING}`);
+  let storage: string | undefined;
   const failures = await applyStartupFiles({
     file: options.apply,
     secrets: options.secrets ?? (existsSync(SECRETS_DIRECTORY) ? SECRETS_DIRECTORY : undefined),
@@ -180,10 +186,17 @@ async function applyAtStart(container: Container, local: Local): Promise<readonl
     context,
     controlPlane,
     signal,
+    adapt: (documents) => {
+      storage = textAt(ofKind(documents, 'MongoDB')[0]?.value, 'spec', 'backup', 'storage');
+      return trial ? documents.map(forTrial) : documents;
+    },
     check: (documents) => checkDeclaration({ context, store, dataDir }, documents),
     beforeDatabases: (documents) => {
       const database = ofKind(documents, 'MongoDB')[0] as SourceDocument;
-      return withEarlierData({ ...progress, documents, database }, options.startFrom);
+      return withEarlierData(
+        { ...progress, documents, database, storage, address: options.address },
+        options.startFrom,
+      );
     },
   });
   await untilRestorable(progress);

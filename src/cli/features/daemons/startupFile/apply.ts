@@ -33,6 +33,8 @@ export interface StartupFiles {
   readonly context: Context;
   readonly controlPlane: ControlPlane;
   readonly signal: AbortSignal;
+  /** Changes the file's documents before their validation. */
+  readonly adapt?: (documents: Documents) => Documents;
   /** More checks of the file, which run with its validation. */
   readonly check?: (documents: Documents) => Promise<readonly Report[]>;
   /** Runs when the Secrets and BackupStorages are stored. It receives the other documents, and returns those to apply. */
@@ -118,7 +120,7 @@ async function applyFile(
 ): Promise<readonly string[]> {
   const { context, controlPlane, signal, dataDir } = files;
   const { documents: given, problems } = await readSources([file], () => []);
-  const documents = inApplyOrder(given, context.namespace);
+  const documents = inApplyOrder(files.adapt?.(given) ?? given, context.namespace);
   const reports = [
     ...syntaxReports(problems),
     ...ownRefusals(context, documents, secretFiles),

@@ -51,7 +51,7 @@ export async function externalAccess(
       : ok({ login: { user: '__system', db: '$external', password: clientPem }, ...tls });
   }
   const key = await readKey(subject, read);
-  if (!key.ok) return err({ cause: 'secret', message: key.error });
+  if (!key.ok) return err({ cause: 'keyfile', message: key.error });
   return ok({ login: { user: '__system', db: 'local', password: key.value }, ...tls });
 }
 

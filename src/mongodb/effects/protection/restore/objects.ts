@@ -83,6 +83,7 @@ export function restoreRequest(
 }
 
 const refusesWrites = (storage: StorageObject): boolean =>
+  storage.spec.readOnly === true ||
   storage.status?.conditions?.some(
     ({ type, reason }) => type === 'Ready' && reason === 'StorageAccessDenied',
   ) === true;

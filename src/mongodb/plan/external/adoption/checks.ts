@@ -1,6 +1,7 @@
 /** What keeps a takeover from starting or continuing, each with its fix. */
 
 import { splitHostPort } from '../../../../base/address.ts';
+import { belay } from '../../../../base/commandLine.ts';
 import { formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { seriesOf } from '../../../../model/index.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
@@ -23,7 +24,9 @@ import {
   waitUntil,
 } from '../../core/planner.ts';
 import { memberHost, replicaSetName } from '../../core/topology.ts';
+import type { Desired } from '../../core/types.ts';
 import { votersOf } from '../../lifecycle/membership/reconfiguration.ts';
+import { secretNames } from '../discovery/document.ts';
 import { externalRows, fingerprintOf, isDown, reportsOf, type SharedSet } from './sharedSet.ts';
 
 /** Initial sync also needs room for index builds and the oplog. */
@@ -70,11 +73,24 @@ function lostMajority(input: PlannerInput): Block | null {
   );
 }
 
+/** `belay adopt` stores the keyfile under a name that it chooses. Another Secret is the user's own. */
+export function storeKeyfile({ namespace, name, adoption }: Desired): Remedy {
+  const secret = adoption?.keyFileSecretRef;
+  const command = belay(namespace, 'adopt', name, '--backups-only', '--keyfile', 'FILE');
+  return manual(
+    secret?.name === secretNames(name).keyfile
+      ? `store the current keyfile with ${command}`
+      : `put the current keyfile into the key ${secret?.key} of Secret ${secret?.name}`,
+  );
+}
+
 /** Explains an inspection that found no primary. */
 export function withoutPrimary(input: PlannerInput): Block | Wait {
   const { members = [], via = null, failure } = input.observed.adoption ?? {};
   const name = replicaSetName(input.desired);
-  if (failure?.cause === 'secret')
+  if (failure?.cause === 'keyfile' && input.desired.adoption?.backupsOnly)
+    return cannotAdopt(failure.message, storeKeyfile(input.desired));
+  if (failure?.cause === 'secret' || failure?.cause === 'keyfile')
     return cannotAdopt(failure.message, manual('apply or correct that Secret'));
   if (failure?.cause === 'oldAgent') return cannotAdopt(failure.message, manual('upgrade the agent'));
   if (failure !== undefined) return wait('AgentNotConnected', failure.message);

@@ -1,6 +1,5 @@
 /** What the owner of a backed-up replica set has done that keeps Belay's member from working. Each is reported with its fix, and none is undone. */
 
-import { belay } from '../../../../base/commandLine.ts';
 import { formatList } from '../../../../base/units.ts';
 import { compareSeries, seriesOf } from '../../../../model/index.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
@@ -13,8 +12,7 @@ import type { MemberView } from '../../core/interpret.ts';
 import { blocked, memberBlocked, type PlannerInput } from '../../core/planner.ts';
 import { everyMember, retryOf } from '../../core/state.ts';
 import { isBeingReplaced, memberHost, replicaSetName } from '../../core/topology.ts';
-import { secretNames } from '../discovery/document.ts';
-import { EDIT_SEEDS, withoutPrimary } from './checks.ts';
+import { EDIT_SEEDS, storeKeyfile, withoutPrimary } from './checks.ts';
 import { externalRows, reportsOf, rowOf, type SharedSet, sharedSetOf } from './sharedSet.ts';
 
 const resume = (description: string): Remedy => ({ action: 'ResumeAdoption', description });
@@ -74,12 +72,11 @@ function rejectedKey(input: PlannerInput): Block | null {
       `${rejects} the certificate of Belay's member`,
       manual("supply a certificate with the CA, O, OU and DC of the members' own"),
     );
-  const command = belay(desired.namespace, 'adopt', desired.name, '--backups-only', '--keyfile', 'FILE');
-  const fix =
-    secret.name === secretNames(desired.name).keyfile
-      ? `store the current keyfile with ${command}`
-      : `put the current keyfile into the key ${secret.key} of Secret ${secret.name}`;
-  return blocked('BackupMemberRejected', `${rejects} the key in Secret ${secret.name}`, manual(fix));
+  return blocked(
+    'BackupMemberRejected',
+    `${rejects} the key in Secret ${secret.name}`,
+    storeKeyfile(desired),
+  );
 }
 
 /** It is reported from the first upgraded member on, because the member stops working only when the FCV is raised. */

@@ -48,7 +48,10 @@ export interface ObservedAdoption {
   readonly via: string | null;
   readonly members: readonly ExternalMemberFacts[];
   /** Why no agent could inspect the replica set. */
-  readonly failure?: { readonly cause: 'secret' | 'agent' | 'oldAgent'; readonly message: string };
+  readonly failure?: {
+    readonly cause: 'secret' | 'keyfile' | 'agent' | 'oldAgent';
+    readonly message: string;
+  };
   /** By managed member that has yet to join: the members that its host cannot connect to. */
   readonly unreachable?: Readonly<Record<string, readonly ExternalMemberFacts[]>>;
   /** The inspection used a key from the Secret that differs from the stored one. */

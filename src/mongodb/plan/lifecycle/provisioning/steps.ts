@@ -1,6 +1,6 @@
 import { hostPort } from '../../../../base/address.ts';
 import type { ServiceFacts } from '../../../../protocol/facts.ts';
-import { withPredecessor } from '../../core/activity/clients.ts';
+import { withClients, withPredecessor } from '../../core/activity/clients.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import {
   CONFIG_STEP,
@@ -43,10 +43,10 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   ensureCredentials: {
     ...BACKGROUND_STEP,
     target: clusterTarget,
-    onSuccess: (state, _, { predecessor }, { now }) => ({
-      ...(predecessor ? withPredecessor(state, predecessor, now) : state),
-      credentialsReady: true,
-    }),
+    onSuccess: (state, _, { predecessor, recovered }, { now }) => {
+      const next = predecessor ? withPredecessor(state, predecessor, now) : state;
+      return { ...(recovered ? withClients(next, { recovered }) : next), credentialsReady: true };
+    },
   },
   import: {
     ...PENDING_OPERATION,

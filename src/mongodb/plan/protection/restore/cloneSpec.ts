@@ -1,10 +1,11 @@
 import { equalValues } from '../../../../base/equal.ts';
 import type { Backup, BackupStorage } from '../../../../model/kinds/backup.ts';
 import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
+import { DELETED_SOURCE_ANNOTATION } from '../../../../model/kinds/deletion.ts';
 import { isHarmlessOption } from '../../../../model/mongodb/harmlessOptions.ts';
 import { isInherited } from '../../../../model/mongodb/inheritedOptions.ts';
 import { RUNTIME_PARAMETERS } from '../../../../model/mongodb/runtimeSettings.ts';
-import { seriesOf } from '../../../../model/mongodb/series.ts';
+import { compareVersions, seriesOf } from '../../../../model/mongodb/series.ts';
 import { ENCRYPTION } from '../../../../model/mongodb/serverOptions.ts';
 import { type Loose, listAt, mapAt, valueAt } from '../../../../model/schema/paths.ts';
 import { cloneShape } from '../backup/catalog/selection.ts';
@@ -126,6 +127,34 @@ export function specForBackup(
     sourceSpec,
   );
   return withMechanisms(withTags(configured, backup.status), backup.status, sourceSpec);
+}
+
+/** The labels and the spec that the deletion of a database has left on its Backups. */
+export function deletedSourceOf(
+  annotations: Readonly<Record<string, string>> = {},
+): { readonly labels: Loose; readonly spec: Loose } | undefined {
+  const record: unknown = JSON.parse(annotations[DELETED_SOURCE_ANNOTATION] ?? 'null');
+  return record === null ? undefined : { labels: mapAt(record, 'labels'), spec: mapAt(record, 'spec') };
+}
+
+/** They applied only to the creation, or would keep the clone from starting. */
+const NOT_CLONED = [
+  'adoption',
+  'migration',
+  'dataSource',
+  'featureCompatibilityVersion',
+  'paused',
+  'suspend',
+];
+
+/** The spec of a database that is gone, for a new one that is filled from its backup. */
+export function specOfLost(lost: Loose, backup: Source): Loose {
+  const spec = Object.fromEntries(Object.entries(lost).filter(([field]) => !NOT_CLONED.includes(field)));
+  const version = cloneSeries(backup);
+  const [recorded, written] = [String(spec['version']), backup.status.mongodbVersion ?? ''];
+  // After an automatic patch, the spec names an older release than the one that wrote the backup.
+  const isOlder = seriesOf(written) === version && compareVersions(recorded, written) < 0;
+  return seriesOf(recorded) === version && !isOlder ? spec : { ...spec, version };
 }
 
 export function encryptionProblems(

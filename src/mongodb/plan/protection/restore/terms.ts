@@ -190,12 +190,13 @@ function hasLostClusterTime(input: PlannerInput): boolean {
 
 function restartCauses(input: PlannerInput): readonly string[] {
   const { state, desired, now } = input;
-  const { replaced, unraisedAt, futureClusterTime = 0 } = state.clients ?? {};
+  const { replaced, recovered, unraisedAt, futureClusterTime = 0 } = state.clients ?? {};
   const isRecent = (time: Millis | undefined): boolean =>
     time !== undefined && Math.abs(now - time) < WARNING_PERIOD;
-  const earlier = isRecent(replaced?.at) ? replaced?.addresses : undefined;
+  const earlier = isRecent(replaced?.at) ? (recovered ?? replaced)?.addresses : undefined;
   const current = clientAddresses(state);
-  const hasNewCa = earlier && desired.tlsMode !== 'disabled' && desired.suppliedCertificates === undefined;
+  const usesOwnCa = desired.tlsMode !== 'disabled' && desired.suppliedCertificates === undefined;
+  const hasNewCa = earlier && usesOwnCa && !recovered?.keepsCa;
   const hasMoved =
     earlier?.length && current.length > 0 && !current.some((address) => earlier.includes(address));
   return [

@@ -118,7 +118,7 @@ export class StorageChecks implements Reconciler {
       type: 'Ready',
       status: 'True',
       reason: 'Accessible',
-      message: 'a test file was written, read and deleted',
+      message: object.spec.readOnly ? 'its files were listed' : 'a test file was written, read and deleted',
     };
     try {
       const survey = await this.#survey(object, users, backups, now);

@@ -46,6 +46,7 @@ export interface SurveyInput {
 export async function surveyStorage(input: SurveyInput): Promise<Survey> {
   const { object, root, users, backups } = input;
   const known = identityOf(object);
+  if (object.spec.readOnly) return { identity: known, seeing: [], lacking: [], hanging: [] };
   // The marker of a new BackupStorage may be on a host that does not see the backups which were imported since.
   const imported = backups.length > 0 && backups.every((one) => !one.status?.source?.hosts);
   let marker = (known?.confirmed || !imported ? known?.marker : undefined) ?? nameFor(input, '');

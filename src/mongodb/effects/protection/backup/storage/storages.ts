@@ -30,7 +30,12 @@ export const unreportedOf = (storage: StorageObject): readonly UnreportedBackup[
   (storage.status?.unreported ?? []) as unknown as readonly UnreportedBackup[];
 
 /** A folder of the storage, without credentials. */
-export function folderOf(spec: BackupStorage['spec'], folder: string): StorageTarget {
+export const folderOf = (spec: BackupStorage['spec'], folder: string): StorageTarget => ({
+  ...locationOf(spec, folder),
+  ...(spec.readOnly && { readOnly: true }),
+});
+
+function locationOf(spec: BackupStorage['spec'], folder: string): StorageTarget {
   if (spec.type === 'Filesystem') return { type: 'filesystem', path: path.posix.resolve(spec.path, folder) };
   const prefix = path.posix.resolve('/', spec.type === 'SFTP' ? spec.path : spec.prefix, folder).slice(1);
   if (spec.type === 'SFTP') {
@@ -101,8 +106,11 @@ export function markerFileOf(storage: StorageObject, identity = identityOf(stora
 }
 
 /** For finding out what a host has at the storage's path. */
-export const withoutMarker = (storage: StorageTarget): StorageTarget =>
-  storage.type === 'filesystem' ? { type: 'filesystem', path: storage.path } : { ...storage };
+export function withoutMarker(storage: StorageTarget): StorageTarget {
+  if (storage.type !== 'filesystem') return { ...storage };
+  const { marker: _, ...directory } = storage;
+  return directory;
+}
 
 /** For when none of the hosts that were asked sees the marker file. */
 const noMarkerText = (hosts: readonly string[], file: string): string =>
@@ -110,8 +118,14 @@ const noMarkerText = (hosts: readonly string[], file: string): string =>
 
 export const onHost = (host: string, message: string): string => `on host ${host}, ${message}`;
 
-function noHostText({ storage }: StorageCommand, preferred: readonly string[]): string {
+/** An older agent knows no records, and would write to a read-only storage. */
+const needsRecords = ({ kind, storage }: StorageCommand): boolean =>
+  kind === 'record' || storage.readOnly === true;
+
+function noHostText(command: StorageCommand, preferred: readonly string[]): string {
+  const { storage } = command;
   const text = 'no host that can reach the storage is connected';
+  if (needsRecords(command)) return `${text}; this needs an agent of Belay 0.6.0 or later`;
   if (usesRclone(storage)) return `${text}; its type needs an agent of Belay 0.4.0 or later`;
   const hosts = [...new Set(preferred)].filter((name) => !isDedicatedHost(name)).slice(0, 5);
   return storage.type === 'filesystem' && hosts.length > 0
@@ -216,6 +230,7 @@ export class Storages {
           (supports(facts, 'snapshots') || snapshots === undefined) && !excluded.includes(facts.name),
       )
       .filter((facts) => command.kind !== 'pruneOplog' || supports(facts, 'oplogArchive'))
+      .filter((facts) => !needsRecords(command) || supports(facts, 'databaseRecords'))
       .filter((facts) => !usesRclone(storage) || supports(facts, 'rcloneStorages'))
       .sort((a, b) => rank(b) - rank(a) || preferred.indexOf(a.name) - preferred.indexOf(b.name))
       .map(({ name }) => name);

@@ -99,3 +99,15 @@ test('a directory belongs to one name', () => {
     SECOND,
   ]);
 });
+
+test.each([
+  [5, 'again'],
+  [3, undefined],
+])('an adoption at hour %i continues only the backups that had ended', (hour, name) => {
+  const again = backup('again', 'default/shop-bbbbbbbb', [hour, 8]);
+  const directories = [FIRST, 'default/shop-bbbbbbbb'].map((prefix) => ({ prefix }));
+  const found = { namespace: 'default', directories, backups: [first, again] };
+  const chosen = chooseRecoverySource({ ...found, adopted: directories.map(({ prefix }) => prefix) });
+  expect(chosen.ok ? chosen.value?.name : undefined).toBe(name);
+  expect(chooseRecoverySource(found).ok).toBe(false);
+});

@@ -13,6 +13,8 @@ export interface EarlierBackups<T extends Candidate> {
   /** Includes the directories that have oplog but no backup. */
   readonly directories: readonly Pick<StoredBackups, 'prefix' | 'highestTerm'>[];
   readonly backups: readonly T[];
+  /** The directories whose database got its data from a running replica set, which it had adopted. */
+  readonly adopted?: readonly string[];
 }
 
 export interface RecoveryRefusal {
@@ -61,8 +63,21 @@ function laterWrites(chosen: Candidate, { directories, backups }: EarlierBackups
   return later ? `${later.prefix} has later writes, but no complete snapshot` : latestProblem(chosen);
 }
 
+/** If only Belay was lost and has adopted the replica set again, the new backups continue those that had ended. */
+function currentHistories<T extends Candidate>({
+  backups,
+  namespace,
+  adopted = [],
+}: EarlierBackups<T>): ReturnType<typeof latestHistories<T>> {
+  const histories = latestHistories(backups, namespace);
+  const adoptionTimes = histories
+    .filter(({ directory }) => adopted.includes(directory))
+    .map((history) => Math.min(...history.backups.map(({ status }) => Date.parse(status.restoreTo ?? ''))));
+  return histories.filter(({ time }) => !adoptionTimes.some((start) => start > time));
+}
+
 function chooseLatest<T extends Candidate>(found: EarlierBackups<T>): Result<T, string> {
-  const histories = latestHistories(found.backups, found.namespace);
+  const histories = currentHistories(found);
   const [history] = histories;
   if (history === undefined) return err(`${found.directories.at(-1)?.prefix} has no complete backup`);
   if (histories.length > 1)

@@ -1,0 +1,51 @@
+/** The recovery of a lost database from its storage. */
+
+import { z } from 'zod';
+import { labelText, nameText, wholeNumber } from '../model/schema/fields.ts';
+import { routes } from './route.ts';
+import { flag, json, list, named, object, text, timestamp } from './schema.ts';
+
+const REQUEST = z.strictObject({
+  database: labelText('orders').describe('Name of the lost database.'),
+  fromNamespace: labelText('default').optional().describe("Its namespace. Defaults to the storage's."),
+  backup: nameText('orders-nightly-1')
+    .optional()
+    .describe('Backup to restore with its oplog. Defaults to the one that leads to the last saved write.'),
+  document: json.optional().describe('MongoDB document to use instead of the recorded one.'),
+  members: wholeNumber(1, 50)
+    .optional()
+    .describe('Members of each replica set, instead of the recorded number.'),
+  trial: flag.optional().describe('Create it without backups, and without asking for its earlier ports.'),
+  setIsLost: flag.optional().describe('Confirms the loss of a replica set that Belay only backed up.'),
+  dryRun: flag.optional().describe('Only return the document.'),
+});
+export type RecoveryRequest = z.output<typeof REQUEST>;
+
+const recovery = named('Recovery', {
+  document: json.describe('The MongoDB, without its dataSource.'),
+  backup: text,
+  time: timestamp.describe('Approximate time of the last restored write.'),
+  users: list(text).describe('The MongoDBUsers that were created.'),
+  changedSecrets: list(text).describe('The Secrets that were kept, although the record has another value.'),
+  earlierConnection: object({
+    connectionString: text,
+    publicConnectionString: text.optional(),
+    tls: flag,
+    caPem: text,
+  })
+    .exactOptional()
+    .describe('How applications connected to the lost database. Absent without a record.'),
+  notes: list(text).describe('How the database differs from the lost one.'),
+});
+export type Recovery = z.output<typeof recovery>;
+
+export const RECOVERY = routes('BackupStorage', {
+  recoverDatabase: {
+    route: 'POST namespaces/{ns}/backupstorages/{name}/recover',
+    summary: 'Create a lost database again, with its spec, users, CA and latest data',
+    // It stores passwords and a CA's key.
+    role: 'admin',
+    body: REQUEST,
+    responses: { 200: ['The database is being restored', recovery] },
+  },
+});

@@ -1,0 +1,130 @@
+/** `belay restore recover`. The control plane does the recovery; this applies the storage first, and reports the result. */
+
+import type { Recovery } from '../../../api/recovery.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { usage } from '../../../base/error.ts';
+import { MINUTE, type Millis } from '../../../base/units.ts';
+import type { SourceDocument } from '../../../model/index.ts';
+import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
+import { applicationChanges } from '../../../mongodb/plan/protection/recovery/applications.ts';
+import { getObject } from '../../core/connection/client.ts';
+import { type Context, inform, printResult, warn } from '../../core/context.ts';
+import { readDocuments, refuse } from '../../core/display/reports.ts';
+import { inApplyOrder } from '../../core/input/batchReferences.ts';
+import type { WaitOptions } from '../../core/options.ts';
+import { asText, inLine } from '../../core/output.ts';
+import { applyDocument, untilReady, validateDocuments } from '../resources/apply.ts';
+
+/** The server lists the storage, and then checks the directory of the latest backup. */
+const SEARCH_TIMEOUT: Millis = 10 * MINUTE;
+
+interface RecoverOptions extends WaitOptions {
+  readonly storage?: string;
+  readonly filename?: readonly string[];
+  readonly backup?: string;
+  readonly fromNamespace?: string;
+  readonly members?: number;
+  readonly trial?: boolean;
+  readonly setIsLost?: boolean;
+  readonly print?: boolean;
+}
+
+const isOfKind = ({ value }: SourceDocument, kind: string): boolean => textAt(value, 'kind') === kind;
+const nameOf = ({ value }: SourceDocument): string => textAt(value, 'metadata', 'name') ?? '';
+
+/** For a trial. Other documents stay as they are. */
+export function withReadOnlyStorage(document: SourceDocument): SourceDocument {
+  if (!isOfKind(document, 'BackupStorage')) return document;
+  const spec = { ...mapAt(document.value, 'spec'), readOnly: true };
+  return { ...document, value: { ...mapAt(document.value), spec } };
+}
+
+export async function recover(context: Context, options: RecoverOptions, name: string): Promise<void> {
+  const { client, namespace, terminal } = context;
+  const { backup, fromNamespace, members, trial, setIsLost, print } = options;
+  const given = options.filename ? await readDocuments(context, options.filename) : [];
+  const declared = given.find((document) => isOfKind(document, 'MongoDB') && nameOf(document) === name);
+  const storage = options.storage ?? onlyStorage(given, declared);
+  const needed = given.filter((document) => isNeeded(document, name, print));
+  await applyAll(context, trial ? needed.map(withReadOnlyStorage) : needed);
+  if (trial && !(await getObject(client, 'backupstorages', namespace, storage)).spec.readOnly)
+    warn(context, `BackupStorage ${storage} lacks spec.readOnly, so its checks write test files`);
+
+  inform(context, `looking for the latest data of ${name} in BackupStorage ${storage}`);
+  const document = declared && mapAt(declared.value);
+  const recovery = await client.call('POST namespaces/{ns}/backupstorages/{name}/recover', {
+    params: { ns: namespace, name: storage },
+    body: { database: name, document, backup, fromNamespace, members, trial, setIsLost, dryRun: print },
+    signal: AbortSignal.timeout(SEARCH_TIMEOUT),
+  });
+  if (declared) inform(context, `the spec is that of ${declared.file}, and not the recorded one`);
+  for (const note of recovery.notes) warn(context, note);
+  if (print) return terminal.out(await asText(recovery.document, 'yaml'));
+  const source = `as of ${recovery.time}, from backup ${recovery.backup}`;
+  if (!options.wait)
+    return printResult(context, recovery, `mongodb/${name} is being recovered ${source}`, `mongodb/${name}`);
+
+  const objects = await Promise.all([
+    getObject(client, 'mongodb', namespace, name),
+    ...recovery.users.map((user) => getObject(client, 'mongodbusers', namespace, user)),
+  ]);
+  await untilReady(context, objects, options.timeout);
+  const changes = await changesAfter(context, name, recovery);
+  const lines = [
+    `mongodb/${name} Ready: recovered ${source}`,
+    ...recovery.users.map((user) => `mongodbusers/${user} Ready`),
+    ...(changes.length === 0
+      ? ['Applications need no change.']
+      : [`${trial ? 'To use this trial' : 'In the applications'}:`, ...changes.map((text) => `- ${text}`)]),
+    'System users, such as databaseAdmin, have new passwords.',
+    trial
+      ? `This trial has no backups. To end it, run: ${belay(namespace, 'delete', 'mongodb', name)}`
+      : `New writes are restorable after the next backup: ${belay(namespace, 'wait', 'mongodb', name, '--for', 'BackupReady')}`,
+  ];
+  const result = { ...recovery, applicationChanges: changes };
+  await printResult(context, result, lines.map(inLine).join('\n'), `mongodb/${name}`);
+}
+
+function onlyStorage(given: readonly SourceDocument[], declared: SourceDocument | undefined): string {
+  const storages = given.filter((document) => isOfKind(document, 'BackupStorage')).map(nameOf);
+  const storage = storages.length === 1 ? storages[0] : textAt(declared?.value, 'spec', 'backup', 'storage');
+  if (storage !== undefined) return storage;
+  throw usage(
+    'the storage of the backups is not known',
+    'name it with --storage, or pass -f with a file that declares one BackupStorage and its Secrets',
+  );
+}
+
+/** The files may also declare other databases, which would start empty. */
+function isNeeded(document: SourceDocument, database: string, onlyPrints = false): boolean {
+  if (isOfKind(document, 'Secret') || isOfKind(document, 'BackupStorage')) return true;
+  const reference: Loose = mapAt(document.value, 'spec', 'mongodbResourceRef');
+  return !onlyPrints && isOfKind(document, 'MongoDBUser') && reference['name'] === database;
+}
+
+/** Standard output is left to the result. */
+async function applyAll(context: Context, given: readonly SourceDocument[]): Promise<void> {
+  const documents = inApplyOrder(given, context.namespace);
+  const { reports } = await validateDocuments(context, documents);
+  if (reports.length > 0) await refuse(context, reports);
+  const terminal = { ...context.terminal, out: (text: string) => inform(context, text) };
+  for (const document of documents) {
+    const result = await applyDocument({ ...context, terminal, quiet: true }, document, documents);
+    if ('report' in result) await refuse(context, [result.report]);
+  }
+}
+
+async function changesAfter(
+  { client, namespace }: Context,
+  name: string,
+  { earlierConnection, changedSecrets }: Recovery,
+): Promise<readonly string[]> {
+  const params = { ns: namespace, name };
+  const current = await client.call('GET namespaces/{ns}/mongodb/{name}/connection', { params });
+  return [
+    ...applicationChanges({ namespace, name }, earlierConnection, current),
+    ...changedSecrets.map(
+      (secret) => `use the current value of Secret ${secret}, which is not the recorded one`,
+    ),
+  ];
+}

@@ -1,0 +1,102 @@
+/**
+ * Collects the record of a database. It has the secrets with which applications continue unchanged. It lacks the keyfile and
+ * the system passwords, so that the old members cannot join the recovered database, and the keys of all storages.
+ */
+
+import type { StoredObject } from '../../../engine/store.ts';
+import { API_VERSION } from '../../../model/index.ts';
+import { editable } from '../../../model/schema/editable.ts';
+import { credentialSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import { databaseCaSecret, NAMED_SECRETS, namedSecretPrefix } from '../../../mongodb/effects/core/names.ts';
+import { pathOf } from '../../../mongodb/effects/core/objectIndex.ts';
+import {
+  certificateSecret,
+  clusterCertificateSecret,
+} from '../../../mongodb/plan/core/certificates/supplied.ts';
+import type { Desired, State } from '../../../mongodb/plan/core/types.ts';
+import type { DatabaseRecord } from '../../../mongodb/plan/protection/recovery/record.ts';
+import { desiredFrom } from '../../../mongodb/plan/spec/desired.ts';
+import type { CertificateAuthority } from '../../../security/types.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { connectionOf } from '../connections/service.ts';
+
+export interface ContentDeps extends Pick<ApiDeps, 'store' | 'secrets'> {
+  /** The control plane's. */
+  readonly ca: CertificateAuthority;
+  readonly databaseCas: { load(uid: string): Promise<CertificateAuthority> };
+}
+
+export interface RecordContent {
+  readonly record: Omit<DatabaseRecord, 'storage'>;
+  /** The sealed secrets whose change changes the record. Some may not exist yet. */
+  readonly sources: readonly string[];
+}
+
+const CERTIFICATE_KEYS = ['tls.crt', 'tls.key', 'ca.crt', 'ca-pem'];
+
+function certificateSecrets({ namespace, name, suppliedCertificates }: Desired, state: State): string[] {
+  if (suppliedCertificates === undefined) return [];
+  const { prefix, ca } = suppliedCertificates;
+  const scopes = new Set([name, ...state.members.flatMap((member) => [member.name, member.replicaSet])]);
+  const names = [...scopes].flatMap((scope) => [
+    certificateSecret(prefix, scope),
+    clusterCertificateSecret(prefix, scope),
+  ]);
+  return [...names, ...(ca === null ? [] : [ca])].flatMap((secret) =>
+    CERTIFICATE_KEYS.map((key) => namedSecretPrefix(namespace, secret) + key),
+  );
+}
+
+/** Such a MongoDBUser would take over a database user that is not its own. */
+const wasRefused = ({ status }: StoredObject<'MongoDBUser'>): boolean =>
+  status?.conditions?.some(({ reason }) => reason === 'UserExists') === true;
+
+const documentOf = (object: StoredObject): DatabaseRecord['database'] =>
+  editable({ ...object, apiVersion: API_VERSION });
+
+/** Throws `NotReady` while the database has no address. */
+export async function recordContent(
+  deps: ContentDeps,
+  database: StoredObject<'MongoDB'>,
+  state: State,
+  allUsers: readonly StoredObject<'MongoDBUser'>[],
+): Promise<RecordContent> {
+  const desired = desiredFrom(database);
+  const { namespace } = desired;
+  const users = allUsers
+    .filter((user) => user.metadata.deletionTimestamp === null && !wasRefused(user))
+    .toSorted((a, b) => pathOf(a.metadata).localeCompare(pathOf(b.metadata)));
+  const own = users.filter(({ metadata }) => metadata.namespace === namespace);
+  const named = [
+    ...own.flatMap((user) => credentialSecret(user) ?? []),
+    ...certificateSecrets(desired, state),
+  ];
+  const secrets: Record<string, string> = {};
+  for (const path of named) {
+    const value = await deps.secrets.get(path);
+    if (value !== null) secrets[path.slice(`${NAMED_SECRETS}${namespace}/`.length)] = value.reveal();
+  }
+
+  const authority = await deps.databaseCas.load(state.uid);
+  const databaseCaPem = async (): Promise<string> => authority.caPem;
+  const { belayCaPem: _, ...connection } = await connectionOf(
+    { ...deps, databaseCaPem },
+    database,
+    undefined,
+  );
+  const usesCa = desired.tlsMode !== 'disabled' && desired.suppliedCertificates === undefined;
+  // A database of Belay 0.1.0 may still use the control plane's CA, whose key must stay in the store.
+  const isShared = deps.ca.authority.trust.includes(authority.authority.issuer);
+  const ca = usesCa && !isShared ? await deps.secrets.get(databaseCaSecret(state.uid)) : null;
+  return {
+    record: {
+      database: documentOf(database),
+      users: own.map(documentOf),
+      otherUsers: users.filter((user) => !own.includes(user)).map(({ metadata }) => pathOf(metadata)),
+      secrets,
+      ...(ca && { ca: ca.reveal() }),
+      connection,
+    },
+    sources: [...named, databaseCaSecret(state.uid)],
+  };
+}

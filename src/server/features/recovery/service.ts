@@ -1,0 +1,187 @@
+/** Creates a lost database again, from its record and its latest backup on a storage. */
+
+import type { Recovery, RecoveryRequest } from '../../../api/recovery.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { asBelayError, notFound, permanent, refused } from '../../../base/error.ts';
+import { Secret } from '../../../base/secret.ts';
+import { formatMoment } from '../../../base/units.ts';
+import type { ObjectKey } from '../../../engine/store.ts';
+import { API_VERSION } from '../../../model/index.ts';
+import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
+import { FIND_EARLIER_DATA_ANNOTATION } from '../../../model/kinds/storageSource.ts';
+import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
+import { NAMED_SECRETS } from '../../../mongodb/effects/core/names.ts';
+import { latestTargetOf, reachOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
+import type { DatabaseRecord } from '../../../mongodb/plan/protection/recovery/record.ts';
+import {
+  type RecoveryHost,
+  recoveredSpec,
+  specWithoutRecord,
+  withStorageName,
+} from '../../../mongodb/plan/protection/recovery/spec.ts';
+import { deletedSourceOf } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
+import type { ApiDeps, Identity } from '../../deps.ts';
+import { applyDocument, getObject } from '../../objects/objects.ts';
+import { hostsOf, uncertified } from '../external/discovery.ts';
+import { missingUsers, noRecordText, prepareInheritance, restoreSecrets } from './inheritance.ts';
+import { findRecoverySource, importSource, type RecoverySource } from './source.ts';
+
+type Database = Omit<ObjectKey, 'kind'>;
+
+export async function recover(
+  deps: ApiDeps,
+  storageKey: ObjectKey<'BackupStorage'>,
+  request: RecoveryRequest,
+  by: Identity | null,
+): Promise<Recovery> {
+  const database = { namespace: storageKey.namespace, name: request.database };
+  await refuseExisting(deps, database);
+  const source = await requireSource(deps, storageKey, request);
+  const record = typeof source.record === 'string' ? undefined : source.record;
+  const { document, notes } = await recoveredDocument(deps, database, request, source, record);
+  const found = {
+    document,
+    time: formatMoment(reachOf(source.backup)),
+    ...(record && { earlierConnection: JSON.parse(JSON.stringify(record.connection)) }),
+  };
+  if (request.dryRun) return { ...found, backup: source.backup.name, users: [], changedSecrets: [], notes };
+
+  const backup = await importSource(deps, source);
+  const changedSecrets = record ? await restoreSecrets(deps, database.namespace, record) : [];
+  const spec = { ...mapAt(document, 'spec'), dataSource: { backup, ...latestTargetOf(source.backup) } };
+  const create = (object: Loose, dryRun = false): ReturnType<typeof applyDocument> =>
+    applyDocument(deps, object, database.namespace, { by, dryRun, absent: 'create' });
+  // The database is created last, because a repeated request is refused once it exists.
+  await create({ ...document, spec }, true);
+  const missing = record ? await missingUsers(deps, database, record) : { users: [], notes: [] };
+  const users: string[] = [];
+  const refusals: string[] = [];
+  for (const user of missing.users) {
+    const name = textAt(user, 'metadata', 'name') ?? '';
+    await create(user).then(
+      () => users.push(name),
+      (error) => refusals.push(`MongoDBUser ${name} was not created: ${asBelayError(error).message}`),
+    );
+  }
+  if (record) await prepareInheritance(deps, database, { backup, keepsPorts: !request.trial }, record);
+  const { warnings } = await create({ ...document, spec });
+  const admissionNotes = warnings.map(({ path, message }) => `${path}: ${message}`);
+  return {
+    ...found,
+    backup,
+    users,
+    changedSecrets,
+    notes: [...notes, ...missing.notes, ...refusals, ...admissionNotes],
+  };
+}
+
+async function refuseExisting({ store }: ApiDeps, { namespace, name }: Database): Promise<void> {
+  if ((await store.get({ kind: 'MongoDB', namespace, name })) === null) return;
+  throw permanent(
+    'AlreadyExists',
+    `MongoDB ${namespace}/${name} exists`,
+    `to replace its data, run ${belay(namespace, 'restore', 'create', name, '--time', 'latest')}; to create it again, first run ${belay(namespace, 'delete', 'mongodb', name, '--keep-backups')}`,
+  );
+}
+
+async function requireSource(
+  deps: ApiDeps,
+  key: ObjectKey<'BackupStorage'>,
+  { database: name, fromNamespace: namespace = key.namespace, backup }: RecoveryRequest,
+): Promise<RecoverySource> {
+  const found = await findRecoverySource(deps, await getObject(deps, key), { namespace, name, backup });
+  const list = belay(key.namespace, 'backup', 'list', '--storage', key.name, '-o', 'wide');
+  if (!found.ok) {
+    const choices = found.error.choices.map((choice) => `--backup ${choice}`).join(' or ');
+    throw permanent(
+      'BackupNotRestorable',
+      `${name} cannot be recovered from BackupStorage ${key.name}: ${found.error.cause}`,
+      `correct that, or choose the data with ${choices || `--backup, from: ${list}`}`,
+    );
+  }
+  if (found.value !== null) return found.value;
+  throw notFound(
+    `BackupStorage ${key.name} has no backups of ${namespace}/${name}`,
+    `check its location, and that every host can reach it; for another name or --from-namespace, see: ${list}`,
+  );
+}
+
+/** The first that exists of: the request's document, the record's, that of the deletion, and the backup's own settings. */
+function lostDocument(
+  { database: name, document }: RecoveryRequest,
+  { backup, record }: RecoverySource,
+): { readonly document: Loose; readonly notes: readonly string[] } {
+  const notes = typeof record === 'string' ? [noRecordText(record)] : [];
+  if (document !== undefined) return { document, notes };
+  if (typeof record !== 'string') {
+    const spec = withStorageName(mapAt(record.database, 'spec'), record.storage, backup.status.storage ?? '');
+    return { document: { ...record.database, spec }, notes };
+  }
+  const deleted = deletedSourceOf(backup.listed.existing?.metadata.annotations);
+  if (deleted !== undefined)
+    return { document: { metadata: { labels: deleted.labels }, spec: deleted.spec }, notes };
+  const spec = specWithoutRecord(name, { type: backup.listed.spec.type, status: backup.status });
+  return {
+    document: { spec },
+    notes: [...notes, 'the spec is unknown, so review the defaults of its sizes, TLS and backups'],
+  };
+}
+
+async function recoveredDocument(
+  deps: ApiDeps,
+  database: Database,
+  request: RecoveryRequest,
+  source: RecoverySource,
+  record: DatabaseRecord | undefined,
+): Promise<{ readonly document: Loose; readonly notes: readonly string[] }> {
+  const lost = lostDocument(request, source);
+  const lostSpec = mapAt(lost.document, 'spec');
+  const { members, trial, setIsLost, dryRun } = request;
+  if (isBackupsOnlySpec(lostSpec) && !setIsLost && !trial && !dryRun)
+    throw refused(
+      `Belay only backed up ${database.name}, so its replica set may still be running`,
+      `if the set is lost and stays down, add --set-is-lost; if only Belay was lost, apply the database's document and run ${belay(database.namespace, 'adopt', database.name, '--backups-only', '--keyfile', 'FILE')}`,
+    );
+  const backup = { type: source.backup.listed.spec.type, status: source.backup.status };
+  const hosts = await recoveryHosts(deps, database, lostSpec, record);
+  const { spec, notes } = recoveredSpec(lostSpec, { backup, hosts, members, trial });
+  const unencrypted = lostEncryption(backup.status, spec);
+  if (unencrypted !== null && !dryRun)
+    throw refused(
+      unencrypted,
+      'save the document with --print, add the encryption options, and pass it with -f',
+    );
+  const { labels, annotations } = mapAt(lost.document, 'metadata');
+  // With this annotation, the new backups are marked as the continuation of the recovered ones.
+  const continues = !trial && { [FIND_EARLIER_DATA_ANNOTATION]: 'true' };
+  const metadata = { ...database, labels, annotations: { ...mapAt(annotations), ...continues } };
+  return {
+    document: { apiVersion: API_VERSION, kind: 'MongoDB', metadata, spec },
+    notes: [...lost.notes, ...notes],
+  };
+}
+
+async function recoveryHosts(
+  deps: ApiDeps,
+  { namespace, name }: Database,
+  spec: Loose,
+  record: DatabaseRecord | undefined,
+): Promise<readonly RecoveryHost[]> {
+  const prefix = textAt(spec, 'security', 'tls', 'certsSecretPrefix');
+  const folder = `${NAMED_SECRETS}${namespace}/`;
+  const start = `${prefix}-${name}-`;
+  const stored = prefix === undefined ? [] : await deps.secrets.list(folder + start);
+  const keys = [...Object.keys(record?.secrets ?? {}), ...stored.map((path) => path.slice(folder.length))];
+  const certificates = await Promise.all(
+    keys
+      .filter((key) => prefix !== undefined && key.startsWith(start) && key.endsWith('-cert/tls.crt'))
+      .map(async (key) => (await deps.secrets.get(folder + key)) ?? new Secret(record?.secrets[key] ?? '')),
+  );
+  return (hostsOf(deps) ?? []).map((host) => ({
+    name: host.name,
+    labels: deps.informer.get({ kind: 'Host', namespace: 'default', name: host.name })?.metadata.labels ?? {},
+    isCertified:
+      certificates.length === 0 || certificates.some((pem) => uncertified(pem, [host]).length === 0),
+  }));
+}

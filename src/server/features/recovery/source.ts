@@ -1,0 +1,107 @@
+/** Finds the latest backup and the record of a database that this control plane does not know. */
+
+import { ok, type Result } from '../../../base/result.ts';
+import { listAll } from '../../../engine/listAll.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import { valueAt } from '../../../model/schema/paths.ts';
+import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import {
+  candidateOf,
+  importBackup,
+  type ListedBackup,
+} from '../../../mongodb/effects/protection/backup/catalog/imports.ts';
+import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
+import { withOriginalNames } from '../../../mongodb/plan/protection/backup/catalog/discovery.ts';
+import {
+  chooseRecoverySource,
+  isDirectoryOf,
+  type RecoveryRefusal,
+} from '../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
+import { latestHistories } from '../../../mongodb/plan/protection/backup/catalog/storageSource.ts';
+import type { StorageCommand, StoredBackups } from '../../../protocol/storageCommands.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { LIST_LIMIT, withExisting } from '../backups/service.ts';
+import { readRecord, type StoredRecord } from './recordFile.ts';
+
+export interface RecoverySource {
+  readonly backup: ReturnType<typeof candidateOf>;
+  /** All backups in its directory. */
+  readonly backups: readonly ListedBackup[];
+  readonly record: StoredRecord;
+}
+
+interface LostDatabase {
+  /** The namespace that it had, which may differ from the storage's. */
+  readonly namespace: string;
+  readonly name: string;
+  /** By default, the one that leads to the last saved write. */
+  readonly backup?: string | undefined;
+}
+
+/** Changes nothing. Null if the storage has nothing of the database. Throws if the storage cannot be read. */
+export async function findRecoverySource(
+  deps: Pick<ApiDeps, 'store' | 'secrets' | 'agents'>,
+  storage: StoredObject<'BackupStorage'>,
+  lost: LostDatabase,
+): Promise<Result<RecoverySource | null, RecoveryRefusal>> {
+  const { namespace, name } = storage.metadata;
+  const storages = new Storages(deps.store, new UserSecrets(deps.secrets), deps.agents);
+  const list = async (
+    folder: string,
+    options: Pick<Extract<StorageCommand, { kind: 'list' }>, 'startingWith' | 'snapshots'>,
+  ): Promise<readonly StoredBackups[]> => {
+    const target = await storages.resolve(namespace, name, folder);
+    const { found } = succeeded(
+      await storages.run({ kind: 'list', storage: target, ...options }, [], LIST_LIMIT),
+    );
+    return found.map((each) => ({ ...each, prefix: each.prefix ? `${folder}/${each.prefix}` : folder }));
+  };
+  const candidatesIn = async (folders: readonly StoredBackups[]) =>
+    (await withExisting(deps, storage, folders)).map(candidateOf);
+
+  const listed = await list(lost.namespace, { startingWith: `${lost.name}-` });
+  const directories = listed.filter(({ prefix }) => isDirectoryOf(lost.namespace, lost.name, prefix));
+  const unchecked = await candidatesIn(directories);
+  // An earlier attempt may have imported it under its original name.
+  const wanted = unchecked.find(({ listed }) => listed.name === lost.backup)?.name ?? lost.backup;
+  // Only the listing of a single directory checks its repository and the password.
+  const toCheck =
+    wanted === undefined
+      ? latestHistories(unchecked, lost.namespace).map(({ directory }) => directory)
+      : unchecked.flatMap((backup) => (backup.name === wanted && backup.status.prefix) || []);
+  const snapshots = await storages.snapshotAccess(namespace, name);
+  const { password } = snapshots;
+  const checked = directories.filter(({ prefix }) => !toCheck.includes(prefix));
+  const records = new Map<string, StoredRecord>();
+  for (const directory of toCheck) {
+    checked.push(...(await list(directory, { snapshots })));
+    const place = { storages, storage: await storages.resolve(namespace, name, directory), hosts: [] };
+    if (password !== undefined) records.set(directory, await readRecord({ ...place, password }));
+  }
+
+  const backups = await candidatesIn(checked);
+  const adopted = toCheck.filter((directory) =>
+    valueAt(records.get(directory), ['database', 'spec', 'adoption']),
+  );
+  const chosen = chooseRecoverySource({ namespace: lost.namespace, directories, backups, adopted }, wanted);
+  if (!chosen.ok) return chosen;
+  if (chosen.value === null) return ok(null);
+  const { prefix = '' } = chosen.value.status;
+  return ok({
+    backup: chosen.value,
+    backups: backups.flatMap((backup) => (backup.status.prefix === prefix ? backup.listed : [])),
+    record: records.get(prefix) ?? 'absent',
+  });
+}
+
+/** Imports the backups, under their original names where those are free. Returns the name of the chosen one. */
+export async function importSource(
+  { store }: Pick<ApiDeps, 'store'>,
+  { backup, backups }: RecoverySource,
+): Promise<string> {
+  const existing = await listAll(store, 'Backup', { namespace: backup.listed.namespace });
+  const taken = existing.map(({ metadata }) => metadata.name);
+  const renamed = withOriginalNames(backups, taken);
+  for (const each of renamed) await importBackup(store, each);
+  return candidateOf(renamed[backups.indexOf(backup.listed)] ?? backup.listed).name;
+}
