@@ -63,7 +63,7 @@ async function measureProofs(database: Database, proxy: CountingProxy): Promise<
 }
 
 /** Large documents fill the database faster, and a snapshot copies files whatever is in them. */
-async function fill(collection: Collection, megabytes: number): Promise<void> {
+export async function fill(collection: Collection, megabytes: number): Promise<void> {
   for (let done = 0; done < megabytes; done += 4)
     await collection.insertMany(
       range((4 * MIB) / FILLER_BYTES).map(() => ({ data: randomBytes(FILLER_BYTES) })),
@@ -71,15 +71,9 @@ async function fill(collection: Collection, megabytes: number): Promise<void> {
     );
 }
 
-/** Returns the message of the result. */
-async function restoreOrders(
-  database: Database,
-  copy: string,
-  backup: string,
-  time: string,
-): Promise<string> {
+/** Runs the Restore `copy`, and returns the message of its result. */
+export async function restore(database: Database, copy: string, spec: Fields): Promise<string> {
   const { stack } = database;
-  const spec = { backup, pointInTime: time, namespaces: ['shop.orders'], restoreAs: `shop.${copy}` };
   await stack.apply(restoreDocument(database, copy, spec));
   let status: Readonly<Record<string, unknown>> = {};
   const hasEnded = async (): Promise<boolean> => {
@@ -121,7 +115,12 @@ async function measure(stack: Stack, proxy: CountingProxy, label: string, megaby
     for (const round of range(ROUNDS)) {
       const copy = `${label}-${round}`;
       const [started, sent] = [performance.now(), proxy.sentBytes()];
-      message = await restoreOrders(database, copy, backup, time);
+      message = await restore(database, copy, {
+        backup,
+        pointInTime: time,
+        namespaces: ['shop.orders'],
+        restoreAs: `shop.${copy}`,
+      });
       millis.push(Math.round(performance.now() - started));
       readBytes = Math.max(readBytes, proxy.sentBytes() - sent);
       const count = await shop.collection(copy).countDocuments();

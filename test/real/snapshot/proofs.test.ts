@@ -85,8 +85,10 @@ test('the proof passes by itself once the build works, and leaves no files', asy
 
 testOnce('a wrong password is reported until the right one is back', async () => {
   await applyPassword(stack, 'another password');
-  await untilBackupReady('False');
-  expect((await backupReady())?.message).toContain('password');
+  // The archive starts again first, which is the reason for a moment.
+  await expect
+    .poll(backupReady, { timeout: stack.patience })
+    .toMatchObject({ status: 'False', message: expect.stringContaining('password') });
   await applyPassword(stack);
   await untilProof('Proven');
   await untilBackupReady('True');

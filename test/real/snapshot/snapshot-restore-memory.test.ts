@@ -75,7 +75,8 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
       type: 'Standalone',
       version: MONGODB,
       maintenance: { interruption: 'Allowed' },
-      ...snapshotPolicy('disk', true),
+      // The tests would take a proof's temporary mongod for that of their restore.
+      backup: { ...(snapshotPolicy('disk', true)['backup'] as object), proof: { enabled: false } },
     });
     base = await nextBackup(db);
     client = await stack.connect('orders', 'orders-app');

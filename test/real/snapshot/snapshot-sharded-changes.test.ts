@@ -1,7 +1,9 @@
 // @module-tag restore
 // @module-tag sharding
 /** The schedules and ranges of a sharded cluster's snapshots, while the cluster changes. The tests build on each other. */
+
 import { globSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import type { Backup } from '../../../src/model/index.ts';
@@ -65,6 +67,8 @@ test('a schedule keeps one snapshot, and only the oplog that follows it', async 
   const firstChunks = ['cfg', 's0', 's1'].map(
     (set) => globSync(`${destination}/pbmPitr/bank-${set}/*/*`).sort()[0]!,
   );
+  // A sharded snapshot keeps the oplog of the minute before it.
+  await sleep(65_000);
   await db.apply(policy('* * * * *'));
   await stack.until(async () => {
     kept = (await listBackups()).find(({ spec }) => spec.schedule === 'often')?.metadata.name ?? '';

@@ -1,0 +1,110 @@
+/** How long the swap of a tenant with 20 collections and BELAY_BENCH_MEGABYTES (2048) pauses its writes, against a tenth of that size. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Collection, Db } from 'mongodb';
+import { MIB, MINUTE, type Millis, SECOND } from '../src/base/units.ts';
+import { startWithoutPbm, windowPolicy } from '../test/support/archive.ts';
+import { Database } from '../test/support/database.ts';
+import { range } from '../test/support/restores.ts';
+import { nextBackup } from '../test/support/snapshotRestores.ts';
+import type { Stack } from '../test/support/stack.ts';
+import { VERSION } from './build.part.ts';
+import { fill, restore } from './collection-restore.ts';
+import { type BenchResult, compared, load, median } from './lib.ts';
+import { MEGABYTES, MONGOD, note } from './snapshot.part.ts';
+
+export const name = 'tenant-swap';
+
+const COLLECTIONS = 20;
+/** Each undo swaps the same collections again, without copying them. */
+const UNDOS = 5;
+const WRITE_INTERVAL: Millis = 20;
+const MEASUREMENTS = 500_000;
+
+/** The longest time between two acknowledged writes to a collection during `work`. */
+async function longestPause(
+  collections: readonly Collection[],
+  work: () => Promise<unknown>,
+): Promise<Millis> {
+  let [isWriting, longest] = [true, 0];
+  const writers = collections.map(async (collection) => {
+    for (let last = performance.now(); isWriting; await sleep(WRITE_INTERVAL)) {
+      const isAcknowledged = await collection
+        .insertOne({}, { writeConcern: { w: 1 } })
+        .then(Boolean, () => false);
+      longest = Math.max(longest, performance.now() - last);
+      if (isAcknowledged) last = performance.now();
+    }
+  });
+  await work().finally(() => {
+    isWriting = false;
+  });
+  await Promise.all(writers);
+  return Math.round(longest);
+}
+
+async function fillSeries(db: Db): Promise<void> {
+  const series = await db.createCollection('series', {
+    timeseries: { timeField: 'at', metaField: 'sensor' },
+  });
+  for (let done = 0; done < MEASUREMENTS; done += 10_000) {
+    const measurement = (n: number): object => ({
+      at: new Date(1e12 + (done + n) * 100),
+      sensor: n % 10,
+      value: Math.random(),
+    });
+    await series.insertMany(range(10_000).map(measurement));
+  }
+}
+
+interface Cost {
+  readonly pauses: readonly Millis[];
+  readonly seriesMillis: Millis;
+  readonly seriesMiB: number;
+}
+
+async function measure(stack: Stack, label: string, megabytes: number): Promise<Cost> {
+  const spec = { type: 'ReplicaSet', members: 1, version: VERSION, maintenance: { interruption: 'Allowed' } };
+  const database = await Database.create(stack, label, { ...spec, ...MONGOD });
+  return database.withClient(async (client) => {
+    const collections = range(COLLECTIONS).map((n) => client.db('tenant').collection(`c${n}`));
+    for (const collection of collections) await fill(collection, megabytes / COLLECTIONS);
+    await fillSeries(client.db('sensors'));
+    await database.apply(windowPolicy('disk', { proof: { enabled: false } }));
+    const backup = await nextBackup(database);
+    note(await restore(database, `${label}-0`, { backup, namespaces: ['tenant.*'], replace: true }));
+    const pauses: Millis[] = [];
+    for (const round of range(UNDOS)) {
+      const undo = (): Promise<string> =>
+        restore(database, `${label}-${round + 1}`, { undo: `${label}-${round}` });
+      pauses.push(await longestPause(collections, undo));
+    }
+    note(`${megabytes} MiB: ${pauses.join(', ')} ms`);
+    await restore(database, `${label}-series`, { backup, namespaces: ['sensors.*'], replace: true });
+    const { size } = await client.db('sensors').command({ collStats: 'series' });
+    const started = performance.now();
+    await restore(database, `${label}-series-undo`, { undo: `${label}-series` });
+    return { pauses, seriesMillis: performance.now() - started, seriesMiB: size / MIB };
+  }, 'databaseAdmin');
+}
+
+export async function* run(): AsyncGenerator<BenchResult> {
+  const stack = await startWithoutPbm();
+  stack.patience = 20 * MINUTE;
+  try {
+    const small = await measure(stack, 'small', Math.round(MEGABYTES / 10.24));
+    const large = await measure(stack, 'large', MEGABYTES);
+    const series = `${MEASUREMENTS} measurements in ${large.seriesMiB.toFixed(1)} MiB of buckets took ${(large.seriesMillis / SECOND).toFixed(1)} s`;
+    yield compared(
+      `${name}: longest pause at ${MEGABYTES} MiB, against a tenth`,
+      median(large.pauses),
+      'ms',
+      median(small.pauses),
+      {
+        ratioAtMost: 1.3,
+        detail: { large: large.pauses, small: small.pauses, series, load: load() },
+      },
+    );
+  } finally {
+    await stack.stop();
+  }
+}
