@@ -76,4 +76,25 @@ describe.skipIf(ownCluster() === undefined)('snapshots in pods', () => {
     await belay.phase('mdb/small', 'Running');
     expect(await (await belay.connect(user)).db('shop').collection('items').countDocuments()).toBe(320_000);
   });
+
+  test('a Restore replaces a collection, and another one undoes that', async () => {
+    const mongodbResourceRef = { name: 'tenants' };
+    await belay.apply(mongodb('tenants', { members: 1, backup: { storage: 'main' } }));
+    await belay.phase('mdb/tenants', 'Running');
+    const items = (await belay.connect(await belay.addUser('tenants'))).db('shop').collection('items');
+    await items.insertOne({ text: 'right' });
+    await belay.apply(resource('Backup', 'tenants', { mongodbResourceRef, type: 'snapshot' }));
+    await belay.phase('backups.belay.dev/tenants', 'Succeeded');
+    await items.updateMany({}, { $set: { text: 'wrong' } });
+    const restores = [
+      ['rewind', { backup: 'tenants', namespaces: ['shop.*'], replace: true }, 'right'],
+      ['back', { undo: 'rewind' }, 'wrong'],
+    ] as const;
+    for (const [name, spec, text] of restores) {
+      await belay.apply(resource('Restore', name, { mongodbResourceRef, ...spec }));
+      await belay.phase(`restores.belay.dev/${name}`, 'Succeeded');
+      expect((await belay.get(`restores.belay.dev/${name}`)).status).toHaveProperty('undoUntil');
+      expect(await items.distinct('text')).toEqual([text]);
+    }
+  });
 });

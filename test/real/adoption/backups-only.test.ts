@@ -93,8 +93,7 @@ test('a dropped collection is found, and comes back in a clone and under a new n
     ...position,
     '--collection',
     'shop.marks',
-    '--as',
-    'shop.marks',
+    '--replace',
     '--yes',
   );
   expect(await set.command({ count: 'marks' }, 'shop')).toMatchObject({ n: 2 });

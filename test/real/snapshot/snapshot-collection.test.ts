@@ -23,6 +23,7 @@ let stack: Stack;
 let db: Database;
 let client: MongoClient;
 let shop: Db;
+let base: string;
 let time: string;
 let before: RecordedState;
 
@@ -35,7 +36,7 @@ beforeAll(async () => {
     additionalMongodConfig: { storage: { directoryPerDB: true } },
     ...snapshotPolicy('disk', true),
   });
-  const base = await nextBackup(db);
+  base = await nextBackup(db);
   client = await stack.connect('orders', 'backup');
   shop = client.db('shop');
   await shop.createCollection('orders', { collation: { locale: 'fr' }, validator: { n: { $type: 'int' } } });
@@ -110,4 +111,33 @@ test.each([
   expect(out + err).toContain(message);
   expect(code).not.toBe(0);
   expect(await recordState(client)).toEqual(state);
+});
+
+test('a database is rewound in place, the time after that is restorable, and an undo returns the replaced data', async () => {
+  const tenant = (state: RecordedState): RecordedState =>
+    Object.fromEntries(Object.entries(state).filter(([key]) => /^shop\.(?!belay\.)/.test(key)));
+  const rewind = (to: string, name: string): string[] => [
+    ...['restore', 'create', 'orders', '--time', to],
+    ...['--collection', 'shop.*', '--replace', '--name', name],
+  ];
+  const replacedNames = (): Promise<unknown[]> => shop.listCollections({ name: /belay/ }).toArray();
+  await shop.collection('series').insertOne({ n: 1, at: new Date() });
+  const damaged = tenant(await recordState(client));
+  expect((await stack.belay(rewind(time, 'unconfirmed'))).err).toMatch(
+    /replaces the contents of shop\.\*.*--yes/s,
+  );
+  await stack.run(...rewind(time, 'first'), '--yes');
+  const { time: later, state } = await new Workload(client, 1).moment();
+  expect(tenant(state)).toEqual(tenant(before));
+
+  await stack.run('restore', 'undo', 'first', '--name', 'undone', '--yes');
+  expect(tenant(await recordState(client))).toEqual(damaged);
+  expect((await stack.belay(['restore', 'undo', 'first', '--yes'])).err).toContain('no data from before');
+  await untilSaved(db, base, later);
+  await stack.run(...rewind(later, 'second'), '--previous-data', 'discard', '--yes');
+  expect(tenant(await recordState(client))).toEqual(tenant(before));
+  expect(await untilRestore(stack, 'first')).not.toHaveProperty('undoUntil');
+  expect(await replacedNames()).not.toEqual([]);
+  await stack.run('delete', 'restore', 'undone');
+  await expect.poll(replacedNames, { timeout: stack.patience }).toEqual([]);
 });
