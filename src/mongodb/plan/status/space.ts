@@ -50,17 +50,20 @@ export function diskSpaceReport(input: PlannerInput): Report {
 }
 
 /** A remedy for each restore whose previous data is still on the member's volume. */
-export const deleteKeptData = ({ state }: PlannerInput, member: string): readonly Remedy[] =>
-  (state.restore?.kept ?? [])
-    .filter(
-      ({ expired, directories }) =>
-        !expired && directories?.members.some(({ name, hasData }) => name === member && hasData),
-    )
-    .map(({ name }) => ({
-      action: 'DeleteRestore',
-      restore: name,
-      description: `if restore ${name} will not be undone, delete its Restore to release the previous data`,
-    }));
+export function deleteKeptData({ state }: PlannerInput, member: string): readonly Remedy[] {
+  const directories = (state.restore?.kept ?? []).filter(
+    ({ expired, directories }) =>
+      !expired && directories?.members.some(({ name, hasData }) => name === member && hasData),
+  );
+  const collections = (state.replacedCollections ?? []).filter(
+    ({ dropAt, doubtful }) => dropAt === undefined && !doubtful,
+  );
+  return [...directories, ...collections].map(({ name }) => ({
+    action: 'DeleteRestore',
+    restore: name,
+    description: `if restore ${name} will not be undone, delete its Restore to release the previous data`,
+  }));
+}
 
 /** Warns about volumes whose requested size exceeds their disk's capacity. */
 export function overcommitWarnings(all: readonly MemberView[], observed: Observed): string[] {
