@@ -53,7 +53,7 @@ async function search(Version: typeof Scan, files: StorageFiles) {
   delay.disable();
   const { user, system } = process.cpuUsage(cpuBefore);
   return {
-    writes,
+    writes: writes.map(({ sweep: _, ...write }) => write),
     rate: (SECONDS * WRITES_PER_SECOND * SECOND) / (performance.now() - began),
     cpuMillis: (user + system) / 1_000,
     longestPause: delay.max / 1e6,

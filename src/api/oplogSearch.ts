@@ -4,6 +4,29 @@ import { WRITE_FIELDS } from '../protocol/oplogSearch.ts';
 import { flagParameter, integerParameter, routes, textParameter } from './route.ts';
 import { flag, integer, list, named, object, text, timestamp } from './schema.ts';
 
+const ITEM_FIELDS = {
+  ...WRITE_FIELDS,
+  time: timestamp,
+  backup: text.optional().describe('The snapshot to restore. Absent if no usable one precedes the position.'),
+};
+const item = object({
+  ...ITEM_FIELDS,
+  inRun: flag.exactOptional().describe('It is part of one of the runs.'),
+});
+export type WriteItem = z.output<typeof item>;
+
+const { namespace, count, position, time } = ITEM_FIELDS;
+const run = object({
+  ...ITEM_FIELDS,
+  collections: list(object({ namespace, count, position, time })).describe(
+    'In the order of their first writes.',
+  ),
+  complete: flag.describe('If false, collections with too few writes for a burst may be missing.'),
+});
+export type WriteRun = z.output<typeof run>;
+/** A run, or a write outside the runs. */
+export type WriteRow = WriteItem & Partial<WriteRun>;
+
 const report = named('DestructiveWrites', {
   since: timestamp,
   until: timestamp,
@@ -11,16 +34,17 @@ const report = named('DestructiveWrites', {
     'If false, repeat the request with this since and until. The search pauses without requests. It begins with the newest oplog, and its items can change until it is done.',
   ),
   percent: integer.describe('How much of the period has been read.'),
-  items: list(
-    object({
-      ...WRITE_FIELDS,
-      time: timestamp,
-      backup: text
-        .optional()
-        .describe('The snapshot to restore. Absent if no usable one precedes the position.'),
-    }),
-  ),
+  items: list(item),
+  runs: list(run)
+    .exactOptional()
+    .describe(
+      'Similar writes to several collections. A run has the fields of its first write, and the count of all.',
+    ),
   omitted: integer.describe('At least this many more are recurring, or beyond the limit.'),
+  recurring: integer.exactOptional().describe('How many of those are recurring.'),
+  cut: object({ rows: integer, earliest: timestamp })
+    .exactOptional()
+    .describe('The runs and single writes that are beyond the limit.'),
   warnings: list(text),
 });
 export type DestructiveWrites = z.output<typeof report>;
@@ -42,7 +66,12 @@ export const OPLOG_SEARCH = routes('MongoDB', {
       until: integerParameter('Defaults to the end of the saved oplog.', 0, MAX_TIME),
       collection: textParameter('Only this DATABASE or DATABASE.COLLECTION.'),
       all: flagParameter('Include recurring writes.'),
-      limit: integerParameter('Number of results. The largest of each kind are chosen.', 1, 1000, 20),
+      limit: integerParameter(
+        'Number of items, and of runs and single writes. The largest of each kind are chosen.',
+        1,
+        1000,
+        20,
+      ),
     },
     responses: { 200: ['The writes that began in the period, oldest first', report] },
   },

@@ -2,6 +2,11 @@
 import { z } from 'zod';
 import { flag, list, number, type ObjectOf, object, text } from './schema.ts';
 
+/** A burst has at least this many deletes or updates of one collection in one second. */
+export const MIN_BURST_WRITES = 10;
+/** The most writes that an agent keeps, and that each list in its answer has. */
+export const MAX_FOUND_WRITES = 10_000;
+
 export const WRITE_FIELDS = {
   kind: z.enum(['drop', 'dropDatabase', 'rename', '$out', 'delete', 'update']),
   namespace: text.describe('The collection or database that lost data.'),
@@ -33,13 +38,22 @@ export const SEARCH_FIELDS = {
 };
 export type SearchQuery = ObjectOf<typeof SEARCH_FIELDS>;
 
+const foundWrite = object({
+  ...WRITE_FIELDS,
+  /** The reading of the primary's clock, if the timestamp was ahead of it. */
+  writtenAt: number.exactOptional(),
+  /** The first position of the script that made it, if the agent knows all of that script's collections. */
+  sweep: text.exactOptional(),
+});
+
 export const searchResult = object({
   /** Otherwise, the search continues while the command is repeated. */
   done: flag,
   /** `since` plus the length of what it has read, which need not be the oldest part. */
   reached: number,
-  /** `writtenAt` is the reading of the primary's clock, if the timestamp was ahead of it. */
-  writes: list(object({ ...WRITE_FIELDS, writtenAt: number.exactOptional() })),
+  writes: list(foundWrite, MAX_FOUND_WRITES),
+  /** The writes of sweeps that are too few for a burst. Agents before 0.6.0 find none. */
+  smallWrites: list(foundWrite, MAX_FOUND_WRITES).exactOptional(),
   /** The matching writes that `all` and `limit` leave out. */
   omitted: number,
   warnings: list(text),

@@ -1,9 +1,9 @@
 /** The oplog does not say which statement wrote an entry, so a burst is recognised by its rate. */
+import { MIN_BURST_WRITES } from '../../protocol/oplogSearch.ts';
 import type { Finding } from './findings.ts';
 
-/** A second belongs to a burst if it has this many times the usual writes, and `MIN_WRITES` more. */
+/** A second belongs to a burst if it has this many times the usual writes, and `MIN_BURST_WRITES` more. */
 const FACTOR = 3;
-const MIN_WRITES = 10;
 /** The longest pause within a burst. */
 const PAUSE_SECONDS = 5;
 /** A burst that lasts this long may be a workload, and another burst can begin on top of it. */
@@ -12,7 +12,7 @@ const STEADY_SECONDS = 10;
 const DECAY = 0.9;
 
 export const secondOf = (ts: bigint): number => Number(ts >> 32n);
-const exceeds = (count: number, rate: number): boolean => count >= FACTOR * rate + MIN_WRITES;
+const exceeds = (count: number, rate: number): boolean => count >= FACTOR * rate + MIN_BURST_WRITES;
 
 /** Follows one kind of write in one collection. */
 export class WriteRate {

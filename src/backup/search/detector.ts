@@ -5,6 +5,7 @@ import { WriteRate } from './bursts.ts';
 import type { OplogEvent } from './digest.ts';
 import { Drops } from './drops.ts';
 import type { Finding, Findings } from './findings.ts';
+import { Sweeps } from './sweeps.ts';
 
 const MAX_UNKNOWN_COMMANDS = 1_000;
 
@@ -13,6 +14,7 @@ type UnknownCommand = Extract<OplogEvent, { kind: 'unknown' }>;
 export class Detector {
   /** The latest of each command and database. */
   readonly unknownCommands = new Map<string, UnknownCommand>();
+  readonly sweeps = new Sweeps();
   /** The UUIDs of the viewless time series collections that were written to. */
   readonly #timeSeries = new Set<string>();
   readonly #findings: Findings;
@@ -43,6 +45,11 @@ export class Detector {
 
   get hasOverflowed(): boolean {
     return this.#findings.overflowed;
+  }
+
+  /** Whether wanted findings that are not recurring were discarded. */
+  get hasLostFindings(): boolean {
+    return this.#findings.hasLost;
   }
 
   /** The last second in which the timestamps stood still; 0 without one. */
@@ -82,6 +89,7 @@ export class Detector {
         break;
       case 'writes':
         this.#addWrites(event.key, event.found);
+        if (!event.isRetryable) this.sweeps.add(event.found);
     }
   }
 
@@ -115,6 +123,7 @@ export class Detector {
       this.#rates.delete(key);
     }
     this.#drops.endBefore(second);
+    this.sweeps.endBefore(second);
     this.#second = second;
   }
 }

@@ -20,6 +20,7 @@ import { type Finding, finding } from './findings.ts';
 interface Writes {
   readonly kind: 'writes';
   readonly key: string;
+  readonly isRetryable: boolean;
   readonly found: Finding;
 }
 
@@ -189,7 +190,8 @@ export class Digest {
       found = this.#finding(op === 'd' ? 'delete' : 'update', `${db}.${collection}`, entry.ts);
       if (hasBuckets) found.buckets = true;
       writes[source] = found;
-      this.#events.push({ kind: 'writes', key: `${source} ${db}.${collection}`, found });
+      const key = `${source} ${db}.${collection}`;
+      this.#events.push({ kind: 'writes', key, isRetryable: entry.hasTxnNumber, found });
     }
     found.count++;
   }

@@ -1,7 +1,8 @@
 /** A bounded list of the destructive writes that a search has found. */
-import { type DestructiveWrite, mostNotable } from '../../protocol/oplogSearch.ts';
+import { timeOf } from '../../collections/oplog/timestamp.ts';
+import { type DestructiveWrite, MAX_FOUND_WRITES } from '../../protocol/oplogSearch.ts';
+import { withRunStarts } from '../../protocol/writeRuns.ts';
 
-const MAX_FINDINGS = 10_000;
 /** A write is recurring if this many of the latest of its kind, in its collection, were at least half as large. */
 const [REPEATS, LATEST] = [3, 8];
 
@@ -26,10 +27,21 @@ export const finding = (kind: Finding['kind'], namespace: string, ts: bigint): F
 export const overlaps = (a: string, b: string = a): boolean =>
   a === b || a === b.split('.', 1)[0] || b === a.split('.', 1)[0];
 
+export const byTimestamp = (a: Finding, b: Finding): number => Number(a.ts - b.ts);
+
+/** The most notable findings, which include the start of each run. */
+export const limited = (findings: readonly Finding[], limit: number): Finding[] =>
+  withRunStarts(findings.toSorted(byTimestamp), ({ ts }) => timeOf(ts), limit);
+
+export const countUnusual = (findings: readonly Finding[]): number =>
+  findings.filter(({ recurring }) => !recurring).length;
+
 export class Findings {
   list: Finding[] = [];
   /** Whether some were discarded. Those that are not `wanted` go first. */
   overflowed = false;
+  /** Whether one of those was wanted, and not recurring. */
+  hasLost = false;
   readonly #wanted: (found: Finding) => boolean;
   readonly #latest = new Map<string, readonly Finding[]>();
 
@@ -39,8 +51,10 @@ export class Findings {
 
   add(found: Finding): void {
     if (!found.kind.startsWith('drop')) this.#markRecurring(found);
-    if (this.list.push(found) <= MAX_FINDINGS) return;
-    this.list = mostNotable(this.list.filter(this.#wanted), MAX_FINDINGS / 2);
+    if (this.list.push(found) <= MAX_FOUND_WRITES) return;
+    const wanted = this.list.filter(this.#wanted);
+    this.list = limited(wanted, MAX_FOUND_WRITES / 2);
+    this.hasLost ||= countUnusual(this.list) < countUnusual(wanted);
     this.overflowed = true;
   }
 
@@ -52,6 +66,6 @@ export class Findings {
       for (const each of [found, ...peers]) each.recurring ||= each.count <= 2 * found.count;
     this.#latest.delete(key);
     this.#latest.set(key, [...latest.slice(1 - LATEST), found]);
-    if (this.#latest.size > MAX_FINDINGS) this.#latest.delete(this.#latest.keys().next().value!);
+    if (this.#latest.size > MAX_FOUND_WRITES) this.#latest.delete(this.#latest.keys().next().value!);
   }
 }

@@ -11,13 +11,14 @@ import { formatPosition } from '../../base/oplogPosition.ts';
 import type { Secret } from '../../base/secret.ts';
 import { formatList, formatMoment, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { timeOf, timestampAt } from '../../collections/oplog/timestamp.ts';
-import { mostNotable, type SearchQuery, type SearchResult } from '../../protocol/oplogSearch.ts';
+import { MAX_FOUND_WRITES, type SearchQuery, type SearchResult } from '../../protocol/oplogSearch.ts';
 import type { Progress } from '../../system/progress.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { Detector } from './detector.ts';
 import type { OplogEvent } from './digest.ts';
-import { type Finding, Findings, overlaps } from './findings.ts';
+import { byTimestamp, countUnusual, type Finding, Findings, limited, overlaps } from './findings.ts';
 import { type Gap, ListedOplog, type Part, readParts } from './reader.ts';
+import { matchSweeps } from './sweeps.ts';
 
 /** The oplog before the period shows what is usual, including several passes of the TTL monitor. */
 const WARM_UP: Millis = 5 * MINUTE;
@@ -25,6 +26,7 @@ const [SHORTEST_WINDOW, LONGEST_WINDOW] = [2 * WARM_UP, HOUR];
 /** This many events take about 20 MiB. The oplog before them is read forward. */
 const MAX_KEPT_EVENTS = 100_000;
 const EVENTS_PER_TURN = 1_000;
+const TOO_MANY = `the period has more than ${MAX_FOUND_WRITES} drops and bursts, so some are not listed and a run may lack collections; search a shorter period or one database, or rewind the whole database`;
 
 /** The newest part of the period, which has been read before the rest. */
 interface Newest extends Part {
@@ -97,24 +99,43 @@ export class Scan {
     const newest = this.#newest;
     const previewSince = newest ? timeOf(newest.start) + SECOND + WARM_UP : Number.POSITIVE_INFINITY;
     const isPreviewed = ({ ts }: Finding): boolean => timeOf(ts) >= previewSince;
-    const found = [
-      ...this.#detector.found.filter((each) => !isPreviewed(each)),
-      ...(newest?.preview.found.filter(isPreviewed) ?? []),
-    ].filter((each) => matches(query, each) && timeOf(each.ts) <= query.until);
-    const shown = mostNotable(
-      found.filter(({ recurring }) => query.all || !recurring),
-      query.limit,
+    const combined = <T extends Finding>(foundBy: (detector: Detector) => readonly T[]): T[] => [
+      ...foundBy(this.#detector).filter((each) => !isPreviewed(each)),
+      ...(newest ? foundBy(newest.preview).filter(isPreviewed) : []),
+    ];
+    const isInQuery = (each: Finding): boolean => matches(query, each) && timeOf(each.ts) <= query.until;
+    const isWanted = ({ recurring }: Finding): boolean => query.all || !recurring;
+    const found = combined((detector) => detector.found).filter(isInQuery);
+    const wanted = found.filter(isWanted);
+    const shown = limited(wanted, query.limit);
+    // A sweep that began in the warm-up may be a routine whose beginning was not read.
+    const sweeps = combined((detector) => detector.sweeps.found).filter(
+      (sweep) => isWanted(sweep) && timeOf(sweep.ts) >= query.since,
     );
+    const { sweepOf, small } = matchSweeps(sweeps, wanted);
+    const smallWrites = small.filter(isInQuery).sort(byTimestamp);
+    const present = (each: Finding): SearchResult['writes'][number] => {
+      const { ts, ...write } = each;
+      const writtenAt = this.#detector.writtenAt(ts) ?? newest?.preview.writtenAt(ts);
+      const sweep = sweepOf.get(each);
+      return {
+        ...write,
+        position: formatPosition(ts),
+        ...(writtenAt !== undefined && { writtenAt }),
+        ...(sweep && { sweep: formatPosition(sweep.ts) }),
+      };
+    };
+    const isTruncated =
+      this.#detector.hasLostFindings || Math.max(countUnusual(wanted), smallWrites.length) > MAX_FOUND_WRITES;
     const readAhead = this.#windowProgress + (newest ? newest.until - timeOf(newest.start) : 0);
     return {
       done: this.hasRead(query.until),
       reached: this.#reached + readAhead,
-      writes: shown.map(({ ts, ...write }) => {
-        const writtenAt = this.#detector.writtenAt(ts) ?? newest?.preview.writtenAt(ts);
-        return { ...write, position: formatPosition(ts), ...(writtenAt !== undefined && { writtenAt }) };
-      }),
+      writes: shown.map(present),
+      smallWrites: smallWrites.slice(0, MAX_FOUND_WRITES).map(present),
       omitted: found.length - shown.length,
       warnings: [
+        ...(isTruncated ? [TOO_MANY] : []),
         ...[...this.#gaps.values()].sort((a, b) => a.from - b.from).map(describeGap),
         ...this.#unknownCommands(query),
       ],

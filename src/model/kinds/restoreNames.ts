@@ -16,6 +16,8 @@ export const copiesCollections = (spec: {
   readonly replace?: unknown;
 }): boolean => spec.restoreAs !== undefined || spec.replace === true;
 
+/** The most entries in `spec.namespaces`. */
+export const MAX_NAMESPACES = 1_000;
 export const MAX_NAMESPACE_BYTES = 255;
 export const MAX_DATABASE_BYTES = 63;
 

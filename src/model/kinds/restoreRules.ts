@@ -7,6 +7,7 @@ import {
   isSystemNamespace,
   MAX_DATABASE_BYTES,
   MAX_NAMESPACE_BYTES,
+  MAX_NAMESPACES,
   nameBytes,
   newDatabasesOf,
   newNameOf,
@@ -15,7 +16,6 @@ import {
 
 /** Leaves room for the prefix of a time series collection's buckets. */
 const MAX_NEW_NAME = MAX_NAMESPACE_BYTES - 'system.buckets.'.length;
-const MAX_NAMESPACES = 1_000;
 const NAMESPACE = /^[^/\\. "$\0]+\.[^$\0.][^$\0]*$/;
 
 function nameProblem(name: string, limit: number): string | null {

@@ -357,6 +357,45 @@ test.each([
   },
 );
 
+test('restore find prints a run as one row, with a restore for each 1,000 of its collections', async () => {
+  const time = '2026-11-29T10:00:00Z';
+  const collections = Array.from({ length: 1001 }, (_, i) => ({
+    namespace: `t${i}.invoices`,
+    count: 20,
+    time,
+  }));
+  const first = { kind: 'update', ...collections[0], position: '5:1', copyable: true, backup: 'base' };
+  const report = {
+    ...{ since: time, until: time, done: true, omitted: 1003, recurring: 0, warnings: [] },
+    items: [{ ...first, inRun: true }],
+    runs: [{ ...first, count: 20_020, collections, complete: false }],
+    cut: { rows: 3, earliest: '2026-11-29T09:00:00Z' },
+  };
+  const { out } = await run('restore find orders', {
+    fetch: async (url, init) =>
+      String(url).includes('destructive-writes') ? Response.json(report) : fetch(url, init),
+  });
+  expect(
+    out
+      .replace(/,t2,.*,t999/, ',…')
+      .split('\n')
+      .slice(2, -1),
+  ).toEqual([
+    `${time}  update  t0.invoices and 1000 more  20020      5:1`,
+    expect.stringContaining(
+      '3 rows beyond the limit, including the earliest of all, at 2026-11-29T09:00:00Z',
+    ),
+    '',
+    `Before the update of t0.invoices and 1000 more at ${time}:`,
+    "  belay restore create orders --collection '*.invoices' --databases t0,t1,… --replace --backup base --position 5:1 -n default",
+    '  belay restore create orders --collection t1000.invoices --replace --backup base --position 5:1 -n default',
+    '  belay restore create orders --backup base --position 5:1 -n default',
+    expect.stringContaining('run each command with --replace'),
+    expect.stringContaining('reached t1000.invoices last'),
+    expect.stringContaining('may be missing'),
+  ]);
+});
+
 test.each([
   ['orders', true],
   ['orders --until 1h', false],

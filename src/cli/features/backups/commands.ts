@@ -35,6 +35,7 @@ import { untilReady } from '../resources/apply.ts';
 import { isBackupOf } from '../resources/backupDeletion.ts';
 import { remove } from '../resources/delete.ts';
 import { print } from '../resources/get.ts';
+import { selectedCollections } from './collectionOptions.ts';
 import {
   candidateOf,
   findDatabase,
@@ -146,8 +147,8 @@ export async function drill(context: Context, options: Options, database: string
 }
 
 export async function createRestore(context: Context, options: Options, database: string): Promise<void> {
-  const { time, position: oplogPosition, collection: namespaces, backupNamespace, as: restoreAs } = options;
-  const { replace } = options;
+  const { time, position: oplogPosition, backupNamespace, as: restoreAs, replace } = options;
+  const namespaces = selectedCollections(options);
   if ((restoreAs ?? replace) !== undefined && namespaces === undefined)
     throw usage(`${replace ? '--replace' : '--as'} needs --collection`, 'add --collection DB.COLLECTION');
   if ((options['backup'] ?? time ?? oplogPosition) === undefined)

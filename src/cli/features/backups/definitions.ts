@@ -141,6 +141,10 @@ export function restoreCommands(program: CliCommand): void {
     .addOption(position())
     .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', collect)
     .option(
+      '--databases <names>',
+      "comma-separated databases for which the * in --collection '*.NAME' stands",
+    )
+    .option(
       '--as <db.collection>',
       'get the collections back from a snapshot under this new name, without downtime; for several, * stands for the old name',
     )
@@ -218,7 +222,7 @@ export function restoreCommands(program: CliCommand): void {
     .option('--all', 'include recurring writes, such as those of TTL indexes')
     .option(
       '--limit <number>',
-      'number of results; the largest of each kind are chosen (default: 20)',
+      'number of rows; the largest of each kind are chosen (default: 20)',
       parseCount,
     )
     .examples('belay restore find orders --since 2d --collection shop.orders')

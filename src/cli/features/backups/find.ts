@@ -1,21 +1,38 @@
 /** `belay restore find`. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DestructiveWrites } from '../../../api/oplogSearch.ts';
+import type { DestructiveWrites, WriteRow } from '../../../api/oplogSearch.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { type Millis, SECOND } from '../../../base/units.ts';
-import { lostCountText } from '../../../model/display/destructiveWrites.ts';
-import { sameDatabase, suffixedDatabase } from '../../../model/kinds/restoreNames.ts';
+import { formatList, type Millis, SECOND } from '../../../base/units.ts';
+import {
+  cutText,
+  describeRow,
+  lostCountText,
+  rowsOf,
+  selectorsOf,
+  targetText,
+} from '../../../model/display/destructiveWrites.ts';
+import { MAX_NAMESPACES, sameDatabase, suffixedDatabase } from '../../../model/kinds/restoreNames.ts';
+import { MIN_BURST_WRITES } from '../../../protocol/oplogSearch.ts';
 import { type Context, inform, printData, structured } from '../../core/context.ts';
 import { flag, type Options, text } from '../../core/options.ts';
-import { inLine, table } from '../../core/output.ts';
+import { inLine, section, table } from '../../core/output.ts';
 import { timeOf } from '../../core/time.ts';
+import { collectionOptions } from './collectionOptions.ts';
 import { findDatabase } from './restorePoint.ts';
 
-type Write = DestructiveWrites['items'][number];
+type Row = WriteRow & { readonly commands: readonly string[]; readonly replaceCommands: readonly string[] };
+
+interface Database {
+  readonly namespace: string;
+  readonly name: string;
+  readonly exists: boolean;
+}
 
 const OWN_NAME_HINT =
   'MongoDB cannot rename a database. The second command keeps its name, and works unless one of its collections exists again.';
+const SEVERAL_RESTORES_HINT = `A restore takes at most ${MAX_NAMESPACES} names, so run each command with --replace.`;
+const INCOMPLETE_RUN = `Collections with fewer than ${MIN_BURST_WRITES} such writes a second may be missing, also before its start; check the others.`;
 
 async function search(context: Context, name: string, options: Options): Promise<DestructiveWrites> {
   const given = (option: string): Millis | undefined => {
@@ -36,37 +53,93 @@ async function search(context: Context, name: string, options: Options): Promise
     });
     if (report.done) return report;
     period = { since: Date.parse(report.since), until: Date.parse(report.until) };
-    for (const { kind, namespace, time, position } of report.items.toReversed()) {
-      const line = `found so far: ${kind} of ${inLine(namespace)} at ${time}, position ${position}`;
-      if (!announced.has(line)) inform(context, line);
-      announced.add(line);
+    const rows = rowsOf<WriteRow>(report);
+    for (const row of rows.toReversed()) {
+      const id = `${row.position} ${row.kind} ${row.namespace}`;
+      const line = `found so far: ${describeRow(row)} at ${row.time}, position ${row.position}`;
+      if (!announced.has(id)) inform(context, inLine(line));
+      announced.add(id);
     }
     if (report.percent !== shown)
-      inform(context, `reading the oplog: ${report.percent}%, ${report.items.length} found`);
+      inform(context, `reading the oplog: ${report.percent}%, ${rows.length} found`);
     shown = report.percent;
   }
 }
 
-/** The least disruptive comes first. `wanted` is the value of --collection. */
-function commandsFor(
-  write: Write,
-  database: { readonly namespace: string; readonly name: string; readonly exists: boolean },
-  wanted = '',
-): readonly string[] {
-  const [{ backup, position }, { namespace, name, exists }] = [write, database];
-  if (backup === undefined) return [];
-  const restore = (...words: string[]): string =>
-    belay(namespace, 'restore', ...words, '--backup', backup, '--position', position);
+/** Undefined if no usable snapshot precedes the row. */
+function restoreCommand(
+  { backup, position }: WriteRow,
+  { namespace }: Database,
+): ((...words: readonly string[]) => string) | undefined {
+  if (backup === undefined) return undefined;
+  return (...words) => belay(namespace, 'restore', ...words, '--backup', backup, '--position', position);
+}
+
+/** The copies come first, and the restore of the whole database last. `wanted` is the value of --collection. */
+function commandsFor(row: WriteRow, database: Database, wanted = ''): readonly string[] {
+  const [restore, { name, exists }] = [restoreCommand(row, database), database];
+  if (restore === undefined) return [];
   if (!exists) return [restore('clone', name, name)];
-  const suffix = `_${position.replace(':', '_')}`;
+  const suffix = `_${row.position.replace(':', '_')}`;
   const copy = (from: string, to: string): string =>
     restore('create', name, '--collection', from, '--as', to);
   const rewind = restore('create', name);
-  if (write.copyable) return [copy(write.namespace, write.namespace + suffix), rewind];
-  if (write.kind !== 'dropDatabase') return [rewind];
+  if (row.collections) return [rewind];
+  if (row.copyable) return [copy(row.namespace, row.namespace + suffix), rewind];
+  if (row.kind !== 'dropDatabase') return [rewind];
   if (wanted.includes('.')) return [copy(wanted, wanted + suffix), rewind];
-  const newNames = [suffixedDatabase(write.namespace, suffix), sameDatabase(write.namespace)];
-  return [...newNames.map((to) => copy(`${write.namespace}.*`, to)), rewind];
+  const newNames = [suffixedDatabase(row.namespace, suffix), sameDatabase(row.namespace)];
+  return [...newNames.map((to) => copy(`${row.namespace}.*`, to)), rewind];
+}
+
+/** Together they rewind exactly the row's collections. There are several if one Restore cannot take all names. */
+function replaceCommandsFor(row: WriteRow, database: Database, wanted = ''): readonly string[] {
+  const restore = restoreCommand(row, database);
+  if (restore === undefined || !database.exists) return [];
+  const namespaces = wanted.includes('.') ? [wanted] : selectorsOf(row);
+  const batches = Map.groupBy(namespaces, (_, index) => Math.floor(index / MAX_NAMESPACES));
+  return [...batches.values()].map((batch) =>
+    restore('create', database.name, ...collectionOptions(batch), '--replace'),
+  );
+}
+
+/** The smallest collections are the ones to check, because the application may have made their writes. */
+function runNotes({ kind, collections, complete }: WriteRow): readonly string[] {
+  if (collections === undefined) return [];
+  const small = collections.filter(({ count }) => count < MIN_BURST_WRITES).map(({ namespace }) => namespace);
+  const hasSmall = small.length > 0 && (kind === 'update' || kind === 'delete');
+  return [
+    `The run reached ${collections.at(-1)?.namespace} last, at ${collections.at(-1)?.time}; -o json lists each collection.`,
+    ...(hasSmall ? [`It includes ${formatList(small)}, with fewer than ${MIN_BURST_WRITES} writes.`] : []),
+    ...(complete ? [] : [INCOMPLETE_RUN]),
+  ];
+}
+
+function printCommands({ terminal }: Context, row: Row): void {
+  const { commands, replaceCommands } = row;
+  const offersOwnName = row.kind === 'dropDatabase' && commands.length > 2;
+  const lines = [
+    ...commands.slice(0, -1),
+    ...replaceCommands,
+    commands.at(-1) ?? 'no usable snapshot precedes it',
+    ...(offersOwnName ? [OWN_NAME_HINT] : []),
+    ...(replaceCommands.length > 1 ? [SEVERAL_RESTORES_HINT] : []),
+    ...runNotes(row),
+  ];
+  terminal.out(`\n${section(inLine(`Before the ${describeRow(row)} at ${row.time}:`), lines).join('')}`);
+}
+
+function printOmissions({ terminal }: Context, report: DestructiveWrites): void {
+  const { cut, omitted, recurring } = report;
+  const rows = rowsOf(report);
+  if (cut)
+    terminal.out(
+      `Not shown: ${cutText(cut, rows)}; raise --limit, or narrow --since, --until or --collection.`,
+    );
+  if (recurring) terminal.out(`Not shown: ${recurring} recurring; --all lists them.`);
+  // Control planes before 0.6.0 report only the sum.
+  if (recurring === undefined && omitted > 0)
+    terminal.out(`Not shown: ${omitted} recurring or beyond the limit; see --all, --limit and --collection.`);
 }
 
 export async function find(context: Context, options: Options, name: string): Promise<void> {
@@ -74,40 +147,35 @@ export async function find(context: Context, options: Options, name: string): Pr
   const report = await search(context, name, options);
   const database = { namespace, name, exists: (await findDatabase(context, name)) !== null };
   const collection = text(options, 'collection');
-  const items = report.items.map((write) => ({
-    ...write,
-    commands: commandsFor(write, database, collection),
-  }));
+  const withCommands = (row: WriteRow): Row => ({
+    ...row,
+    commands: commandsFor(row, database, collection),
+    replaceCommands: replaceCommandsFor(row, database, collection),
+  });
+  const [items, runs] = [report.items.map(withCommands), (report.runs ?? []).map(withCommands)];
   for (const warning of report.warnings) terminal.err(inLine(`warning: ${warning}`));
-  if (structured(context)) return printData(context, { ...report, items });
+  if (structured(context)) return printData(context, { ...report, items, runs });
   const scope = collection
     ? ` for the ${collection.includes('.') ? 'collection' : 'database'} ${inLine(collection)}`
     : '';
   terminal.out(
     `Searched ${report.since} to ${report.until}${scope}; --since and --until select another period.`,
   );
-  const newestFirst = items.toReversed();
-  const rows = newestFirst.map((each) => [
-    each.time,
-    each.kind,
-    each.namespace,
-    lostCountText(each),
-    each.position,
+  const newestFirst = rowsOf({ items, runs }).toReversed();
+  const cells = newestFirst.map((row) => [
+    row.time,
+    row.kind,
+    targetText(row),
+    lostCountText(row),
+    row.position,
   ]);
   terminal.out(
-    rows.length === 0
+    cells.length === 0
       ? 'No drops or unusual bursts were found.'
-      : table(['TIME', 'WRITE', 'COLLECTION', 'DOCUMENTS', 'POSITION'], rows),
+      : table(['TIME', 'WRITE', 'COLLECTION', 'DOCUMENTS', 'POSITION'], cells),
   );
-  if (rows.length === 0 && database.exists && text(options, 'until') === undefined)
+  if (cells.length === 0 && database.exists && text(options, 'until') === undefined)
     terminal.out(`Writes after ${report.until} are not saved yet; if the mistake is newer, search again.`);
-  if (report.omitted > 0)
-    terminal.out(`Not shown: ${report.omitted} recurring or smaller; see --all, --limit and --collection.`);
-  for (const { kind, namespace: target, time, commands } of newestFirst) {
-    terminal.out(`\nBefore the ${kind} of ${inLine(target)} at ${time}:`);
-    for (const line of commands.length > 0 ? commands : ['no usable snapshot precedes it'])
-      terminal.out(`  ${inLine(line)}`);
-    const offersOwnName = kind === 'dropDatabase' && commands.length > 2;
-    if (offersOwnName) terminal.out(`  ${OWN_NAME_HINT}`);
-  }
+  printOmissions(context, report);
+  for (const row of newestFirst) printCommands(context, row);
 }

@@ -4,7 +4,7 @@ import type { DestructiveWrites } from '../../../api/oplogSearch.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { malformed, notFound, refused } from '../../../base/error.ts';
 import { parsePosition } from '../../../base/oplogPosition.ts';
-import { periodAround } from '../../../base/uncertainTimes.ts';
+import { periodAround, type Period as UncertainPeriod } from '../../../base/uncertainTimes.ts';
 import { formatMoment, HOUR, type Millis, SECOND } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
@@ -25,8 +25,9 @@ import {
   selectBackup,
 } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { limitation, supports } from '../../../protocol/features.ts';
-import { mostNotable, type SearchQuery, type SearchResult } from '../../../protocol/oplogSearch.ts';
+import { MAX_FOUND_WRITES, type SearchQuery, type SearchResult } from '../../../protocol/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';
+import { type FoundWrite, reportRows } from './searchRows.ts';
 import { LOCAL_ACCESS } from './storageAccess.ts';
 
 const DEFAULT_PERIOD: Millis = HOUR;
@@ -91,12 +92,47 @@ async function searchNewestFirst(
   return { results, unread };
 }
 
+function foundIn(
+  { snapshots }: Range,
+  { writes, smallWrites = [] }: SearchResult,
+  database: string,
+  uncertain: readonly UncertainPeriod[],
+): readonly FoundWrite[] {
+  return [...writes, ...smallWrites].map(({ writtenAt, ...write }, index) => {
+    const { time = 0, increment } = parsePosition(write.position) ?? {};
+    return {
+      ...write,
+      at: writtenAt ?? periodAround(uncertain, time)?.from ?? time,
+      isSmall: index >= writes.length,
+      findBackup: () => {
+        const base = selectBackup(snapshots, { database, time, increment });
+        return base.ok ? base.value.name : undefined;
+      },
+    };
+  });
+}
+
+/** Ranges overlap while a database changes from oplog chunks to the archive. The later range's snapshots are preferred. */
+function withoutDuplicates(found: readonly FoundWrite[]): readonly FoundWrite[] {
+  const copies = Map.groupBy(found, ({ position, kind, namespace }) => `${position} ${kind} ${namespace}`);
+  return [...copies.values()].map((all) => ({
+    ...all.at(-1)!,
+    findBackup: () => all.flatMap(({ findBackup }) => findBackup() ?? []).at(-1),
+  }));
+}
+
+function savedPeriod(ranges: readonly Range[]): Period {
+  const snapshots = ranges.flatMap((range) => range.snapshots);
+  return {
+    since: Math.min(...snapshots.map(({ status }) => Date.parse(status.restoreTo ?? ''))),
+    until: Math.max(...snapshots.map(reachOf)),
+  };
+}
+
 function periodIn(ranges: readonly Range[], wanted: Wanted): Period {
   if ((wanted.until ?? Number.POSITIVE_INFINITY) < (wanted.since ?? 0))
     throw malformed('until must not be before since');
-  const snapshots = ranges.flatMap((range) => range.snapshots);
-  const start = Math.min(...snapshots.map(({ status }) => Date.parse(status.restoreTo ?? '')));
-  const end = Math.max(...snapshots.map(reachOf));
+  const { since: start, until: end } = savedPeriod(ranges);
   const second = (time: Millis): Millis => time - (time % SECOND);
   const until = second(Math.min(wanted.until ?? end, end));
   const since = second(Math.max(wanted.since ?? until - DEFAULT_PERIOD, start));
@@ -142,35 +178,25 @@ export async function findDestructiveWrites(
     deps,
     database,
     ranges,
-    { ...filter, since, until },
+    // The limit applies to rows, and a run needs all of its writes.
+    { ...filter, limit: MAX_FOUND_WRITES, since, until },
     deadline,
   );
-  // Ranges overlap while a database changes from oplog chunks to the archive.
-  const found = new Map<string, DestructiveWrites['items'][number]>();
-  let omitted = 0;
-  for (const { range, result } of results) {
-    for (const { writtenAt, ...write } of result.writes) {
-      const { time = 0, increment } = parsePosition(write.position) ?? {};
-      const base = selectBackup(range.snapshots, { database: name, time, increment });
-      const id = `${write.position} ${write.kind} ${write.namespace}`;
-      found.set(id, {
-        ...found.get(id),
-        ...write,
-        time: formatMoment(writtenAt ?? periodAround(uncertain, time)?.from ?? time),
-        ...(base.ok && { backup: base.value.name }),
-      });
-    }
-    omitted += result.omitted;
-    warnings.push(...result.warnings);
-  }
-  const items = mostNotable([...found.values()], filter.limit);
+  const found = results.flatMap(({ range, result }) => foundIn(range, result, name, uncertain));
+  const hasEarlierOplog = since > savedPeriod(ranges).since;
+  const rows = reportRows(withoutDuplicates(found), filter.limit, {
+    since: hasEarlierOplog ? since : undefined,
+    until,
+  });
+  const recurring = results.reduce((sum, { result }) => sum + result.omitted, 0);
   return {
     since: formatMoment(period.since),
     until: formatMoment(period.until),
     done: unread === 0,
     percent: Math.max(0, Math.floor(100 - (100 * unread) / (until + SECOND - since))),
-    items: items.sort((a, b) => a.position.localeCompare(b.position, 'en', { numeric: true })),
-    omitted: omitted + found.size - items.length,
-    warnings,
+    ...rows,
+    omitted: recurring + rows.omitted,
+    recurring,
+    warnings: [...warnings, ...results.flatMap(({ result }) => result.warnings), ...rows.warnings],
   };
 }
