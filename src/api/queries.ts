@@ -6,6 +6,7 @@ import {
   DEFAULT_UNUSED_SECONDS,
   killedOp,
   MAX_UNUSED_SECONDS,
+  missing,
   SLOW_QUERY_HOURS,
   slowQueryReport,
   unusedIndexReport,
@@ -42,6 +43,14 @@ const samplesSchema = z.object({
 });
 export type Samples = z.output<typeof samplesSchema>;
 
+const namespacesSchema = z.object({
+  items: z
+    .array(z.string())
+    .describe('DATABASE.* for each database, or DATABASE.COLLECTION for those of one.'),
+  missing,
+});
+export type Namespaces = z.output<typeof namespacesSchema>;
+
 const collection = z
   .string()
   .regex(/^[^.]+(\..+)?$/, 'must be DATABASE or DATABASE.COLLECTION')
@@ -74,6 +83,19 @@ export const QUERIES = routes('monitoring', {
     summary: 'Read the versions of MongoDB, PBM, restic and the agent of each member',
     role: 'viewer',
     responses: { 200: ['Null is unknown', buildsSchema] },
+  },
+  listCollections: {
+    route: `GET ${DATABASE}/collections`,
+    summary: 'List the databases, or the collections and views of one',
+    role: 'operator',
+    query: {
+      database: z
+        .string()
+        .regex(/^[^./\\ "$]+$/, 'must be the name of a database')
+        .optional()
+        .describe('List the collections of this database.'),
+    },
+    responses: { 200: ['Sorted, without system collections', namespacesSchema] },
   },
   listSlowQueries: {
     route: `GET ${DATABASE}/slow-queries`,

@@ -18,6 +18,7 @@ const LIMITATIONS = {
   /** Serves the peaks of many members in one reply. */
   history: 'serve metric history or disk usage',
   metricDetails: 'serve selected metrics or the sizes of databases',
+  collectionNames: 'list the collections of a database',
   tunnel: 'relay connections for data access',
   preflight: 'check a version and a configuration before a rollout',
   resizeOplog: 'resize an oplog',

@@ -22,6 +22,7 @@ export const SAMPLE_INTERVAL: Millis = 15 * SECOND;
 export const SAMPLES_KEPT = 240;
 export const MAX_LOG_LINES = 1_000;
 const MAX_DATABASES = 100_000;
+export const MAX_COLLECTION_NAMES = 50_000;
 /** The number of databases whose sizes are kept and charted. */
 export const LARGEST_DATABASES = 7;
 const MAX_METRICS = 100;
@@ -37,6 +38,7 @@ export type LogRange = ObjectOf<typeof rangeFields>;
 export const monitorQuery = union('kind', {
   latest: {},
   databases: { serviceId: text },
+  collections: { serviceId: text, database: text },
   samples: { serviceId: text, since: number },
   /** The times are the control plane's. */
   peaks: {
@@ -144,6 +146,8 @@ const resultSchemas = {
   /** Leaves out members without a recent measurement. */
   latest: list<MemberStatistics>(statistics),
   databases: list(text, MAX_DATABASES),
+  /** With views, and in no order. */
+  collections: list(text, MAX_COLLECTION_NAMES),
   samples: list<Sample>(sample, SAMPLES_KEPT),
   /** The codes of the members one after the other, in base64. */
   peaks: text,

@@ -12,7 +12,7 @@ export const DEFAULT_QUERY_LIMIT = 20;
 export const DEFAULT_UNUSED_SECONDS = 7 * 86_400;
 export const MAX_UNUSED_SECONDS = 400 * 86_400;
 
-const missing = z
+export const missing = z
   .array(z.object({ member: text, reason: text }))
   .describe('Members whose data is absent or incomplete.');
 export type MissingMember = z.output<typeof missing>[number];

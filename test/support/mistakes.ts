@@ -1,5 +1,5 @@
 /** One destructive write of each kind, for the tests of `belay restore find`. */
-import type { DestructiveWrites } from '../../src/api/oplogSearch.ts';
+import type { DestructiveWrites, WriteRow } from '../../src/api/oplogSearch.ts';
 import { windowPolicy } from './archive.ts';
 import { nextSecond } from './bank.ts';
 import { Database, type Fields } from './database.ts';
@@ -8,7 +8,7 @@ import { range } from './restores.ts';
 import { nextBackup } from './snapshotRestores.ts';
 import type { Stack } from './stack.ts';
 
-type Found = DestructiveWrites['items'][number] & { readonly commands: readonly string[] };
+type Found = WriteRow & Readonly<Record<'commands' | 'replaceCommands', readonly string[]>>;
 
 export const MISTAKES: readonly Partial<Found>[] = [
   { kind: 'delete', namespace: 'shop.orders', count: 201 },
@@ -56,8 +56,32 @@ export const makeMistakes = (db: Database, afterFilling?: () => Promise<void>): 
     await client.db('old').dropDatabase();
   }, 'databaseAdmin');
 
+/** Gives each tenant this many invoices, and then cancels all of them, one tenant after the other. */
+export const damageTenants = (db: Database, sizes: readonly number[]): Promise<void> =>
+  db.withClient(async (client) => {
+    const tenants = sizes.map((_, index) => client.db(`t${index}`).collection('invoices'));
+    for (const [index, invoices] of tenants.entries())
+      await invoices.insertMany(range(sizes[index]!).map(() => ({ state: 'open' })));
+    for (const invoices of tenants) await invoices.updateMany({}, { $set: { state: 'cancelled' } });
+  }, 'databaseAdmin');
+
+/** For each of the first tenants, the number of invoices that are not cancelled. */
+export const openInvoices = (db: Database, tenants: number): Promise<readonly number[]> =>
+  db.withClient(async (client) => {
+    const counts: number[] = [];
+    for (const index of range(tenants))
+      counts.push(await client.db(`t${index}`).collection('invoices').countDocuments({ state: 'open' }));
+    return counts;
+  }, 'databaseAdmin');
+
+export const findWrites = async (db: Database, ...flags: string[]): Promise<readonly Found[]> =>
+  (await searchOplog(db, ...flags)).items;
+
 /** Searches once the saved oplog has the writes made so far. */
-export async function findWrites({ stack, name }: Database, ...flags: string[]): Promise<readonly Found[]> {
+export async function searchOplog(
+  { stack, name }: Database,
+  ...flags: string[]
+): Promise<Readonly<Record<'items' | 'runs', readonly Found[]>>> {
   const now = Date.now();
   const reachesNow = (): Promise<boolean> =>
     stack.server.api
@@ -67,11 +91,11 @@ export async function findWrites({ stack, name }: Database, ...flags: string[]):
         (error) => (/has no snapshot/.test(error) ? false : Promise.reject(error)),
       );
   await stack.until(reachesNow, 'the saved oplog');
-  return JSON.parse(await stack.run('restore', 'find', name, '-o', 'json', ...flags)).items;
+  return JSON.parse(await stack.run('restore', 'find', name, '-o', 'json', ...flags));
 }
 
 export async function runCommand(db: Database, printed = ''): Promise<void> {
-  await db.stack.run(...printed.split(' ').slice(1), '--yes');
+  await db.stack.run(...printed.replaceAll("'", '').split(' ').slice(1), '--yes');
   await db.ready();
 }
 

@@ -29,6 +29,8 @@ export async function answerMonitor(
   switch (query.kind) {
     case 'databases':
       return sampler.databaseNames();
+    case 'collections':
+      return diagnostics.collectionNames(query.database);
     case 'samples':
       return sampler.since(query.since);
     case 'diskUsage':

@@ -20,6 +20,7 @@ const NEEDS: Readonly<Record<MonitorQuery['kind'], Feature>> = {
   log: 'monitor',
   logRange: 'queries',
   databases: 'queries',
+  collections: 'collectionNames',
   slowQueries: 'queries',
   indexEstimates: 'indexAdvice',
   indexes: 'queries',

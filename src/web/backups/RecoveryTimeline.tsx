@@ -1,14 +1,16 @@
 /** The backups, saved oplog and drills of a database on a time axis. A click chooses a moment. */
 
 import type { ReactNode } from 'react';
+import type { WriteRow } from '../../api/oplogSearch.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { protectionOf } from '../../model/display/protection.ts';
 import { rangeNote } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { RestoreDrill } from '../api/types.ts';
 import type { DatabaseProps } from '../database/rights.ts';
 import { utc } from '../ui/format.ts';
-import { atTime, type Moment, type Point } from './restoreChoice.ts';
-import { describeWrite, type Write } from './WriteSearch.tsx';
+import { atTime, beforeRow, type Point } from './restoreChoice.ts';
+import type { Moment } from './restoreForm.ts';
+import { describeWrite } from './WriteSearch.tsx';
 
 const MAX_TICKS = 9;
 const TICK_STEPS: readonly Millis[] = [
@@ -31,7 +33,7 @@ function ticksOf(start: Millis, end: Millis): readonly { readonly at: Millis; re
 interface Props extends DatabaseProps {
   readonly points: readonly Point[];
   readonly drills?: readonly RestoreDrill[];
-  readonly writes?: readonly Write[];
+  readonly writes?: readonly WriteRow[];
   readonly cursor?: Millis;
   readonly choose: (moment: Moment) => void;
 }
@@ -87,7 +89,7 @@ export function RecoveryTimeline({ database, points, drills, writes, cursor, cho
           <>
             <span>Found</span>
             <div className="lane">
-              {writes.map((write) => mark(describeWrite(write), write.time, 'bad', { kind: 'write', write }))}
+              {writes.map((write) => mark(describeWrite(write), write.time, 'bad', beforeRow(write)))}
             </div>
           </>
         )}

@@ -1,11 +1,12 @@
 /** The guided restore: what to restore, to when, and where. It ends in the review of a plan. */
-import { Button, Checkbox, NativeSelect, Radio, Textarea, TextInput } from '@mantine/core';
-import { type ReactNode, useState } from 'react';
-import { Link, useSearchParams } from 'wouter';
+import { Button, Checkbox, Group, NativeSelect, Radio, Textarea, TextInput } from '@mantine/core';
+import { type ReactNode, useEffect, useState } from 'react';
+import { Link } from 'wouter';
 import { navigate } from 'wouter/use-browser-location';
-import { formatList } from '../../base/units.ts';
+import { formatList, type Millis } from '../../base/units.ts';
+import { selectorsOf } from '../../model/display/destructiveWrites.ts';
 import { isBackupsOnlySpec } from '../../model/kinds/backupsOnly.ts';
-import { databaseOf, sameDatabase, suffixedDatabase } from '../../model/kinds/restoreNames.ts';
+import { databaseOf, sameDatabase } from '../../model/kinds/restoreNames.ts';
 import { hasOplog, reachOf } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { documentOf, useRelated } from '../api/client.ts';
@@ -13,50 +14,37 @@ import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { databaseUrl, utc } from '../ui/format.ts';
 import { Card, Empty, Loaded, Notice } from '../ui/parts.tsx';
+import { DamageCheck } from './DamageCheck.tsx';
+import { NameInput } from './NameInput.tsx';
 import { RecoveryTimeline } from './RecoveryTimeline.tsx';
 import {
   atTime,
-  initialMoment,
-  type Moment,
+  isRowOf,
+  isSnapshot,
+  latestMoment,
   type Point,
   pointsOf,
   type Source,
   sourceOf,
 } from './restoreChoice.ts';
+import {
+  type Answers,
+  addressOf,
+  answersIn,
+  type Form,
+  linesOf,
+  type Moment,
+  namespacesOf,
+  restoredName,
+  selecting,
+} from './restoreForm.ts';
 import { useWriteSearch, WriteSearch } from './WriteSearch.tsx';
 
 type Props = DatabaseProps & { readonly points: readonly Point[] };
 
-/** The answers other than the moment. */
-interface Form {
-  readonly what: 'database' | 'collection' | 'several';
-  readonly collection: string;
-  /** One name or `db.*` on each line. */
-  readonly several: string;
-  readonly where: 'clone' | 'inPlace';
-  /** Empty for the suggested name. */
-  readonly cloneName: string;
-  readonly restoreAs: string;
-  readonly keepsData: boolean;
-  readonly pausesExpiry: boolean;
-}
-
 interface StepProps extends DatabaseProps {
   readonly form: Form;
   readonly set: (fields: Partial<Form>) => void;
-}
-
-const isSnapshot = ({ type }: Point): boolean => type === 'snapshot';
-const namespacesOf = ({ what, collection, several }: Form): readonly string[] =>
-  (what === 'several' ? several.split('\n').map((line) => line.trim()) : [collection]).filter(
-    (name) => name !== '',
-  );
-
-function restoredName(form: Form): string {
-  if (form.restoreAs !== '') return form.restoreAs;
-  if (form.what === 'collection') return `${form.collection || 'shop.orders'}_restored`;
-  const [first, ...others] = new Set(namespacesOf(form).map(databaseOf));
-  return others.length > 0 ? '*_restored.*' : suffixedDatabase(first || 'shop', '_restored');
 }
 
 function restoredNameHelp(form: Form, name: string): string {
@@ -84,60 +72,150 @@ export function Restore({ database }: DatabaseProps): ReactNode {
   );
 }
 
-function Flow({ database, points }: Props): ReactNode {
-  const [query] = useSearchParams();
+/** Begins with the answers in the address, and keeps them there. */
+function useAnswers({ database, points }: Props): readonly [Answers, (fields: Partial<Answers>) => void] {
   const { edit } = useRights(database);
-  const [moment, setMoment] = useState(() => initialMoment(query, database, points));
-  const [form, setForm] = useState<Form>({
-    what: 'database',
-    collection: '',
-    several: '',
-    where: edit ? 'clone' : 'inPlace',
-    cloneName: '',
-    restoreAs: '',
-    keepsData: true,
-    pausesExpiry: false,
+  const [answers, setAnswers] = useState(
+    (): Answers => ({
+      ...answersIn(location, latestMoment(database, points)),
+      ...(!edit && { where: 'inPlace' }),
+    }),
+  );
+  useEffect(() => {
+    const address = addressOf(answers);
+    const isOpen = location.pathname === databaseUrl(database.metadata, 'restore');
+    try {
+      if (isOpen && address !== location.search + location.hash) history.replaceState(null, '', address);
+    } catch {
+      // Browsers limit how often the address changes. The next render tries again.
+    }
   });
-  const set = (fields: Partial<Form>): void => setForm({ ...form, ...fields });
-  const choose = (chosen: Moment): void => {
-    setMoment(chosen);
-    const write = chosen.kind === 'write' ? chosen.write : undefined;
-    if (write?.copyable) set({ collection: write.namespace });
-    if (write?.kind === 'dropDatabase')
-      set({
-        several: `${write.namespace}.*`,
-        ...(form.what === 'collection' && { what: 'several', restoreAs: '' }),
-      });
+  return [answers, (fields) => setAnswers((current) => ({ ...current, ...fields }))];
+}
+
+function Flow({ database, points }: Props): ReactNode {
+  const [form, set] = useAnswers({ database, points });
+  const { moment } = form;
+  const search = useWriteSearch(database, form.searched, (searched) => set({ searched }));
+  const namesBefore = (chosen: Moment): readonly string[] => {
+    const row = search.rows.find((each) => chosen.kind === 'write' && isRowOf(chosen.write, each));
+    return row ? selectorsOf(row) : [];
   };
-  // Only a snapshot restores a collection under a new name.
-  const usable = form.what === 'database' ? points : points.filter(isSnapshot);
-  const source = sourceOf(database, usable, moment);
+  /** A row supplies its names, unless the user has chosen others. */
+  const choose = (chosen: Moment): void => {
+    const names = namesBefore(chosen);
+    const hasOwnNames = form.names !== '' && form.names !== namesBefore(moment).join('\n');
+    set({ moment: chosen, ...(names.length > 0 && !hasOwnNames && selecting(form, names)) });
+  };
+  const selection = form.what === 'database' ? undefined : namespacesOf(form);
+  // Only a snapshot restores single collections.
+  const source = sourceOf(database, selection ? points.filter(isSnapshot) : points, moment);
   const needsSnapshot = !source.ok && sourceOf(database, points, moment).ok;
+  const oplogEnd = Math.max(0, ...points.filter((each) => isSnapshot(each) && hasOplog(each)).map(reachOf));
+  const isChoosing = moment.kind === 'write' && moment.write === undefined;
   return (
     <>
-      <What database={database} form={form} set={set} hasSnapshots={points.some(isSnapshot)} />
-      <When
+      <What
         database={database}
-        points={points}
-        moment={moment}
-        choose={choose}
-        cursor={source.ok ? source.value.at : undefined}
-      >
-        {!source.ok && (
+        form={form}
+        set={set}
+        hasSnapshots={points.some(isSnapshot)}
+        found={search.rows.flatMap(selectorsOf)}
+      />
+      <When database={database} points={points} moment={moment} choose={choose} oplogEnd={oplogEnd}>
+        {moment.kind === 'write' && (
+          <WriteSearch
+            search={search}
+            end={oplogEnd}
+            chosen={moment.write}
+            choose={choose}
+            selection={selection}
+            addNames={(names) => set(selecting(form, [...namespacesOf(form), ...names]))}
+          />
+        )}
+        {!source.ok && !isChoosing && (
           <Notice tone="warn" title="Choose a moment that can be restored">
             {needsSnapshot
               ? 'Collections can only be restored from a snapshot, and none has this moment.'
               : source.error}
           </Notice>
         )}
+        {source.ok && oplogEnd > 0 && selection?.length !== 0 && (
+          <DamageCheck
+            search={search}
+            source={source.value}
+            selection={selection}
+            isSearchShown={moment.kind === 'write'}
+            choose={(earlier) => set({ moment: earlier })}
+          />
+        )}
+        <RecoveryTimeline
+          database={database}
+          points={points}
+          writes={search.report && search.rows}
+          cursor={source.ok ? source.value.at : undefined}
+          choose={choose}
+        />
       </When>
-      <Where database={database} form={form} set={set} />
+      <Card title="3. Where?">
+        {selection ? (
+          <WhereCollections database={database} form={form} set={set} />
+        ) : (
+          <WhereDatabase database={database} form={form} set={set} />
+        )}
+      </Card>
       <Finish database={database} form={form} source={source.ok ? source.value : undefined} />
     </>
   );
 }
 
-const What = ({ form, set, hasSnapshots }: StepProps & { hasSnapshots: boolean }): ReactNode => (
+interface NamesProps extends StepProps {
+  /** The names that the search has found. */
+  readonly found: readonly string[];
+}
+
+function SeveralNames({ database, form, set, found }: NamesProps): ReactNode {
+  const [name, setName] = useState('');
+  const add = (): void => {
+    set(selecting(form, [...linesOf(form.names), ...linesOf(name)]));
+    setName('');
+  };
+  return (
+    <>
+      <Textarea
+        label="Names"
+        description="One on each line: a collection such as shop.orders, or shop.* for all collections and views of shop."
+        maw={420}
+        rows={3}
+        resize="vertical"
+        value={form.names}
+        onChange={({ target }) => set({ names: target.value })}
+      />
+      <Group gap="xs" align="end" maw={420}>
+        <NameInput
+          label="Look up a name"
+          flex={1}
+          database={database}
+          found={found}
+          allowsDatabases
+          value={name}
+          onChange={({ target }) => setName(target.value)}
+        />
+        <Button variant="default" disabled={name.trim() === ''} onClick={add}>
+          Add
+        </Button>
+      </Group>
+    </>
+  );
+}
+
+const What = ({
+  database,
+  form,
+  set,
+  found,
+  hasSnapshots,
+}: NamesProps & { hasSnapshots: boolean }): ReactNode => (
   <Card title="1. What do you want to restore?">
     <div className="choices">
       <Radio
@@ -152,7 +230,7 @@ const What = ({ form, set, hasSnapshots }: StepProps & { hasSnapshots: boolean }
         label="One collection"
         description={
           hasSnapshots
-            ? 'It comes back under a new name, without downtime.'
+            ? 'It comes back under a new name or in place, without downtime.'
             : 'This needs a snapshot, and there is none.'
         }
         disabled={!hasSnapshots}
@@ -164,7 +242,7 @@ const What = ({ form, set, hasSnapshots }: StepProps & { hasSnapshots: boolean }
         label="Several collections, or one tenant"
         description={
           hasSnapshots
-            ? 'They come back together under new names, without downtime.'
+            ? 'They come back together, under new names or in place, without downtime.'
             : 'This needs a snapshot, and there is none.'
         }
         disabled={!hasSnapshots}
@@ -172,23 +250,17 @@ const What = ({ form, set, hasSnapshots }: StepProps & { hasSnapshots: boolean }
         onChange={() => set({ what: 'several' })}
       />
     </div>
-    {form.what === 'several' && (
-      <Textarea
-        label="Names"
-        description="One on each line: a collection such as shop.orders, or shop.* for all collections and views of shop."
-        maw={420}
-        rows={3}
-        value={form.several}
-        onChange={({ target }) => set({ several: target.value })}
-      />
-    )}
+    {form.what === 'several' && <SeveralNames database={database} form={form} set={set} found={found} />}
     {form.what === 'collection' && (
-      <TextInput
+      <NameInput
         label="Collection"
         description="With its database, such as shop.orders."
         maw={420}
-        value={form.collection}
-        onChange={({ target }) => set({ collection: target.value })}
+        database={database}
+        found={found}
+        allowsDatabases={false}
+        value={form.names.split('\n')[0] ?? ''}
+        onChange={({ target }) => set({ names: target.value })}
       />
     )}
   </Card>
@@ -199,17 +271,15 @@ function When({
   points,
   moment,
   choose,
-  cursor,
+  oplogEnd,
   children,
 }: Props & {
   moment: Moment;
   choose: (moment: Moment) => void;
-  cursor?: number;
+  oplogEnd: Millis;
   children: ReactNode;
 }): ReactNode {
   const rangeEnd = database.status?.backup?.restorable.at(-1)?.to;
-  const oplogEnd = Math.max(0, ...points.filter((each) => isSnapshot(each) && hasOplog(each)).map(reachOf));
-  const search = useWriteSearch(database, oplogEnd);
   return (
     <Card title="2. To when?">
       <div className="choices">
@@ -269,32 +339,51 @@ function When({
           onChange={({ target }) => choose({ kind: 'backup', backup: target.value })}
         />
       )}
-      {moment.kind === 'write' && (
-        <WriteSearch
-          search={search}
-          chosen={moment.write}
-          choose={(write) => choose({ kind: 'write', write })}
-        />
-      )}
-      {(moment.kind !== 'write' || moment.write) && children}
-      <RecoveryTimeline
-        database={database}
-        points={points}
-        writes={search.report?.items}
-        cursor={cursor}
-        choose={choose}
-      />
+      {children}
     </Card>
   );
 }
 
-function Where({ database, form, set }: StepProps): ReactNode {
+const KeepData = ({ form, set }: Omit<StepProps, 'database'>): ReactNode => (
+  <Checkbox
+    label="Keep the current data"
+    description="Without it, the restore cannot be undone, or rolled back if it fails."
+    checked={form.keepsData}
+    onChange={({ target }) => set({ keepsData: target.checked })}
+  />
+);
+
+function WhereCollections({ database, form, set }: StepProps): ReactNode {
   const { name } = database.metadata;
-  const { edit } = useRights(database);
-  const isBackupsOnly = isBackupsOnlySpec(database.spec);
-  if (form.what !== 'database')
-    return (
-      <Card title="3. Where?">
+  return (
+    <>
+      <div className="choices">
+        <Radio
+          name="where"
+          label="Under new names"
+          description="The current collections do not change."
+          checked={!form.replaces}
+          onChange={() => set({ replaces: false })}
+        />
+        <Radio
+          name="where"
+          label="In place of the current collections"
+          description={`This replaces their later writes. The rest of ${name} keeps running, and does not change.`}
+          checked={form.replaces}
+          onChange={() => set({ replaces: true })}
+        />
+      </div>
+      {form.replaces ? (
+        <>
+          <KeepData form={form} set={set} />
+          <Checkbox
+            label="Pause expiry"
+            description="The collections come back without their TTLs, and the result says how to set them."
+            checked={form.pausesExpiry}
+            onChange={({ target }) => set({ pausesExpiry: target.checked })}
+          />
+        </>
+      ) : (
         <TextInput
           label="Restore as"
           description={restoredNameHelp(form, name)}
@@ -303,10 +392,17 @@ function Where({ database, form, set }: StepProps): ReactNode {
           value={form.restoreAs}
           onChange={({ target }) => set({ restoreAs: target.value })}
         />
-      </Card>
-    );
+      )}
+    </>
+  );
+}
+
+function WhereDatabase({ database, form, set }: StepProps): ReactNode {
+  const { name } = database.metadata;
+  const { edit } = useRights(database);
+  const isBackupsOnly = isBackupsOnlySpec(database.spec);
   return (
-    <Card title="3. Where?">
+    <>
       <div className="choices">
         <Radio
           name="where"
@@ -325,7 +421,7 @@ function Where({ database, form, set }: StepProps): ReactNode {
           label="In place"
           description={
             isBackupsOnly
-              ? 'Belay only backs this replica set up.'
+              ? 'Belay only backs this replica set up, so it can replace only selected collections.'
               : `This replaces the data of ${name}, and interrupts its applications.`
           }
           disabled={isBackupsOnly}
@@ -342,12 +438,7 @@ function Where({ database, form, set }: StepProps): ReactNode {
           onChange={({ target }) => set({ cloneName: target.value })}
         />
       ) : (
-        <Checkbox
-          label="Keep the current data"
-          description="Without it, the restore cannot be undone, or rolled back if it fails."
-          checked={form.keepsData}
-          onChange={({ target }) => set({ keepsData: target.checked })}
-        />
+        <KeepData form={form} set={set} />
       )}
       <Checkbox
         label="Pause expiry"
@@ -355,8 +446,18 @@ function Where({ database, form, set }: StepProps): ReactNode {
         checked={form.pausesExpiry}
         onChange={({ target }) => set({ pausesExpiry: target.checked })}
       />
-    </Card>
+    </>
   );
+}
+
+/** Completes "Restore it as it was …, ". */
+function placeText(form: Form, name: string): string {
+  if (form.what === 'database')
+    return form.where === 'clone'
+      ? `into the new database ${cloneName(form, name)}`
+      : 'in place of its current data';
+  const noun = form.what === 'several' ? 'collections' : 'collection';
+  return form.replaces ? `in place of the current ${noun}` : `into the new ${noun} ${restoredName(form)}`;
 }
 
 /** Sums up the answers, and opens the plan. */
@@ -369,12 +470,15 @@ function Finish({ database, form, source }: DatabaseProps & { form: Form; source
   const review = ({ backup, target }: Source): void => {
     const from = { backup: backup.name, ...target };
     const whole = { ...from, ...(form.pausesExpiry && { pauseExpiry: true }) };
-    if (what !== 'database') {
+    const inPlace = { ...whole, previousData: form.keepsData ? 'Keep' : 'Discard' };
+    if (what !== 'database' && form.replaces) {
+      const spec = { ...inPlace, namespaces, replace: true };
+      setJob({ title: `Replace ${formatList(namespaces)} in ${namespace}/${name}`, kind: 'Restore', spec });
+    } else if (what !== 'database') {
       const spec = { ...from, namespaces, restoreAs: restoredName(form) };
       setJob({ title: `Restore ${formatList(namespaces)} as ${spec.restoreAs}`, kind: 'Restore', spec });
     } else if (where === 'inPlace') {
-      const spec = { ...whole, previousData: form.keepsData ? 'Keep' : 'Discard' };
-      setJob({ title: `Restore ${namespace}/${name}`, kind: 'Restore', spec });
+      setJob({ title: `Restore ${namespace}/${name}`, kind: 'Restore', spec: inPlace });
     } else {
       const spec = specForBackup(backup, undefined, database.spec, {
         storage: database.spec.storage,
@@ -385,24 +489,13 @@ function Finish({ database, form, source }: DatabaseProps & { form: Form; source
       });
     }
   };
-  const [subject, place] =
-    what !== 'database'
-      ? [
-          formatList(namespaces),
-          `into the new ${what === 'several' ? 'collections' : 'collection'} ${restoredName(form)}`,
-        ]
-      : [
-          name,
-          where === 'clone'
-            ? `into the new database ${cloneName(form, name)}`
-            : 'in place of its current data',
-        ];
+  const subject = what === 'database' ? name : formatList(namespaces);
   return (
     <div className="card spread finish">
       <div className="wrap" aria-live="polite">
         <strong>
           {isComplete
-            ? `Restore ${subject} ${source.text}, ${place}.`
+            ? `Restore ${subject} ${source.text}, ${placeText(form, name)}.`
             : source
               ? 'Enter the collection in step 1.'
               : 'Choose a moment in step 2.'}

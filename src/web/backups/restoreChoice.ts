@@ -1,7 +1,9 @@
 /** The moment that a restore returns to, and the backup that reaches it. */
+import type { WriteRow } from '../../api/oplogSearch.ts';
 import { parsePosition } from '../../base/oplogPosition.ts';
 import { err, ok, type Result } from '../../base/result.ts';
-import { formatMoment, type Millis } from '../../base/units.ts';
+import { formatMoment, type Millis, SECOND } from '../../base/units.ts';
+import { describeRow } from '../../model/display/destructiveWrites.ts';
 import {
   type Candidate,
   type RestoreTarget,
@@ -9,13 +11,7 @@ import {
 } from '../../mongodb/plan/protection/backup/catalog/selection.ts';
 import type { Backup, MongoDB } from '../api/types.ts';
 import { databaseUrl, inputTime, utc } from '../ui/format.ts';
-import type { Write } from './WriteSearch.tsx';
-
-export type Moment =
-  /** The time is the value of a datetime-local input. */
-  | { readonly kind: 'time'; readonly time: string }
-  | { readonly kind: 'backup'; readonly backup: string }
-  | { readonly kind: 'write'; readonly write?: Write };
+import { type ChosenWrite, type Moment, momentParameters } from './restoreForm.ts';
 
 /** A backup that can be restored, and the time of its data. */
 export interface Point extends Required<Candidate> {
@@ -23,6 +19,17 @@ export interface Point extends Required<Candidate> {
 }
 
 export const atTime = (time: Millis | string): Moment => ({ kind: 'time', time: inputTime(time) });
+
+export const beforeRow = (row: WriteRow): Moment => ({
+  kind: 'write',
+  write: { position: row.position, time: row.time, backup: row.backup, description: describeRow(row) },
+});
+
+/** The writes of one transaction share their position. */
+export const isRowOf = (write: ChosenWrite | undefined, row: WriteRow): boolean =>
+  write?.position === row.position && write.description === describeRow(row);
+
+export const isSnapshot = ({ type }: Point): boolean => type === 'snapshot';
 
 /** Newest first. */
 export const pointsOf = (database: MongoDB, backups: readonly Backup[]): readonly Point[] =>
@@ -38,17 +45,10 @@ export const pointsOf = (database: MongoDB, backups: readonly Backup[]): readonl
     .sort((a, b) => b.at - a.at);
 
 /** The address of the guided restore, which can name the moment. */
-export function restoreUrl({ metadata }: MongoDB, moment?: Moment): string {
-  const url = databaseUrl(metadata, 'restore');
-  if (moment?.kind === 'backup') return `${url}?backup=${moment.backup}`;
-  return moment?.kind === 'time' ? `${url}?time=${moment.time}` : url;
-}
+export const restoreUrl = ({ metadata }: MongoDB, moment?: Moment): string =>
+  databaseUrl(metadata, 'restore') + (moment ? `?${new URLSearchParams(momentParameters(moment))}` : '');
 
-/** Without a moment in the address, it is the latest one. */
-export function initialMoment(query: URLSearchParams, { status }: MongoDB, points: readonly Point[]): Moment {
-  const [backup, time] = [query.get('backup'), query.get('time')];
-  if (backup !== null) return { kind: 'backup', backup };
-  if (time !== null) return { kind: 'time', time };
+export function latestMoment({ status }: MongoDB, points: readonly Point[]): Moment {
   const end = status?.backup?.restorable.at(-1)?.to;
   const [newest] = points;
   const isLatest = end !== undefined && Date.parse(end) >= (newest?.at ?? 0);
@@ -59,6 +59,8 @@ export interface Source {
   readonly backup: Point;
   readonly target: RestoreTarget;
   readonly at: Millis;
+  /** The restored data has the writes before this oplog position. */
+  readonly position: string;
   /** Completes "Restore it …". */
   readonly text: string;
 }
@@ -69,25 +71,29 @@ export function sourceOf(
   points: readonly Point[],
   moment: Moment,
 ): Result<Source, string> {
-  const select = (wanted: object, rest: Omit<Source, 'backup'>): Result<Source, string> => {
-    const found = selectBackup(points, { database: metadata.name, uid: metadata.uid, ...wanted });
+  const select = (wanted: object, rest: Omit<Source, 'backup'>, from = points): Result<Source, string> => {
+    const found = selectBackup(from, { database: metadata.name, uid: metadata.uid, ...wanted });
     return found.ok ? ok({ backup: found.value as Point, ...rest }) : found;
   };
+  const startOf = (second: Millis): string => `${Math.floor(second / SECOND)}:0`;
   if (moment.kind === 'backup') {
     const at = points.find(({ name }) => name === moment.backup)?.at ?? 0;
-    return select({ backup: moment.backup }, { target: {}, at, text: `as it was at ${utc(at)} UTC` });
+    const text = `as it was at ${utc(at)} UTC`;
+    return select({ backup: moment.backup }, { target: {}, at, position: startOf(at + SECOND), text });
   }
   if (moment.kind === 'time') {
     const at = Date.parse(`${moment.time}Z`);
     if (Number.isNaN(at)) return err('Enter a date and time.');
     const target = { pointInTime: formatMoment(at) };
-    return select({ time: at }, { target, at, text: `as it was at ${utc(at)} UTC` });
+    return select({ time: at }, { target, at, position: startOf(at), text: `as it was at ${utc(at)} UTC` });
   }
-  if (moment.write === undefined) return err('Search the oplog, and select a write.');
-  const { kind, namespace, time, position, backup } = moment.write;
-  const text = `as it was just before the ${kind} of ${namespace} at ${utc(time)} UTC`;
+  const point = parsePosition(moment.write?.position ?? '');
+  if (moment.write === undefined || point === undefined) return err('Search the oplog, and select a write.');
+  const { description, time, position, backup } = moment.write;
+  const text = `as it was just before the ${description} at ${utc(time)} UTC`;
   return select(
-    { backup, ...parsePosition(position) },
-    { target: { oplogPosition: position }, at: Date.parse(time), text },
+    { backup, ...point },
+    { target: { oplogPosition: position }, at: Date.parse(time), position, text },
+    points.filter(isSnapshot),
   );
 }

@@ -5,11 +5,14 @@ import { startWithoutPbm } from '../../support/archive.ts';
 import type { Database } from '../../support/database.ts';
 import {
   contents,
+  damageTenants,
   findWrites,
   MISTAKES,
   makeMistakes,
+  openInvoices,
   runCommand,
   searchableDatabase,
+  searchOplog,
 } from '../../support/mistakes.ts';
 import { range } from '../../support/restores.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -65,7 +68,7 @@ test('the copy of a collection has the documents of both shards', async () => {
 
 test('the commands for a dropped database and a dropped time series collection get them back', async () => {
   const commandFor = (name: string): string =>
-    found.find(({ namespace }) => namespace === name)?.commands[0]?.replaceAll("'", '') ?? '';
+    found.find(({ namespace }) => namespace === name)?.commands[0] ?? '';
   await runCommand(db, commandFor('old'));
   await runCommand(db, commandFor('shop.visits'));
   await db.withClient(async (client) => {
@@ -78,6 +81,18 @@ test('the commands for a dropped database and a dropped time series collection g
         .toArray(),
     ).toMatchObject([{ type: 'timeseries' }]);
   }, 'databaseAdmin');
+});
+
+test('a script over the tenants of both shards is one run, whose command rewinds them', async () => {
+  const sizes = [3, 20, 20, 20];
+  const { shards } = await db.command({ listShards: 1 });
+  for (const index of sizes.keys())
+    await db.command({ enableSharding: `t${index}`, primaryShard: shards[index % 2]._id });
+  await damageTenants(db, sizes);
+  const { runs } = await searchOplog(db);
+  expect(runs).toMatchObject([{ namespace: 't0.invoices', count: 63, complete: true }]);
+  await runCommand(db, runs[0]?.replaceCommands[0]);
+  expect(await openInvoices(db, sizes.length)).toEqual(sizes);
 });
 
 test('the restored cluster does not finish the drop', async () => {

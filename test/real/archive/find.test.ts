@@ -8,14 +8,17 @@ import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import type { Database } from '../../support/database.ts';
 import {
   contents,
+  damageTenants,
   findWrites,
   MISTAKES,
   makeMistakes,
+  openInvoices,
   runCommand,
   searchableDatabase,
+  searchOplog,
 } from '../../support/mistakes.ts';
-import { ONE_MEMBER, range } from '../../support/restores.ts';
-import type { Stack } from '../../support/stack.ts';
+import { insert, ONE_MEMBER, range } from '../../support/restores.ts';
+import { LONG, type Stack } from '../../support/stack.ts';
 
 let stack: Stack;
 let db: Database;
@@ -55,6 +58,36 @@ test('a mark in the console gets the collection back with its last insert', asyn
   await page.getByRole('button', { name: 'Apply plan' }).click();
   await page.getByText(/^Complete$/).waitFor({ timeout: stack.patience });
   expect([(await contents(db))['shop.orders_restored'], errors]).toEqual([range(201), []]);
+});
+
+test('a script over 60 tenants is one row, whose command rewinds exactly their invoices', {
+  timeout: LONG,
+}, async () => {
+  // The first tenant and two others have too few invoices for a burst.
+  const sizes = range(60).map((index) => ([0, 30, 59].includes(index) ? 4 : 20));
+  await damageTenants(db, sizes);
+  await insert(db, 't7.notes', [1]);
+  await insert(db, 't60.invoices', [1]);
+  const { runs, items } = await searchOplog(db);
+  expect(runs).toMatchObject([{ kind: 'update', namespace: 't0.invoices', count: 1152, complete: true }]);
+  expect(items).toHaveLength(20);
+  expect(items.find(({ inRun }) => inRun)?.position).toBe(runs[0]?.position);
+
+  const printed = await stack.run('restore', 'find', 'shop');
+  expect(printed.match(/^\S+ +update +t\d.*/gm)).toEqual([
+    expect.stringContaining('t0.invoices and 59 more'),
+  ]);
+  expect(printed).not.toContain('Not shown');
+  expect(await stack.run('restore', 'find', 'shop', '--limit', '1')).toContain('7 rows beyond the limit');
+
+  await runCommand(db, /belay .* --databases .*/.exec(printed)?.[0]);
+  expect(await openInvoices(db, 60)).toEqual(sizes);
+  await db.withClient(async (client) => {
+    expect(await client.db('t7').collection('notes').countDocuments()).toBe(1);
+    expect(await client.db('t60').collection('invoices').countDocuments()).toBe(1);
+  }, 'databaseAdmin');
+  // The swap itself is no mistake.
+  expect((await searchOplog(db)).runs).toHaveLength(1);
 });
 
 test('a position between the entries of a large transaction restores none of it', async () => {

@@ -6,7 +6,13 @@ import { startWithoutPbm } from '../../support/archive.ts';
 import { Backups } from '../../support/backups.ts';
 import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
-import { contents, searchableDatabase } from '../../support/mistakes.ts';
+import {
+  contents,
+  damageTenants,
+  openInvoices,
+  searchableDatabase,
+  searchOplog,
+} from '../../support/mistakes.ts';
 import { insert, ONE_MEMBER } from '../../support/restores.ts';
 import { SNAPSHOT } from '../../support/snapshots.ts';
 import { LONG, type Stack } from '../../support/stack.ts';
@@ -44,6 +50,12 @@ const radio = (name: string): Locator => page.getByRole('radio', { name, exact: 
 const check = async (name: string): Promise<unknown> => errors.push(...(await inspect(page, name)));
 const untilComplete = (): Promise<void> => page.getByText(/^Complete$/).waitFor({ timeout: stack.patience });
 
+async function confirmAndApply(): Promise<void> {
+  await page.getByLabel('Type shop to confirm').fill('shop');
+  await button('Apply plan').click();
+  await untilComplete();
+}
+
 async function restoreFromRow(): Promise<void> {
   await page.goto('/databases/default/shop/backups');
   const row = page
@@ -57,6 +69,8 @@ test("a backup's row restores one of its collections, also after a reload", { ti
   await page.reload();
   await radio('One collection').check();
   expect(await button('Review the plan…').isDisabled()).toBe(true);
+  await page.getByLabel('Collection', { exact: true }).fill('shop.');
+  await page.locator('datalist option[value="shop.orders"]').waitFor({ state: 'attached' });
   await page.getByLabel('Collection', { exact: true }).fill('shop.orders');
   await check('restore-collection');
   await button('Review the plan…').click();
@@ -68,9 +82,65 @@ test("a backup's row restores one of its collections, also after a reload", { ti
   expect(await contents(shop)).toEqual({ 'shop.orders': [1, 2, 3], 'shop.orders_restored': [1] });
 });
 
+test('the form still has its answers afterwards, and the plan says that the new name is taken', async () => {
+  await page.goBack();
+  await button('Review the plan…').click();
+  await page.getByRole('dialog').getByText('shop.orders_restored already exists').waitFor();
+});
+
+test('damage before the chosen moment is reported, and the collections are replaced and returned', {
+  timeout: LONG,
+}, async () => {
+  const sizes = [6, 150, 150, 150];
+  await insert(shop, 'crm.people', [1]);
+  await damageTenants(shop, sizes);
+  await shop.withClient((client) => client.db('crm').dropCollection('people'), 'databaseAdmin');
+  await searchOplog(shop);
+  await page.goto('/databases/default/shop/restore');
+  await radio('Several collections, or one tenant').check();
+  await page.getByLabel('Look up a name').fill('t1.*');
+  await button('Add').click();
+  await button('Check the hour before').click();
+  await page.getByText(/would include the update of t1.invoices at/).waitFor();
+
+  await page.getByLabel('Names', { exact: true }).clear();
+  await radio('Just before a mistake').check();
+  await button('Find drops and bursts').click();
+  await page
+    .getByRole('row', { name: /drop crm.people/ })
+    .getByRole('button', { name: 'Select' })
+    .click();
+  await page.getByText('No drop or burst of the selected data was found').waitFor();
+  await page
+    .getByRole('row', { name: /t0.invoices and 3 more/ })
+    .getByRole('button', { name: 'Add' })
+    .click();
+  await radio('In place of the current collections').check();
+  await page.reload();
+  await page.getByText(/would include the update of t0.invoices and 3 more at/).waitFor();
+  await check('restore-damaged');
+  await button('Select the moment before the earliest').click();
+  await button('Review the plan…').click();
+  await page.getByRole('dialog').getByText('Data is replaced').waitFor();
+  await check('replace-plan');
+  await confirmAndApply();
+  expect(await openInvoices(shop, sizes.length)).toEqual(sizes);
+  const countPeople = (): Promise<number> =>
+    shop.withClient((client) => client.db('crm').collection('people').countDocuments(), 'databaseAdmin');
+  expect(await countPeople()).toBe(1);
+
+  await page.getByRole('link', { name: 'Backups', exact: true }).click();
+  await button('Undo…').click();
+  await confirmAndApply();
+  expect([await openInvoices(shop, sizes.length), await countPeople()]).toEqual([[0, 0, 0, 0], 0]);
+});
+
 test("a backup's row restores into a new database", { timeout: LONG }, async () => {
   await restoreFromRow();
   await page.getByLabel('Name of the new database').fill('copy');
+  await button('Review the plan…').click();
+  await button('Create database').waitFor();
+  await page.goBack();
   await button('Review the plan…').click();
   await button('Create database').click();
   await untilComplete();
@@ -93,11 +163,15 @@ test('a time outside the range is refused, and one within it is restored in plac
   expect(await button('Review the plan…').isDisabled()).toBe(true);
   await page.getByLabel('Time (UTC)').fill(moment.toISOString().slice(0, 19).replace(/:00$/, ''));
   await radio('In place').check();
+  // The chosen time survives a reload, and the archive's next upload.
+  await page.reload();
+  const restorable = page.getByText(/^Restorable to any second/);
+  const range = await restorable.textContent();
+  await insert(shop, 'shop.orders', [4]);
+  await stack.until(async () => (await restorable.textContent()) !== range, 'a longer range');
   await check('restore-time');
   await button('Review the plan…').click();
-  await page.getByLabel('Type shop to confirm').fill('shop');
-  await button('Apply plan').click();
-  await untilComplete();
+  await confirmAndApply();
   expect(await contents(shop)).toEqual({ 'shop.orders': [1, 2] });
 });
 

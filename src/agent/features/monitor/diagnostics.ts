@@ -7,10 +7,12 @@ import { pause } from '../../../base/clock.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { namesIn } from '../../../collections/liveCatalog.ts';
 import { codeOf } from '../../../driver/command.ts';
 import type { CollationUse } from '../../../model/mongodb/collation.ts';
 import type { CollectionFiles, DiskUsage } from '../../../protocol/diskUsage.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import { MAX_COLLECTION_NAMES } from '../../../protocol/monitor.ts';
 import type { CurrentOp } from '../../../protocol/queries.ts';
 import type { IndexPage, ShardKeys, SlowShapes } from '../../../protocol/queryStatistics.ts';
 import { bounded } from '../../../system/clock.ts';
@@ -149,6 +151,14 @@ export class Diagnostics {
       this.#measuring = null;
     });
     return Promise.race([this.#measuring, pause(this.#options.clock, MEASURE_WAIT).then(() => null)]);
+  }
+
+  async collectionNames(database: string): Promise<readonly string[]> {
+    const names = await this.#run(
+      (config) => [internalLogin(config)],
+      ({ client }) => namesIn(client.db(database)),
+    );
+    return names.slice(0, MAX_COLLECTION_NAMES);
   }
 
   async collectionFiles(namespaces: readonly string[]): Promise<CollectionFiles> {

@@ -8,6 +8,7 @@ import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';
 import { type Call, type CallOf, type Endpoint, implement } from '../../http/route.ts';
 import { memberNamed, refOf } from './members.ts';
+import { listNamespaces } from './namespaces.ts';
 import { QueryReports, type Topology } from './reports.ts';
 import { buildsOf, kill, readSamples, topologyOf } from './service.ts';
 
@@ -21,6 +22,7 @@ export function queryRoutes(deps: ApiDeps): readonly Endpoint[] {
     readBuilds: async (call) => ({
       members: (await topology(call)).members.map((one) => buildsOf(deps, one)),
     }),
+    listCollections: async (call) => listNamespaces(monitor, await topology(call), call.query('database')),
     listSlowQueries: async (call) => {
       const [period, limit] = [call.query('hours') * HOUR, call.query('limit')];
       return reports.slowQueries(await topology(call), {
