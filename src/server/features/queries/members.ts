@@ -60,6 +60,19 @@ export async function askMembers<T>(
   };
 }
 
+/** Asks one member of each replica set that holds data, a healthy one if possible. */
+export function askReplicaSets<T>(
+  members: readonly MemberStatus[],
+  ask: (ref: MemberRef) => Promise<T>,
+): Promise<Answers<T>> {
+  const withAgents = members.filter((member) => holdsData(member) && !member.external);
+  const sets = [...Map.groupBy(withAgents, ({ replicaSet }) => replicaSet).values()];
+  return askMembers(
+    sets.map((set) => set.find(({ health }) => health === 'healthy') ?? set[0]!),
+    ask,
+  );
+}
+
 /** Of the collections in `only`, or else of all. `soFar` receives each member's growing list. */
 export function askIndexes(
   monitor: AgentMonitor,
