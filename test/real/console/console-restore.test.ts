@@ -112,7 +112,8 @@ test('damage before the chosen moment is reported, and the collections are repla
     .click();
   await page.getByText('No drop or burst of the selected data was found').waitFor();
   await page
-    .getByRole('row', { name: /t0.invoices and 3 more/ })
+    .getByRole('row')
+    .filter({ hasText: 't0.invoices and 3 more' })
     .getByRole('button', { name: 'Add' })
     .click();
   await radio('In place of the current collections').check();
