@@ -37,6 +37,8 @@ interface Newest extends Part {
   readonly preview: Detector;
 }
 
+type FoundWrite = SearchResult['writes'][number];
+
 const matches = ({ since, collection }: SearchQuery, { ts, namespace }: Finding): boolean =>
   timeOf(ts) >= since && overlaps(namespace, collection);
 
@@ -97,34 +99,18 @@ export class Scan {
 
   result(query: SearchQuery): SearchResult {
     const newest = this.#newest;
-    const previewSince = newest ? timeOf(newest.start) + SECOND + WARM_UP : Number.POSITIVE_INFINITY;
-    const isPreviewed = ({ ts }: Finding): boolean => timeOf(ts) >= previewSince;
-    const combined = <T extends Finding>(foundBy: (detector: Detector) => readonly T[]): T[] => [
-      ...foundBy(this.#detector).filter((each) => !isPreviewed(each)),
-      ...(newest ? foundBy(newest.preview).filter(isPreviewed) : []),
-    ];
     const isInQuery = (each: Finding): boolean => matches(query, each) && timeOf(each.ts) <= query.until;
     const isWanted = ({ recurring }: Finding): boolean => query.all || !recurring;
-    const found = combined((detector) => detector.found).filter(isInQuery);
+    const found = this.#foundBy((detector) => detector.found).filter(isInQuery);
     const wanted = found.filter(isWanted);
     const shown = limited(wanted, query.limit);
     // A sweep that began in the warm-up may be a routine whose beginning was not read.
-    const sweeps = combined((detector) => detector.sweeps.found).filter(
+    const sweeps = this.#foundBy((detector) => detector.sweeps.found).filter(
       (sweep) => isWanted(sweep) && timeOf(sweep.ts) >= query.since,
     );
     const { sweepOf, small } = matchSweeps(sweeps, wanted);
     const smallWrites = small.filter(isInQuery).sort(byTimestamp);
-    const present = (each: Finding): SearchResult['writes'][number] => {
-      const { ts, ...write } = each;
-      const writtenAt = this.#detector.writtenAt(ts) ?? newest?.preview.writtenAt(ts);
-      const sweep = sweepOf.get(each);
-      return {
-        ...write,
-        position: formatPosition(ts),
-        ...(writtenAt !== undefined && { writtenAt }),
-        ...(sweep && { sweep: formatPosition(sweep.ts) }),
-      };
-    };
+    const present = (each: Finding): FoundWrite => this.#present(each, sweepOf.get(each));
     const isTruncated =
       this.#detector.hasLostFindings || Math.max(countUnusual(wanted), smallWrites.length) > MAX_FOUND_WRITES;
     const readAhead = this.#windowProgress + (newest ? newest.until - timeOf(newest.start) : 0);
@@ -139,6 +125,27 @@ export class Scan {
         ...[...this.#gaps.values()].sort((a, b) => a.from - b.from).map(describeGap),
         ...this.#unknownCommands(query),
       ],
+    };
+  }
+
+  /** Takes the newest findings from the preview, and the others from the forward pass. */
+  #foundBy<T extends Finding>(read: (detector: Detector) => readonly T[]): readonly T[] {
+    const newest = this.#newest;
+    if (newest === undefined) return read(this.#detector);
+    const isPreviewed = ({ ts }: Finding): boolean => timeOf(ts) >= timeOf(newest.start) + SECOND + WARM_UP;
+    return [
+      ...read(this.#detector).filter((each) => !isPreviewed(each)),
+      ...read(newest.preview).filter(isPreviewed),
+    ];
+  }
+
+  #present({ ts, ...write }: Finding, sweep: Finding | undefined): FoundWrite {
+    const writtenAt = this.#detector.writtenAt(ts) ?? this.#newest?.preview.writtenAt(ts);
+    return {
+      ...write,
+      position: formatPosition(ts),
+      ...(writtenAt !== undefined && { writtenAt }),
+      ...(sweep && { sweep: formatPosition(sweep.ts) }),
     };
   }
 

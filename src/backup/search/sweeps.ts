@@ -36,12 +36,12 @@ interface OpenSweep {
 }
 
 /** `ts` is that of its first write, `namespace` is its name pattern, and `count` is its total. */
-export interface Sweep extends Finding {
+interface Sweep extends Finding {
   readonly collections: readonly Pick<Visited, 'writes' | 'lastSecond'>[];
 }
 
 /** Empty if the writes may be unrelated: they have fewer than two bursts, and reach less than one collection a second. */
-function sweepOf({ collections: byName }: OpenSweep): readonly Sweep[] {
+function asSweep({ collections: byName }: OpenSweep): readonly Sweep[] {
   if (byName.size < 2) return [];
   const collections = [...byName.values()];
   const [first, last] = [collections[0]!.writes, collections.at(-1)!.writes];
@@ -82,7 +82,7 @@ export class Sweeps {
 
   /** Includes those that later entries may add to. A sweep can be recurring, like any finding. */
   get found(): readonly Sweep[] {
-    const all = [...this.#ended, ...[...this.#open.values()].flatMap(sweepOf)].map((sweep) => ({ ...sweep }));
+    const all = [...this.#ended, ...[...this.#open.values()].flatMap(asSweep)].map((sweep) => ({ ...sweep }));
     const recurrence = new Findings(() => false);
     for (const sweep of all) recurrence.add(sweep);
     return all;
@@ -102,7 +102,7 @@ export class Sweeps {
     for (const [key, open] of this.#open) {
       if (second - open.lastSecond <= PAUSE_SECONDS) break;
       this.#open.delete(key);
-      for (const sweep of sweepOf(open)) {
+      for (const sweep of asSweep(open)) {
         this.#ended.push(sweep);
         this.#endedCollections += sweep.collections.length;
       }
@@ -119,18 +119,18 @@ export function matchSweeps(
 ): { readonly sweepOf: ReadonlyMap<Finding, Sweep>; readonly small: readonly Finding[] } {
   const keyOf = ({ kind, namespace }: Finding): string => `${kind} ${namespace}`;
   const burstsByKey = Map.groupBy(bursts, keyOf);
-  const matched = new Map<Finding, Sweep>();
+  const sweepOf = new Map<Finding, Sweep>();
   const small: Finding[] = [];
   for (const sweep of sweeps)
     for (const { writes, lastSecond } of sweep.collections) {
       const own = (burstsByKey.get(keyOf(writes)) ?? []).filter(
         ({ ts }) => ts >= writes.ts && secondOf(ts) <= lastSecond,
       );
-      for (const burst of own) matched.set(burst, sweep);
+      for (const burst of own) sweepOf.set(burst, sweep);
       if (own.some(({ ts }) => ts === writes.ts)) continue;
       const count = own.reduce((rest, burst) => rest - burst.count, writes.count);
       small.push({ ...writes, count: Math.max(1, count), recurring: sweep.recurring });
-      matched.set(small.at(-1)!, sweep);
+      sweepOf.set(small.at(-1)!, sweep);
     }
-  return { sweepOf: matched, small };
+  return { sweepOf, small };
 }

@@ -49,8 +49,9 @@ export const linesOf = (names: string): readonly string[] =>
     .map((line) => line.trim())
     .filter((name) => name !== '');
 
+/** Without duplicates, which a pasted list may have. */
 export const namespacesOf = ({ what, names }: Form): readonly string[] =>
-  what === 'several' ? linesOf(names) : linesOf(names).slice(0, 1);
+  what === 'several' ? [...new Set(linesOf(names))] : linesOf(names).slice(0, 1);
 
 /** The fields that select these names. One collection becomes several if necessary. */
 export function selecting({ what }: Form, names: readonly string[]): Partial<Form> {
