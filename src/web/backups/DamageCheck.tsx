@@ -42,7 +42,7 @@ export function DamageCheck({ search, source, selection, isSearchShown, choose }
       {earliest ? (
         <Notice
           tone="warn"
-          title="The selected data was already changed at this moment"
+          title="The selected data may already be damaged at this moment"
           actions={
             <SmallButton onClick={() => choose({ kind: 'write', write: earliest })}>
               Select the moment before the earliest

@@ -230,7 +230,7 @@ const What = ({
         label="One collection"
         description={
           hasSnapshots
-            ? 'It comes back under a new name or in place, without downtime.'
+            ? 'It comes back under a new name or in place, without a restart.'
             : 'This needs a snapshot, and there is none.'
         }
         disabled={!hasSnapshots}
@@ -242,7 +242,7 @@ const What = ({
         label="Several collections, or one tenant"
         description={
           hasSnapshots
-            ? 'They come back together, under new names or in place, without downtime.'
+            ? 'They come back together, under new names or in place, without a restart.'
             : 'This needs a snapshot, and there is none.'
         }
         disabled={!hasSnapshots}
@@ -378,7 +378,7 @@ function WhereCollections({ database, form, set }: StepProps): ReactNode {
           <KeepData form={form} set={set} />
           <Checkbox
             label="Pause expiry"
-            description="The collections come back without their TTLs, and the result says how to set them."
+            description="The collections come back without their TTLs, so nothing expires until you set them again."
             checked={form.pausesExpiry}
             onChange={({ target }) => set({ pausesExpiry: target.checked })}
           />

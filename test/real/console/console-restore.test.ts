@@ -182,7 +182,8 @@ test('the checklist counts its failures, and shows each command once', async () 
   await failed.first().waitFor();
   await page.getByText(new RegExp(`^${await failed.count()} of \\d+ checks failed$`)).waitFor();
   const commands = await page.locator('.copyable code').allTextContents();
-  expect(commands.filter((command) => command === 'belay host token --setup')).toHaveLength(1);
+  // Both the recovery point and the drill of the clone need its backups.
+  expect(commands.filter((command) => command.startsWith('belay init copy'))).toHaveLength(1);
   expect(commands).toEqual([...new Set(commands)]);
   await check('checklist');
 });
