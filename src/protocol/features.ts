@@ -69,6 +69,8 @@ const LIMITATIONS = {
   migration: 'run a migration',
   severalCollections: ['restore several collections at once', 'name one collection and its new name'],
   replaceCollections: ['replace collections', 'restore them under new names with restoreAs (--as)'],
+  /** Includes recording the TTLs that a copy lacks, and naming the missing users. */
+  restoreOmissions: 'set the TTLs of restored collections, or bring their users back',
   partialSnapshots: 'measure or select the files of collections',
   proofs: 'prove snapshots',
   expectReleases: 'look for the Percona releases that the control plane names',

@@ -14,7 +14,7 @@ import { expiryCommands, expiryGoal } from './expiry.ts';
 import { type ConfigMember, ownerMarker, type ReplSetConfig } from './facts.ts';
 import { type Login, login } from './login.ts';
 import { migrationCommands } from './migration.ts';
-import { recoveryCommands } from './recovery.ts';
+import { recoveryCommands, setTtlsFields } from './recovery.ts';
 import {
   flag,
   list,
@@ -229,6 +229,7 @@ export const memberCommand = union('kind', {
   startMove: shardRemovalCommands.startMove,
   ...dataDirectoryCommands,
   ...recoveryCommands,
+  setTtls: setTtlsFields,
   ...migrationCommands,
 });
 export type MemberCommand = z.output<typeof memberCommand>;

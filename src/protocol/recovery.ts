@@ -5,6 +5,7 @@ import { type Bytes, GIB, MIB } from '../base/units.ts';
 import { type ProofVerdict, proofVerdictSchema } from '../model/kinds/proof.ts';
 import { type IndexChange, type RehearsalResult, rehearsalResult } from '../model/kinds/rehearsal.ts';
 import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
+import { type Omissions, omissionsSchema } from '../model/kinds/restoreOmissions.ts';
 import { login } from './login.ts';
 import {
   flag,
@@ -93,8 +94,23 @@ const jobFields = {
   skipChecks: flag.exactOptional(),
 };
 
+/** What a job does about the users and roles that its whole databases have lost. Names have the form `db.name`. */
+const userRules = object({
+  /** `name` only reports them. `only` brings them back, and copies no collection. */
+  action: z.enum(['name', 'restore', 'only']),
+  /** These are never brought back. */
+  managedUsers: list(text, 100_000),
+  managedRoles: list(text),
+  /** Neither are those with privileges outside the databases. */
+  withinDatabases: flag,
+});
+export type UserRules = z.output<typeof userRules>;
+
 const collectionFields = {
   ...jobFields,
+  /** The name of the Restore, under which its omissions are recorded. */
+  restore: text.exactOptional(),
+  users: userRules.exactOptional(),
   /** For a sharded cluster. `source` is then that of the config servers. */
   cluster: object({ shards: list(recoverySource), router: routerAccess }).exactOptional(),
   /** The copies take the place of the selected collections, which stay under other names. `to` is then `*.*`. */
@@ -134,6 +150,7 @@ const recoveryJob = union('kind', {
   replaced: {
     action: z.enum(['undo', 'drop']),
     by: text,
+    restore: text.exactOptional(),
     from: list(text),
     cluster: object({ router: routerAccess }).exactOptional(),
   },
@@ -165,6 +182,27 @@ export const recoveryCommands = {
   endSampling: {},
 };
 export type RecoveryCommand = UnionOf<typeof recoveryCommands>;
+
+/** The command `setTtls` sets some of the TTLs that a restore has left out. It is repeated until all are counted in its result. */
+export const setTtlsFields = {
+  restore: text,
+  /** The uid of the Operation. Another one tries again what this one could not set. */
+  operation: text,
+  router: routerAccess.exactOptional(),
+};
+
+export const ttlProgress = object({
+  total: number,
+  set: number,
+  /** Somebody has set another value. */
+  kept: number,
+  /** The collection or the index was not found. */
+  gone: number,
+  refused: number,
+  /** The first that are gone or were refused, with the reasons. */
+  examples: list(text),
+});
+export type TtlProgress = z.output<typeof ttlProgress>;
 
 export const RECOVERY_STAGES = [
   'files',
@@ -228,6 +266,8 @@ export const recoveryReport = object({
   /** It holds no value from a query or a document. */
   rehearsal: (rehearsalResult as z.ZodType<RehearsalResult>).exactOptional(),
   proof: (proofVerdictSchema as z.ZodType<ProofVerdict>).exactOptional(),
+  /** Of a collection restore. Absent if there are none. */
+  omissions: (omissionsSchema as z.ZodType<Omissions>).exactOptional(),
 });
 export type RecoveryReport = z.output<typeof recoveryReport>;
 

@@ -69,6 +69,34 @@ describe.skipIf(ownCluster() === undefined)('a recovery window in pods', () => {
     expect(await (await items()).distinct('_id')).toEqual([1, 2]);
   });
 
+  test("a Restore brings a tenant's user back, and an Operation sets its TTL", async () => {
+    const tenant = (await belay.connect(user)).db('tenant');
+    await tenant.collection('carts').createIndex({ at: 1 }, { expireAfterSeconds: 9 });
+    await tenant.command({ createUser: 'app', pwd: 'password-1', roles: ['readWrite'] });
+    await tenant.command({ createUser: 'boss', pwd: 'password-2', roles: [{ role: 'root', db: 'admin' }] });
+    const pointInTime = await nextSecond();
+    await tenant.command({ dropAllUsersFromDatabase: 1 });
+    await tenant.dropDatabase();
+    await untilRestorable(pointInTime);
+    const mongodbResourceRef = { name: 'orders' };
+    const spec = { pointInTime, namespaces: ['tenant.*'], restoreAs: 'tenant.*', users: 'Include' };
+    await belay.apply(documentOf('Restore', 'tenant', { mongodbResourceRef, ...spec }));
+    await belay.phase('restores.belay.dev/tenant', 'Succeeded');
+    expect((await belay.get('restores.belay.dev/tenant')).status).toMatchObject({
+      message: expect.stringMatching(/"type":"ResumeExpiry","restore":"tenant-.* kubectl create/),
+      omissions: {
+        ttls: [{ namespace: 'tenant.carts', index: 'at_1', expireAfterSeconds: 9 }],
+        restoredUsers: [{ name: 'tenant.app' }],
+        missingUsers: [{ name: 'tenant.boss' }],
+      },
+    });
+    await belay.apply(
+      documentOf('Operation', 'ttls', { mongodbResourceRef, type: 'ResumeExpiry', restore: 'tenant' }),
+    );
+    await belay.phase('operations.belay.dev/ttls', 'Succeeded');
+    await tenant.collection('carts').createIndex({ at: 1 }, { expireAfterSeconds: 9 });
+  });
+
   test('neither a protected MongoDB nor its namespace can be deleted', async () => {
     for (const target of ['mdb/orders', `namespace/${belay.namespace}`])
       await expect(belay.kubectl('delete', target, '--cascade=foreground', '--wait=false')).rejects.toThrow(

@@ -10,11 +10,13 @@ import {
   restoreCollections,
 } from '../../src/agent/features/snapshotRestore/collections/job.ts';
 import type { Live } from '../../src/agent/features/snapshotRestore/collections/live.ts';
+import { setTtls } from '../../src/agent/features/snapshotRestore/collections/setTtls.ts';
 import type { withNamespaces } from '../../src/agent/features/snapshotRestore/namespaces.ts';
 import type { RecoveryContext } from '../../src/agent/jobs/context.ts';
 import { GIB } from '../../src/base/units.ts';
 import { namesIn } from '../../src/collections/liveCatalog.ts';
-import type { CollectionJob } from '../../src/protocol/recovery.ts';
+import { NO_OMISSIONS, type Omissions } from '../../src/model/kinds/restoreOmissions.ts';
+import { type CollectionJob, type TtlProgress, ttlProgress } from '../../src/protocol/recovery.ts';
 import { recordData } from '../../src/selftest/state.ts';
 import { ROOT, Source } from './migration/source.ts';
 import { MONGODB } from './mongodb.ts';
@@ -35,6 +37,7 @@ const live: Live = (_, work) => work(client);
 /** One job with its record, as an agent keeps it. */
 export class Job {
   readonly warnings: string[] = [];
+  omissions: Omissions = NO_OMISSIONS;
   record: CopyRecord;
   /** Runs once when the copies are complete. The servers are the backup until then, and the live database afterwards. */
   afterCopy?: () => Promise<unknown>;
@@ -49,6 +52,7 @@ export class Job {
       kind: 'collections',
       from,
       source: { replicaSet: 'cfg' },
+      restore: key,
       ...cluster,
       ...(typeof to === 'string' ? { to } : to),
     } as unknown as CollectionJob;
@@ -66,6 +70,9 @@ export class Job {
       measures: new Set(),
       signal: abort.signal,
       warn: (message) => void this.warnings.push(message),
+      omitted: (omissions) => {
+        this.omissions = omissions;
+      },
       progress: (_stage, _done, _total, message) => {
         if (isReached || progress === undefined || !message?.includes(progress)) return;
         isReached = true;
@@ -95,6 +102,17 @@ export class Job {
       return result;
     };
     return restoreCollections(context, this.#job, target, recover).finally(() => own.close());
+  }
+
+  /** Repeats the agent's command like an operation. */
+  async setTtls(): Promise<TtlProgress> {
+    const command = { restore: this.#job.restore ?? '', operation: randomBytes(4).toString('hex') };
+    for (;;) {
+      const outcome = await setTtls(live, command);
+      if (outcome.kind !== 'done') throw new Error(outcome.message);
+      const progress = ttlProgress.parse(outcome.result);
+      if (progress.set + progress.kept + progress.gone + progress.refused === progress.total) return progress;
+    }
   }
 
   async cancel(): Promise<void> {

@@ -5,6 +5,7 @@ import { isDiskFull } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import type { RestoreCause } from '../../model/kinds/restoreCause.ts';
+import type { Omissions } from '../../model/kinds/restoreOmissions.ts';
 import { LAYOUT_OPTIONS } from '../../model/mongodb/serverOptions.ts';
 import type {
   RecoveryFault,
@@ -39,6 +40,8 @@ export interface RecoveryContext {
   readonly beforeDownload?: (bytes: Bytes) => void;
   /** Adds to the download that a collection restore reports. */
   readonly downloaded?: (addition: Partial<SnapshotDownload>) => void;
+  /** Reports what a collection restore has left out. */
+  readonly omitted?: (omissions: Omissions) => void;
 }
 
 /** What a temporary mongod needs. */

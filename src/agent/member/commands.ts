@@ -17,6 +17,8 @@ import type { Observer } from '../core/database/observer.ts';
 import { signal } from '../core/process/launch.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
 import { isRepairCommand, runRepair } from '../features/commands/repair.ts';
+import { liveDatabase } from '../features/snapshotRestore/collections/live.ts';
+import { setTtls } from '../features/snapshotRestore/collections/setTtls.ts';
 import { CommandQueue } from './commandQueue.ts';
 import type { MemberContext } from './context.ts';
 import type { MemberData } from './data.ts';
@@ -52,6 +54,7 @@ export class MemberCommands {
     if (isRepairCommand(command)) return this.#repair(command, options);
     if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);
     if (command.kind === 'setExpiry') return this.#setExpiry(command);
+    if (command.kind === 'setTtls') return setTtls(liveDatabase(config, command.router), command);
     if (command.kind === 'startMove') return Promise.resolve(this.#parts.drain.startMove(command));
     return this.#queue.run(options.stepId, command.kind, () =>
       command.kind === 'applySettings'

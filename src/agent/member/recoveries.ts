@@ -354,6 +354,10 @@ export class Recoveries {
         const warnings = [...new Set([...(entry.report.warnings ?? []), message])].slice(0, MAX_WARNINGS);
         entry.report = { ...entry.report, warnings };
       },
+      omitted: (omissions) => {
+        if (Object.values(omissions.totals).some((total) => total > 0))
+          entry.report = { ...entry.report, omissions };
+      },
       logExit: (lines) => {
         const redactor = new Redactor().add(job).add(config());
         this.#options.log.warn('a temporary mongod exited', {

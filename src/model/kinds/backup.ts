@@ -24,6 +24,7 @@ import { oplogFileSchema } from './oplogFile.ts';
 import { proofSchema } from './proof.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
+import { omissionsSchema } from './restoreOmissions.ts';
 
 /** The fields of a range that a Backup and a storage's finding share. */
 const oplogRangeFields = {
@@ -537,6 +538,12 @@ const restoreSpec = z.strictObject({
     .describe(
       'Put the collections in namespaces in the place of the current ones, which are kept for an undo. The database stays online. Snapshots only.',
     ),
+  users: z
+    .enum(['Include', 'Only'])
+    .optional()
+    .describe(
+      'Bring back the missing users and roles of each "db.*" in namespaces, with their old passwords. Include needs replace or restoreAs. Only restores no collections. Snapshots only.',
+    ),
 });
 
 const restoreStatus = z.strictObject({
@@ -575,6 +582,7 @@ const restoreStatus = z.strictObject({
   oplogFile: oplogFileSchema
     .optional()
     .describe("Whether the restore of a snapshot skipped the oplog's file."),
+  omissions: omissionsSchema.optional().describe('What a restore of collections has left out.'),
   pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
   startedAt: timestampText().optional().describe('Start time.'),
   finishedAt: timestampText().optional().describe('Completion time.'),

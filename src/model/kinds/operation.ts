@@ -116,7 +116,15 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('ResumeAdoption').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('Cutover').describe(TYPE_TEXT), ...target, ...cutoverFields }),
   z.strictObject({ type: z.literal('RestartMigration').describe(TYPE_TEXT), ...target }),
-  z.strictObject({ type: z.literal('ResumeExpiry').describe(TYPE_TEXT), ...target }),
+  z.strictObject({
+    type: z.literal('ResumeExpiry').describe(TYPE_TEXT),
+    ...target,
+    restore: nameText('orders-1')
+      .optional()
+      .describe(
+        'A Restore of collections. The TTLs that it left out are set, and the TTL monitor is not changed.',
+      ),
+  }),
   z.strictObject({ type: z.literal('AcceptDataLoss').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('RetryPatch').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('SkipPatch').describe(TYPE_TEXT), ...target }),

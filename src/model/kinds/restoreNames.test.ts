@@ -52,3 +52,18 @@ test.each(['shop', 'a*b', 'é'.repeat(31), '😀'.repeat(15)])(
     expect(nameBytes(to)).toBe(Buffer.byteLength(to));
   },
 );
+
+test.each([
+  [{ users: 'Include', namespaces: ['shop.*', 'crm.a'], replace: true }, []],
+  [{ users: 'Include', namespaces: ['shop.*'], restoreAs: 'shop.*' }, []],
+  [{ users: 'Only', namespaces: ['shop.*'] }, []],
+  [{ users: 'Include' }, ['users']],
+  [{ users: 'Include', namespaces: ['shop.*'] }, ['users']],
+  [{ users: 'Include', namespaces: ['shop.a'], replace: true }, ['users']],
+  [{ users: 'Only', namespaces: ['admin.*'] }, ['namespaces']],
+  [{ users: 'Only', namespaces: ['shop.*', 'crm.a'] }, ['namespaces']],
+  [{ users: 'Only', namespaces: ['shop.*'], replace: true }, ['replace']],
+])('the users of %j', (spec, fields) => {
+  const { problems } = restoreRules({ spec: { backup: 'nightly', ...spec } });
+  expect(problems.map(({ path }) => path)).toEqual(fields.map((field) => `spec.${field}`));
+});

@@ -10,11 +10,12 @@ export interface RestoreNames {
 /** The new names of a restore in place. */
 export const OLD_NAMES = '*.*';
 
-/** Whether a Restore copies collections from a snapshot into the running database. */
+/** Whether a Restore copies collections, or only their users, from a snapshot into the running database. */
 export const copiesCollections = (spec: {
   readonly restoreAs?: unknown;
   readonly replace?: unknown;
-}): boolean => spec.restoreAs !== undefined || spec.replace === true;
+  readonly users?: unknown;
+}): boolean => spec.restoreAs !== undefined || spec.replace === true || spec.users === 'Only';
 
 /** The most entries in `spec.namespaces`. */
 export const MAX_NAMESPACES = 1_000;

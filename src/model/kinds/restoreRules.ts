@@ -5,6 +5,7 @@ import {
   databaseOf,
   isOneCollection,
   isSystemNamespace,
+  isWholeDatabase,
   MAX_DATABASE_BYTES,
   MAX_NAMESPACE_BYTES,
   MAX_NAMESPACES,
@@ -56,6 +57,34 @@ function newNamesProblem(names: RestoreNames): string | null {
   return null;
 }
 
+function userProblems(spec: Loose, given: (field: string) => boolean): readonly Problem[] {
+  const from = listAt(spec, 'namespaces').map(String);
+  if (!from.some(isWholeDatabase))
+    return [{ path: 'spec.users', message: 'needs a whole database in spec.namespaces, such as "shop.*"' }];
+  if (spec['users'] !== 'Only')
+    return given('replace') || given('restoreAs')
+      ? []
+      : [
+          {
+            path: 'spec.users',
+            message:
+              'needs spec.replace or spec.restoreAs; to restore no collections, set it to Only (--users-only)',
+          },
+        ];
+  const namesProblem = from.every(isWholeDatabase)
+    ? oldNamesProblem(from)
+    : 'must be whole databases when spec.users is Only';
+  return [
+    ...(namesProblem === null ? [] : [{ path: 'spec.namespaces', message: namesProblem }]),
+    ...['replace', 'restoreAs', 'previousData', 'keepFor', 'pauseExpiry']
+      .filter(given)
+      .map((field) => ({
+        path: `spec.${field}`,
+        message: 'has no effect when spec.users is Only; remove it',
+      })),
+  ];
+}
+
 /** A Restore names either a backup or an earlier Restore. */
 export function restoreRules(document: Loose): {
   readonly problems: readonly Problem[];
@@ -68,7 +97,16 @@ export function restoreRules(document: Loose): {
       : spec[field] != null && !(field === 'replace' && spec[field] === false);
   const problem = (field: string, message: string): Problem => ({ path: `spec.${field}`, message });
   const problems = given('undo')
-    ? ['backup', 'backupNamespace', 'pointInTime', 'oplogPosition', 'namespaces', 'restoreAs', 'replace']
+    ? [
+        'backup',
+        'backupNamespace',
+        'pointInTime',
+        'oplogPosition',
+        'namespaces',
+        'restoreAs',
+        'replace',
+        'users',
+      ]
         .filter(given)
         .map((field) => problem(field, 'cannot be combined with spec.undo; remove one of them'))
     : [];
@@ -80,6 +118,7 @@ export function restoreRules(document: Loose): {
     problems.push(problem('previousData', 'must be Keep or Discard with spec.undo'));
   if (given('keepFor') && spec['previousData'] === 'Discard')
     problems.push(problem('keepFor', 'has no effect when spec.previousData is Discard; remove one of them'));
+  if (given('users') && !given('undo')) problems.push(...userProblems(spec, given));
   const warnings: Problem[] = [];
   if (given('replace') && given('restoreAs'))
     problems.push(problem('replace', 'cannot be combined with spec.restoreAs; remove one of them'));

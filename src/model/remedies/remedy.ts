@@ -37,7 +37,7 @@ type Action =
       readonly storage?: string;
     }
   | { readonly action: 'DeleteRestore'; readonly restore: string }
-  | { readonly action: 'ResumeExpiry' }
+  | { readonly action: 'ResumeExpiry'; readonly restore?: string }
   | { readonly action: 'AcceptDataLoss' }
   | { readonly action: 'RetryPatch' }
   | { readonly action: 'SkipPatch' }
@@ -209,7 +209,7 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
     case 'DeleteRestore':
       return belay(namespace, 'delete', 'restores', remedy.restore);
     case 'ResumeExpiry':
-      return belay(namespace, 'resume-expiry', name);
+      return belay(namespace, 'resume-expiry', name, ...option('--restore', remedy.restore));
     case 'AcceptDataLoss':
       return belay(namespace, 'accept-data-loss', name);
     case 'RetryPatch':
@@ -267,13 +267,14 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'AbortAdoption':
     case 'ResumeAdoption':
     case 'RestartMigration':
-    case 'ResumeExpiry':
     case 'StartBalancer':
     case 'AcceptDataLoss':
     case 'RetryPatch':
     case 'SkipPatch':
     case 'RevertPatch':
       return operation(remedy.action);
+    case 'ResumeExpiry':
+      return operation(remedy.action, { restore: remedy.restore });
     case 'ForceCutover':
       return operation('Cutover', { force: true });
     case 'OverrideWindows':

@@ -17,7 +17,7 @@ import {
   waitOf,
 } from './core/operations/queue.ts';
 import type { OperationRule, OperationRules } from './core/operations/rule.ts';
-import type { OperationRequest, RunningOperation } from './core/operations/types.ts';
+import type { OperationRequest, RunningOperation, WorkKind } from './core/operations/types.ts';
 import { type PlannerInput, withViews } from './core/planner.ts';
 import type { State } from './core/types.ts';
 import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
@@ -27,6 +27,7 @@ import { FORCE_RECONFIG } from './lifecycle/membership/quorum.ts';
 import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
 import { RETRY_PATCH, REVERT_PATCH, SKIP_PATCH } from './patches/operations.ts';
 import { ACCEPT_DATA_LOSS } from './protection/backup/catalog/missingData.ts';
+import { SET_OMITTED_TTLS } from './protection/collectionRestore/omittedTtls.ts';
 import { ACCEPT_INTERRUPTED } from './protection/restore/interrupted.ts';
 import { RESUME_EXPIRY } from './protection/restore/ttlExpiry.ts';
 import { frozenTargets, KILL } from './repair/operations/kill.ts';
@@ -62,17 +63,23 @@ const BY_TYPE: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   StopBalancer: STOP_BALANCER,
 };
 
-/** A Replace in pods, a Restart of frozen members and the acceptance of an interrupted restore or a lost volume have their own rules. */
+const BY_WORK: Readonly<Partial<Record<WorkKind, OperationRule>>> = {
+  Kill: KILL,
+  ReplaceVolume: REPLACE_VOLUME,
+  SetTtls: SET_OMITTED_TTLS,
+};
+
+/** Some types have other rules in special cases, such as a Replace in pods or a Restart of frozen members. */
 const RULES: OperationRules = {
   forRequest: (input, request) => {
     const { type } = request.spec;
     if (type === 'Replace' && capabilitiesOf(input.desired).externalRuntimes) return REPLACE_VOLUME;
     if (type === 'AcceptDataLoss' && input.state.restore?.interrupted) return ACCEPT_INTERRUPTED;
     if (type === 'AcceptDataLoss' && membersAwaitingConsent(input).length > 0) return ACCEPT_VOLUME_LOSS;
+    if (type === 'ResumeExpiry' && request.spec.restore !== undefined) return SET_OMITTED_TTLS;
     return frozenTargets(input, request) === null ? BY_TYPE[type] : KILL;
   },
-  forRunning: ({ type, work }) =>
-    work.kind === 'Kill' ? KILL : work.kind === 'ReplaceVolume' ? REPLACE_VOLUME : BY_TYPE[type],
+  forRunning: ({ type, work }) => BY_WORK[work.kind] ?? BY_TYPE[type],
 };
 
 type Input = Omit<PlannerInput, 'all'>;

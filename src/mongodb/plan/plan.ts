@@ -49,6 +49,7 @@ import { planSuspension } from './lifecycle/removal/suspension.ts';
 import { planShards } from './lifecycle/sharding/sharding.ts';
 import { planBackupCleanup, planLastUpload } from './protection/backup/cleanup.ts';
 import { planBackups } from './protection/backup/plan.ts';
+import { planOmittedTtls } from './protection/collectionRestore/omittedTtls.ts';
 import { planCollectionRestores } from './protection/collectionRestore/progress.ts';
 import { planProofs } from './protection/proof/progress.ts';
 import { planRehearsals } from './protection/rehearsal/progress.ts';
@@ -139,6 +140,7 @@ const BOOTSTRAP: readonly Planner[] = [
   planPasswordRotation,
   planShards,
   unlessBackupsOnly(planUsers),
+  planOmittedTtls,
 ];
 
 /**

@@ -22,6 +22,7 @@ import { PROVISIONING_STEPS } from './lifecycle/provisioning/steps.ts';
 import { REMOVAL_STEPS } from './lifecycle/removal/steps.ts';
 import { SHARDING_STEPS } from './lifecycle/sharding/sharding.ts';
 import { BACKUP_STEPS } from './protection/backup/steps.ts';
+import { OMITTED_TTL_STEPS } from './protection/collectionRestore/omittedTtls.ts';
 import { COLLECTION_RESTORE_STEPS } from './protection/collectionRestore/progress.ts';
 import { PROOF_STEPS } from './protection/proof/progress.ts';
 import { REHEARSAL_STEPS } from './protection/rehearsal/progress.ts';
@@ -45,6 +46,7 @@ export const STEPS: StepTable<Step> = {
   ...SHARD_REMOVAL_STEPS,
   ...RESTORE_STEPS,
   ...COLLECTION_RESTORE_STEPS,
+  ...OMITTED_TTL_STEPS,
   ...PROOF_STEPS,
   ...REHEARSAL_STEPS,
   ...REMOVAL_STEPS,

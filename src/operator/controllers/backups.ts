@@ -259,6 +259,7 @@ async function submit(scope: Scope, project: Project): Promise<{ readonly status
   )
     throw new Halt(pending('Waiting', `Waiting for Backup ${backup.metadata.name} to finish`));
   const undone = scope.get('Restore', `${scope.namespace}/${resource.spec?.undo ?? ''}`);
+  const resumed = scope.get('Restore', `${scope.namespace}/${textAt(resource.spec, 'restore') ?? ''}`);
   try {
     if (isCancellation(resource)) {
       const cancelled = scope.get('Operation', `${scope.namespace}/${resource.spec?.operation ?? ''}`);
@@ -270,6 +271,7 @@ async function submit(scope: Scope, project: Project): Promise<{ readonly status
       ...defaultsOf(scope),
       ...resource.spec,
       ...(undone && { undo: remoteName(undone) }),
+      ...(resumed && { restore: remoteName(resumed) }),
       mongodbResourceRef: undefined,
       backupNamespace: undefined,
     };

@@ -183,6 +183,7 @@ export async function backupForTime(
     namespaces: listAt(spec, 'namespaces'),
     restoreAs: textAt(spec, 'restoreAs'),
     replace: spec['replace'],
+    users: spec['users'],
     oplogPosition: spec['oplogPosition'],
   });
   const candidates: (Candidate & { readonly listed?: ListedBackup })[] = (

@@ -2,6 +2,7 @@
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { untilStatus } from '../../support/backups.ts';
+import { nextSecond } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
 import { BackedUpSet, MONITOR_ID } from '../../support/external/backupsOnly.ts';
@@ -97,6 +98,32 @@ test('a dropped collection is found, and comes back in a clone and under a new n
     '--yes',
   );
   expect(await set.command({ count: 'marks' }, 'shop')).toMatchObject({ n: 2 });
+  await expectUnchanged();
+});
+
+test("a tenant's TTL and its user come back, but no user with more privileges", async () => {
+  const { stack, set } = orders;
+  const inTenant = (command: Document): Promise<Document> => set.command(command, 'tenant');
+  await inTenant({
+    createIndexes: 'carts',
+    indexes: [{ name: 'ttl', key: { at: 1 }, expireAfterSeconds: 9 }],
+  });
+  await inTenant({ createUser: 'app', pwd: 'password-1', roles: ['readWrite'] });
+  await inTenant({ createUser: 'boss', pwd: 'password-2', roles: [{ role: 'root', db: 'admin' }] });
+  const time = await nextSecond();
+  await inTenant({ dropAllUsersFromDatabase: 1 });
+  await inTenant({ dropDatabase: 1 });
+  await orders.untilProtected();
+  const selection = ['--collection', 'tenant.*', '--as', 'tenant.*', '--users', '--name', 'tenant'];
+  expect(await stack.run('restore', 'create', 'orders', '--time', time, ...selection)).toContain(
+    'brought back user tenant.app; missing now: user tenant.boss (it has privileges outside',
+  );
+  await stack.run('resume-expiry', 'orders', '--restore', 'tenant');
+  const { cursor } = await inTenant({ listIndexes: 'carts' });
+  expect(cursor.firstBatch).toContainEqual(expect.objectContaining({ expireAfterSeconds: 9 }));
+  await inTenant({ dropUser: 'app' });
+  await inTenant({ dropDatabase: 1 });
+  await set.command({ drop: 'belayOmissions' }, 'admin');
   await expectUnchanged();
 });
 

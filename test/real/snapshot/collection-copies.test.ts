@@ -5,8 +5,10 @@
  * tests interrupt the job at exact steps. `BELAY_TEST_VERSION` chooses the release.
  */
 import { randomBytes } from 'node:crypto';
-import { Long, ObjectId } from 'mongodb';
+import { globSync, readFileSync } from 'node:fs';
+import { type Db, type Document, Long, MongoClient, ObjectId } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { MAX_LISTED_OMISSIONS, OMISSIONS_COLLECTION } from '../../../src/model/kinds/restoreOmissions.ts';
 import { OPERATIONS } from '../../../src/selftest/operations.ts';
 import { recordData } from '../../../src/selftest/state.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
@@ -27,6 +29,7 @@ import {
 } from '../../support/collectionJobs.ts';
 import { SEED } from '../../support/comparison/restores.ts';
 import { range } from '../../support/restores.ts';
+import { EXPIRING, fillExpiring, listedTtls } from '../../support/tenants.ts';
 
 /** Restores data that the server refuses unless it is created in the right order. */
 async function restoreLegacyData(isSharded: boolean): Promise<void> {
@@ -59,6 +62,80 @@ async function restoreLegacyData(isSharded: boolean): Promise<void> {
   // The options of the copy say that its buckets mix types.
   expect(await new Job(['old.series'], 'old.again').run()).toContain('restored 2 documents');
   await db.dropDatabase();
+}
+
+const documentCounts = (db: Db): Promise<number[]> =>
+  Promise.all(EXPIRING.map((name) => db.collection(name).countDocuments()));
+
+// Morphium #340: after a restore, the TTL indexes silently stopped working.
+async function restoreExpiringData(isSharded: boolean): Promise<void> {
+  const [source, copy] = [client.db('expiring'), client.db('old')];
+  const setParameter = (parameter: Document): Promise<unknown> =>
+    servers.onEveryMongod({ setParameter: 1, ...parameter });
+  await setParameter({ ttlMonitorEnabled: false, ttlMonitorSleepSecs: 1 });
+  await fillExpiring(source);
+  if (isSharded) {
+    await source.admin().command({ shardCollection: 'expiring.plain', key: { _id: 1 } });
+    await source.admin().command({ shardCollection: 'expiring.partialSeries', key: { kind: 1 } });
+  }
+  const job = new Job(['expiring.*'], 'old.*');
+  await job.run();
+  expect(job.omissions.ttls).toHaveLength(6);
+  expect(job.omissions.ttls).toContainEqual({ namespace: 'old.clustered', expireAfterSeconds: 30 });
+
+  await setParameter({ ttlMonitorEnabled: true });
+  const untilExpired = (db: Db): Promise<void> =>
+    expect.poll(() => documentCounts(db), { timeout: 150_000, interval: 1_000 }).toEqual([0, 0, 0, 0, 0]);
+  await untilExpired(source);
+  expect([await listedTtls(copy), await documentCounts(copy)]).toEqual([{}, [1, 1, 1, 1, 1]]);
+
+  await copy.collection('plain').rename('renamed');
+  expect(await job.setTtls()).toMatchObject({ total: 6, set: 6 });
+  await copy.collection('renamed').rename('plain');
+  expect(await listedTtls(copy)).toEqual(await listedTtls(source));
+  await untilExpired(copy);
+  await fillExpiring(copy);
+  await source.dropDatabase();
+}
+
+/** The servers also provide the recovered data, so the accounts are dropped once the job has read them. */
+async function restoreDroppedUsers(): Promise<void> {
+  const tenant = client.db('tenant');
+  const stored = client.db('admin').collection('system.users');
+  await tenant.command({ createRole: 'clerk', privileges: [], roles: ['read'] });
+  await tenant.command({ createUser: 'app', pwd: 'old-password', roles: ['clerk'] });
+  const before = await stored.findOne({ db: 'tenant' });
+  const users = { action: 'restore', managedUsers: [], managedRoles: [], withinDatabases: false };
+  const job = new Job(['tenant.*'], { to: 'old.*', users });
+  job.afterCopy = async () => {
+    await tenant.command({ dropUser: 'app' });
+    await tenant.command({ dropRole: 'clerk' });
+    // CockroachDB docs #8024: a user that was created during the restore was removed.
+    await tenant.command({ createUser: 'newcomer', pwd: 'new-password', roles: [] });
+    await servers.onEveryMongod({ profile: 0, slowms: -1 });
+  };
+  await job.run();
+  await servers.onEveryMongod({ profile: 0, slowms: 100 });
+  expect(job.omissions).toMatchObject({
+    missingUsers: [],
+    restoredUsers: [{ name: 'tenant.clerk' }, { name: 'tenant.app' }],
+  });
+  const after = await stored.find({ db: 'tenant' }).sort({ _id: 1 }).toArray();
+  expect(after).toEqual([before, expect.objectContaining({ user: 'newcomer' })]);
+  const login = servers.uri({ user: 'app', pwd: 'old-password', roles: [] });
+  const app = new MongoClient(login, { authSource: 'tenant', tls: true, ca: servers.caPem });
+  expect(await app.db('old').collection('a').countDocuments().catch(String)).toContain('not authorized');
+  expect(
+    await app
+      .db('tenant')
+      .collection('a')
+      .countDocuments()
+      .finally(() => app.close()),
+  ).toBe(20);
+  const logs = globSync(`${servers.dir}/*.log`).map((file) => readFileSync(file, 'utf8'));
+  const lines = logs.flatMap((log) => log.split('\n'));
+  expect(lines.filter((line) => line.includes('"insert":"system.users"'))).not.toEqual([]);
+  expect(lines.filter((line) => line.includes('"ordered":false') && line.includes('storedKey'))).toEqual([]);
 }
 
 afterEach(async () => {
@@ -224,13 +301,53 @@ describe('a replica set', () => {
     expect(job.warnings).toEqual([expect.stringContaining('lacks its oldest 6 documents')]);
   });
 
+  test('a copy has no TTL until they are set, and lists the TTLs that act', () => restoreExpiringData(false));
+
+  test('TTLs are set on a copy that was moved to the old name, but not over a new value or on another index', async () => {
+    const [source, copy] = [client.db('changed'), client.db('old')];
+    for (const name of ['moved', 'own', 'widened', 'dropped'])
+      await source
+        .collection(name)
+        .createIndex({ at: 1 }, { expireAfterSeconds: 60, partialFilterExpression: { a: 1 } });
+    const job = new Job(['changed.*'], 'old.*');
+    await job.run();
+    await source.admin().command({ renameCollection: 'old.moved', to: 'changed.moved', dropTarget: true });
+    await copy.command({ collMod: 'own', index: { name: 'at_1', expireAfterSeconds: 5 } });
+    await copy.collection('widened').dropIndex('at_1');
+    await copy.collection('widened').createIndex({ at: 1 });
+    await copy.collection('dropped').drop();
+    await source.collection('dropped').dropIndex('at_1');
+    await source.collection('dropped').createIndex({ at: 1 }, { partialFilterExpression: { a: 1 } });
+    const progress = await job.setTtls();
+    expect(progress).toMatchObject({ set: 1, kept: 1, gone: 2 });
+    expect(progress.examples.join()).toContain('old.dropped index at_1 with expireAfterSeconds 60');
+    expect(await job.setTtls()).toEqual(progress);
+    expect(await listedTtls(copy)).toEqual({ 'own at_1': 5 });
+    expect(await listedTtls(source)).toEqual({ 'moved at_1': 60, 'own at_1': 60, 'widened at_1': 60 });
+  });
+
+  test('dropped users and roles come back, and no log has their credentials', restoreDroppedUsers);
+
+  test('the database has every difference that the result has no room for', async () => {
+    const [db, count] = [client.db('viewed'), MAX_LISTED_OMISSIONS + 1];
+    for (const n of range(count)) await db.createCollection(`v${n}`, { viewOn: 'absent', pipeline: [] });
+    const job = new Job(['viewed.*'], 'old.*');
+    await job.run();
+    expect(job.warnings.slice(4)).toEqual([`and ${count - 4} more such differences`]);
+    expect([job.omissions.notes.length, job.omissions.totals.notes]).toEqual([count - 1, count]);
+    const record = client.db('admin').collection(OMISSIONS_COLLECTION);
+    expect(await record.countDocuments({ list: 'notes' })).toBe(count);
+    await db.dropDatabase();
+  });
+
   test('the result stays short, however many collections there are', async () => {
     const count = Number(process.env['BELAY_TEST_COLLECTIONS'] ?? 30);
     for (const n of range(count))
       await client.db('many').collection(`c${n}`).createIndex({ at: 1 }, { expireAfterSeconds: 60 });
     const job = new Job(['many.*'], 'old.*');
     expect(await job.run()).toContain(`restored ${count} collections`);
-    expect(job.warnings.slice(4)).toEqual([`and ${count - 4} more such differences`]);
+    expect([job.warnings, job.omissions.totals.ttls]).toEqual([[], count]);
+    expect(await job.setTtls()).toMatchObject({ set: count });
     expect(await visibleNames('old')).toEqual(await visibleNames('many'));
     await expect(new Job(['many.*'], 'old.*').run()).rejects.toThrow(`and ${count - 4} more already exist`);
   });
@@ -300,6 +417,10 @@ describe('a sharded cluster', () => {
     await expectEqual('tenant.series ', `${/the restored one is (\S+)\)/.exec(failure)?.[1]} `);
     expect(await client.db('old').collection('series').countDocuments()).toBe(1);
   });
+
+  test('a copy has no TTL until they are set, and lists the TTLs that act', () => restoreExpiringData(true));
+
+  test('dropped users and roles come back, and no log has their credentials', restoreDroppedUsers);
 
   test('a database that did not exist is refused', async () => {
     await expect(new Job(['Tenant.*'], 'old.*').run()).rejects.toThrow('database Tenant did not exist');

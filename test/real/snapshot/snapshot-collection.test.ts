@@ -80,7 +80,7 @@ test('the copy has the documents, options and indexes of that time, and the data
   );
   await db.underWrites(() => stack.run(...restore, '--name', 'back'));
   expect((await untilRestore(stack, 'back')).message).toMatch(
-    /101 documents .*index at_1 had expireAfterSeconds/,
+    /101 documents .*index at_1 with expireAfterSeconds/,
   );
   const expected = only(before, 'shop.orders');
   expect(only(await recordState(client), 'shop.orders_old')).toEqual({

@@ -2,7 +2,7 @@
 // @module-tag console
 /** Getting several collections or a database back, from a snapshot that was taken under the busy workload. `BELAY_SEED` chooses them. */
 import { hash } from 'node:crypto';
-import type { MongoClient } from 'mongodb';
+import { type Document, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { formatPosition } from '../../../src/base/oplogPosition.ts';
 import { type RecordedState, recordData } from '../../../src/selftest/state.ts';
@@ -14,10 +14,10 @@ import { BUSY_MEMBER, BusyWorkload } from '../../support/comparison/busy.ts';
 import { SEED } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { findWrites, searchableDatabase } from '../../support/mistakes.ts';
-import { ONE_MEMBER, untilRestore } from '../../support/restores.ts';
+import { ONE_MEMBER, range, untilRestore } from '../../support/restores.ts';
 import { SNAPSHOT } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
-import { stateUnder } from '../../support/tenants.ts';
+import { fillExpiring, listedTtls, stateUnder } from '../../support/tenants.ts';
 
 const DATABASES = ['shop', 'crm', 'busy'];
 let stack: Stack;
@@ -112,4 +112,101 @@ test('restore find prints the command for a dropped database, and the console ge
   await page.getByText(/^Complete$/).waitFor({ timeout: stack.patience });
   const expected = Object.entries(beforeDrop).filter(([key]) => !key.startsWith('system.js '));
   expect([stateUnder(await recordData(client), 'crm.'), errors]).toEqual([Object.fromEntries(expected), []]);
+});
+
+/** Runs the command of a result that begins with these words. */
+function runPrinted(result: string, start: string): Promise<string> {
+  const [, command = ''] = new RegExp(`run: belay (${start} [^;\\n]+)`).exec(result) ?? [];
+  return stack.run(...command.replaceAll("'", '').split(' '));
+}
+
+test('a dropped tenant gets its TTLs, users and roles back, and its application starts as before', async () => {
+  const tenant = client.db('tenant');
+  const password = 'old-password-1';
+  await fillExpiring(tenant);
+  for (const n of range(4))
+    await tenant.collection(`c${n}`).createIndex({ at: 1 }, { expireAfterSeconds: n });
+  const ttls = await listedTtls(tenant);
+  await tenant.command({ createRole: 'clerk', privileges: [], roles: ['readWrite'] });
+  // CockroachDB #94107: restored users lacked their options.
+  const options = {
+    pwd: password,
+    customData: { plan: 'gold' },
+    authenticationRestrictions: [{ clientSource: ['0.0.0.0/0', '::/0'] }],
+  };
+  await tenant.command({ createUser: 'app', roles: ['clerk'], ...options });
+  await tenant.command({ createUser: 'intruder', roles: [{ role: '__system', db: 'admin' }], ...options });
+  await client
+    .db('admin')
+    .command({ createUser: 'report', roles: [{ role: 'read', db: 'tenant' }], ...options });
+  const spec = { username: 'declared', db: 'tenant', mongodbResourceRef: { name: 'shop' } };
+  await stack.apply({
+    apiVersion: 'belay.dev/v1',
+    kind: 'MongoDBUser',
+    metadata: { name: 'declared' },
+    spec,
+  });
+  await stack.run('wait', 'mongodbuser', 'declared', '--for', 'Ready');
+  const storedUsers = client.db('admin').collection<{ _id: string }>('system.users');
+  const usersNow = (): Promise<Document[]> =>
+    storedUsers.find({ _id: /^tenant\.|^admin\.report$/ }, { sort: { _id: 1 } }).toArray();
+  const before = await usersNow();
+  const { operationTime } = await tenant.command({ insert: 'c0', documents: [{ last: true }] });
+  const position = formatPosition(operationTime.toBigInt() + 1n);
+  const restore = ['restore', 'create', 'shop', '--position', position, '--collection', 'tenant.*'];
+
+  await stack.run('delete', 'mongodbuser', 'declared', '--yes');
+  const dropAccounts = async (): Promise<void> => {
+    await tenant.command({ dropAllUsersFromDatabase: 1 });
+    await tenant.command({ dropAllRolesFromDatabase: 1 });
+  };
+  await dropAccounts();
+  await client.db('admin').command({ dropUser: 'report' });
+  await tenant.dropDatabase();
+  await findWrites(db, '--collection', 'tenant');
+
+  const { hosts, replicaSet, tls, ca } = client.options;
+  const startApplication = async (): Promise<void> => {
+    const auth = { auth: { username: 'app', password }, authSource: 'tenant' };
+    const app = new MongoClient(`mongodb://${hosts.join()}`, { replicaSet, tls, ...(ca && { ca }), ...auth });
+    onTestFinished(() => app.close());
+    await app.db('tenant').collection('c3').createIndex({ at: 1 }, { expireAfterSeconds: 3 });
+    const partial = { expireAfterSeconds: 20, partialFilterExpression: { kind: 'short' } };
+    await app.db('tenant').collection('partialSeries').createIndex({ at: 1 }, partial);
+    await app.db('tenant').collection('c3').insertOne({ started: true });
+  };
+
+  const result = await stack.run(...restore, '--as', 'tenant.*', '--name', 'tenant');
+  expect(result).toContain('left out 10 TTLs');
+  const described = await stack.run('restore', 'describe', 'tenant');
+  expect(described.match(/^TTL omitted .* with expireAfterSeconds \d+$/gm)).toHaveLength(10);
+  expect(described.match(/(?<=^Missing +)\w+ \S+/gm)?.sort()).toEqual([
+    'role tenant.clerk',
+    'user admin.report',
+    'user tenant.app',
+    'user tenant.declared',
+    'user tenant.intruder',
+  ]);
+  expect([await listedTtls(tenant), await usersNow()]).toEqual([{}, []]);
+  expect(await stack.run('resume-expiry', 'shop', '--restore', 'tenant', '--plan').catch(String)).toContain(
+    'set TTLs',
+  );
+  expect(await runPrinted(result, 'resume-expiry')).toContain('set 10 of 10 TTLs');
+  expect(await runPrinted(result, 'restore create')).toMatch(
+    /restored 3 of the 5 missing.*tenant\.declared \(.*MongoDBUser.*tenant\.intruder \(.*__system/,
+  );
+  expect([await listedTtls(tenant), await usersNow()]).toEqual([ttls, before.slice(0, 2)]);
+  await startApplication();
+
+  await dropAccounts();
+  await client.db('admin').command({ updateUser: 'report', pwd: 'new-password-2' });
+  const [report] = await usersNow();
+  const replaced = await stack.run(...restore, '--replace', '--users', '--pause-expiry', '--yes');
+  expect(replaced).toContain('brought back role tenant.clerk and user tenant.app;');
+  expect([await listedTtls(tenant), await usersNow()]).toEqual([{}, [report, before[1]]]);
+  await runPrinted(replaced, 'resume-expiry');
+  expect(await listedTtls(tenant)).toEqual(ttls);
+  await startApplication();
+  const { storedKey } = before[1]?.['credentials']['SCRAM-SHA-256'] ?? {};
+  expect(await stack.run('get', 'restores', '-o', 'json')).not.toContain(storedKey);
 });

@@ -57,6 +57,7 @@ spec:
                 end: {description: End the active override., type: boolean}
                 timeout: {description: How long to wait for the writes on the source to stop. Defaults to 5m., type: string}
                 force: {description: "Use the verified copy as it is, without asking the source. Writes that have not been copied are lost.", type: boolean}
+                restore: {description: "A Restore of collections. The TTLs that it left out are set, and the TTL monitor is not changed.", type: string}
             status:
               description: The state that the operator last observed.
               type: object

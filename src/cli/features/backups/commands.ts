@@ -79,6 +79,11 @@ async function targetOf(context: Context, backup: string, options: Options): Pro
   return latestTargetOf(candidateOf(object));
 }
 
+function usersOf(options: Options): string | undefined {
+  if (flag(options, 'usersOnly')) return 'Only';
+  return flag(options, 'users') ? 'Include' : undefined;
+}
+
 async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
   const latest = options['time'] === LATEST;
   const oplogPosition = text(options, 'position');
@@ -92,14 +97,17 @@ async function chooseBackup(context: Context, database: string, options: Options
   );
   if (missing !== undefined) return missing;
   const { collection: namespaces, as: restoreAs, replace } = options;
-  const chosen = selectorFor({ namespaces, restoreAs, replace, oplogPosition })(candidates, {
-    database,
-    uid: source?.metadata.uid,
-    backup: text(options, 'backup'),
-    // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
-    ...(flag(options, 'skipChecks') && options['backup'] !== undefined ? {} : point),
-    latest,
-  });
+  const chosen = selectorFor({ namespaces, restoreAs, replace, users: usersOf(options), oplogPosition })(
+    candidates,
+    {
+      database,
+      uid: source?.metadata.uid,
+      backup: text(options, 'backup'),
+      // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
+      ...(flag(options, 'skipChecks') && options['backup'] !== undefined ? {} : point),
+      latest,
+    },
+  );
   if (chosen.ok) return chosen.value;
   const wait =
     options['backup'] === undefined
@@ -166,6 +174,7 @@ export async function createRestore(context: Context, options: Options, database
     namespaces,
     restoreAs,
     replace,
+    users: usersOf(options),
   });
 }
 

@@ -154,6 +154,14 @@ export function restoreCommands(program: CliCommand): void {
         'swap the collections from a snapshot in for the current ones, without downtime',
       ).conflicts('as'),
     )
+    .option('--users', 'with --replace or --as, also bring back the missing users and roles of each db.*')
+    .addOption(
+      new Option('--users-only', 'bring back only those users and roles, and no collections').conflicts([
+        'users',
+        'as',
+        'replace',
+      ]),
+    )
     .examples(
       'belay restore create orders --backup before-migration',
       "belay restore create orders --time 2026-11-29T10:00:00Z --collection 'shop.*' --replace",

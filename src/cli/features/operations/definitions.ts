@@ -89,8 +89,14 @@ function databaseCommands(program: CliCommand): void {
     program,
     'ResumeExpiry',
     'resume-expiry <name>',
-    'let TTL indexes delete documents again after a restore with --pause-expiry',
-  );
+    'let TTL indexes delete documents again after a restore',
+    (o) => ({ restore: text(o, 'restore') }),
+  )
+    .option('--restore <name>', 'set the TTLs that this restore of collections left out')
+    .examples(
+      'belay resume-expiry orders',
+      'belay resume-expiry orders --restore orders-20261129-100000-3fa1',
+    );
   operation(
     program,
     'AcceptDataLoss',

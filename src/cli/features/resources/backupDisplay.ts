@@ -12,6 +12,13 @@ import {
 import { changeText, regressionCount } from '../../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import type { ProofSummary } from '../../../model/kinds/proof.ts';
+import {
+  accountText,
+  NO_OMISSIONS,
+  OMISSIONS_COLLECTION,
+  type Omissions,
+  ttlText,
+} from '../../../model/kinds/restoreOmissions.ts';
 import { storageAddress } from '../../../model/kinds/storageTypes.ts';
 import { rangeNote } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { hasKind } from '../../core/connection/client.ts';
@@ -169,7 +176,21 @@ const restoreFields = ({ status = {} }: ApiObject<'Restore'>): readonly Field[] 
   ['Undo until', shown(status.undoUntil, moment)],
   ['Safety backup', status.safetyBackup],
   ['PBM name', status.pbmName],
+  ...omissionFields(status.omissions ?? NO_OMISSIONS),
 ];
+
+function omissionFields({ ttls, missingUsers, restoredUsers, notes, totals }: Omissions): readonly Field[] {
+  const listed = (label: string, texts: readonly string[], total: number): readonly Field[] => [
+    ...repeated(label, texts),
+    [label, total > texts.length && `and ${total - texts.length} more in admin.${OMISSIONS_COLLECTION}`],
+  ];
+  return [
+    ...listed('TTL omitted', ttls.map(ttlText), totals.ttls),
+    ...listed('Missing', missingUsers.map(accountText), totals.missingUsers),
+    ...listed('Brought back', restoredUsers.map(accountText), totals.restoredUsers),
+    ...listed('Difference', notes, totals.notes),
+  ];
+}
 
 const drillFields = ({ spec, status = {} }: ApiObject<'RestoreDrill'>): readonly Field[] => [
   ['Backup', status.backup ?? spec.backup],

@@ -4,6 +4,7 @@ import type { Outcome } from '../../../base/result.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { BlockCode } from '../../../model/kinds/problemTable.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
+import type { TtlProgress } from '../../../protocol/recovery.ts';
 import type { BalancerStep } from '../changes/balancer/types.ts';
 import type { ExposureStep } from '../changes/exposure/types.ts';
 import type { RolloutStep } from '../changes/rollout/types.ts';
@@ -18,6 +19,7 @@ import type { ProvisioningStep } from '../lifecycle/provisioning/types.ts';
 import type { RemovalStep } from '../lifecycle/removal/types.ts';
 import type { ShardingStep } from '../lifecycle/sharding/types.ts';
 import type { BackupStep, RecoveryPoint, StorageSearch } from '../protection/backup/types.ts';
+import type { SetTtlsStep } from '../protection/collectionRestore/omittedTtls.ts';
 import type { CollectionRestoreStep } from '../protection/collectionRestore/types.ts';
 import type { ProofStep } from '../protection/proof/types.ts';
 import type { RehearsalStep } from '../protection/rehearsal/types.ts';
@@ -44,6 +46,7 @@ export type Step =
   | ShardRemovalStep
   | RestoreStep
   | CollectionRestoreStep
+  | SetTtlsStep
   | ProofStep
   | RehearsalStep
   | RepairStep
@@ -250,6 +253,8 @@ export interface StepResult {
   readonly term?: number;
   /** markOplog: the timestamp of the write. */
   readonly mark?: string;
+  /** setTtls */
+  readonly ttls?: TtlProgress;
   /** setSuspend: the resulting generation. */
   readonly generation?: number;
 }

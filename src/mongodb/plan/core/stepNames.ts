@@ -30,6 +30,7 @@ const NAMES: ReadonlyMap<string, string> = new Map(
     returnPbm: 'give back PBM',
     rotateUsers: 'rotate passwords',
     setSuspend: 'suspend or resume',
+    setTtls: 'set TTLs',
     stageLogins: 'generate passwords',
     switchBalancer: 'set balancer state',
   }),

@@ -54,12 +54,6 @@ export async function setIndexes(copy: Copy, { options, indexes }: Indexed): Pro
     await write(db, 'collMod' in command ? command : { ...command, ...identity });
 }
 
-export const withoutExpiry = (definition: Definition): Definition => ({
-  ...definition,
-  options: without(definition.options, TTL),
-  indexes: definition.indexes.map((index) => without(index, TTL)),
-});
-
 /** Also sets the definition's TTLs. `collMod` spares an index its rebuild, but cannot change one of a time series collection. */
 export async function setIndexesAndExpiry(copy: Copy, definition: Indexed): Promise<void> {
   const { db, name } = copy;

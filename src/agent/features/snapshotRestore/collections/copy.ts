@@ -12,7 +12,7 @@ import { rangeQuery, shardKeyIndex } from '../../../../collections/chunks.ts';
 import { isBuckets, optionsForCopiedBuckets, type Stored } from '../../../../collections/collectionKind.ts';
 import { rawBatches, sizeOf } from '../../../../collections/cursor.ts';
 import { RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
-import { TTL, without } from '../../../../collections/options.ts';
+import { without } from '../../../../collections/options.ts';
 import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
 import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
@@ -27,8 +27,8 @@ import {
   setIndexes,
   setIndexesAndExpiry,
   shard,
-  withoutExpiry,
 } from './commands.ts';
+import { type Ttl, ttlsOf, withoutExpiry } from './expiry.ts';
 import type { Definition, Step } from './journal.ts';
 import { drop, find, permanentFailure } from './live.ts';
 import type { Chunks } from './routing.ts';
@@ -49,7 +49,8 @@ export interface Staged {
   readonly parts: number;
   /** For a time series collection, its measurements. */
   readonly documents: number;
-  /** How the copy differs from its source. */
+  readonly ttls: readonly Ttl[];
+  /** How else the copy differs from its source. */
   readonly notes: readonly string[];
 }
 
@@ -71,18 +72,6 @@ export interface Copying {
 
 interface Source extends Stored {
   readonly db: Db;
-}
-
-/** Names the TTLs that a copy lacks. They would delete the restored documents within a minute. */
-function expiryNotes(from: string, { options, indexes }: Definition): readonly string[] {
-  const noteOf = (fields: Fields, subject: string): readonly string[] =>
-    fields.has(TTL)
-      ? [`${subject} had ${TTL} ${fields.get(TTL)}, which is left out so that no document expires`]
-      : [];
-  return [
-    ...noteOf(options, from),
-    ...indexes.flatMap((index) => noteOf(index, `in ${from}, index ${index.get('name')}`)),
-  ];
 }
 
 async function keyIndexOf(source: Source, { from, original }: Part, chunks: Chunks): Promise<Fields> {
@@ -215,7 +204,6 @@ export async function copyPart(
     chunks && { key: chunks.key, unique: chunks.unique },
   );
   const definition = withoutExpiry(recovered);
-  const notes = copying.keepsExpiry ? [] : expiryNotes(from, recovered);
   const keyIndex = chunks && (await keyIndexOf(source, part, chunks));
   const copy = staged
     ? { db, name: staged.step.copy, access: {}, uuid: staged.step.uuid }
@@ -246,7 +234,8 @@ export async function copyPart(
     definition: copying.keepsExpiry ? recovered : definition,
     checksum,
   };
-  const result = { step, parts: (staged?.parts ?? 0) + 1, documents, notes };
+  const ttls = copying.keepsExpiry ? [] : ttlsOf(from, recovered, step);
+  const result = { step, parts: (staged?.parts ?? 0) + 1, documents, ttls, notes: [] };
   if (result.parts < (chunks?.shards ?? 1)) return result;
 
   const indexes = refills ? [] : definition.indexes;
@@ -257,5 +246,5 @@ export async function copyPart(
   if (copying.keepsExpiry && !refills) await setIndexesAndExpiry(copy, recovered);
   if (evicted === 0) return result;
   const note = `the capped collection ${from} was over its limit, so the copy lacks its oldest ${formatCount(evicted, 'document')}`;
-  return { ...result, documents: documents - evicted, notes: [note, ...notes] };
+  return { ...result, documents: documents - evicted, notes: [note] };
 }

@@ -14,14 +14,16 @@ import {
   OLD_NAMES,
   type RestoreNames,
 } from '../../../../model/kinds/restoreNames.ts';
+import { NO_OMISSIONS, omissionsSchema } from '../../../../model/kinds/restoreOmissions.ts';
 import type { CollectionJob, ReplacedJob } from '../../../../protocol/recovery.ts';
 import { type RecoveryContext, RecoveryFailure, withLayoutOf } from '../../../jobs/context.ts';
-import { CLEANUP_TIMEOUT, MAX_WARNINGS } from '../../../jobs/limits.ts';
+import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
 import { dataPathOf } from '../../../jobs/scratchMongod.ts';
 import { recoveryKey } from '../../../jobs/store.ts';
 import { withNamespaces } from '../namespaces.ts';
 import { type Attempt, earlierAttempts, type Head, Journal, type Result } from './journal.ts';
 import { creationFailure, drop, find, type Live, permanentFailure, retried } from './live.ts';
+import { type Differences, OmissionTracker } from './omissions.ts';
 import { publish } from './publish.ts';
 import {
   dropReplaced,
@@ -71,7 +73,7 @@ interface Run extends CopyTarget {
   readonly names: RestoreNames;
   /** The databases and the selection of each of its attempts. */
   readonly scope: Omit<Attempt, 'name'>;
-  readonly recover: typeof withNamespaces;
+  readonly omissions: OmissionTracker;
   /** Counts as progress of the job. */
   readonly advance: () => void;
 }
@@ -154,17 +156,17 @@ async function resumeOrBegin(run: Run, client: MongoClient): Promise<boolean> {
 }
 
 /** The replica sets of a sharded cluster are recovered one after the other, in the same directory. */
-async function prepareCopies(run: Run, job: CollectionJob, attempt: Attempt): Promise<Prepared> {
-  const { names, live, recover, advance } = run;
+async function prepareCopies(
+  run: Run,
+  job: CollectionJob,
+  attempt: Attempt,
+): Promise<Prepared & Differences> {
+  const { names, live, advance } = run;
   const { cluster, skipChecks = false, replace } = job;
   const warnings = new Set<string>();
   // The journal keeps the warnings for an attempt that resumes this one.
-  const context: RecoveryContext = {
-    ...run.context,
-    warn: (message) => {
-      if (warnings.size < MAX_WARNINGS) warnings.add(message);
-    },
-  };
+  const context: RecoveryContext = { ...run.context, warn: (message) => void warnings.add(message) };
+  const { recover } = run.omissions;
   const shares: readonly Share[] = cluster
     ? await recover(context, job, [], ({ client }) => readShares(client, names.from, cluster.shards))
     : [{ source: job.source, selected: names.from, tracked: new Map() }];
@@ -190,8 +192,9 @@ async function prepareCopies(run: Run, job: CollectionJob, attempt: Attempt): Pr
       (namespaces) => staging.checkNames(share, namespaces),
     );
   }
-  const { steps, result } = await staging.finish();
-  return { steps, result: { ...result, warnings: [...result.warnings, ...warnings] } };
+  const { steps, result, ttls, notes } = await staging.finish();
+  const shown = [...result.warnings, ...firstNotes([...warnings], 'warnings')];
+  return { steps, result: { ...result, warnings: shown }, ttls, notes: [...notes, ...warnings] };
 }
 
 async function prepareAndCommit(run: Run, attempt: Attempt): Promise<void> {
@@ -200,22 +203,44 @@ async function prepareAndCommit(run: Run, attempt: Attempt): Promise<void> {
     retried(run.live, context.signal, work);
   const prepared =
     job.kind === 'replaced'
-      ? await inDatabase((client) => prepareUndo(client, recoveryKey(job.by), names.from))
+      ? {
+          ...(await inDatabase((client) => prepareUndo(client, recoveryKey(job.by), names.from))),
+          ttls: [],
+          notes: [],
+        }
       : await prepareCopies(run, job, attempt);
   const { steps, result } = attempt.replaces
     ? await inDatabase((client) => prepareSwap(context, client, names.from, prepared, advance))
     : prepared;
-  if (!(await inDatabase((client) => new Journal(client, attempt).commit(steps, result))))
+  const setAside = steps.filter(({ action }) => action === 'remove').map(({ to }) => `${to} was set aside`);
+  const commit = async (client: MongoClient): Promise<boolean> => {
+    const journal = new Journal(client, attempt);
+    // An abandoned attempt must not overwrite the record of its successor.
+    const state = (await journal.head())?.state;
+    if (state !== 'copying' && state !== 'committed') return false;
+    const omissions = await run.omissions.record(client, {
+      ttls: prepared.ttls,
+      notes: [...prepared.notes, ...setAside],
+    });
+    return journal.commit(steps, { ...result, omissions });
+  };
+  if (!(await inDatabase(commit)))
     throw new RecoveryFailure('transient', 'another attempt has dropped the copies');
 }
 
-function outcomeOf(head: Head | null): Outcome {
+async function outcomeOf({ context, omissions }: Run, head: Head | null): Promise<Outcome> {
   if (head?.result === undefined) throw new RecoveryFailure('transient', 'the journal was dropped');
   const { result, problems = [], notes = [], done = 0, steps = 0 } = head;
   const unfinished =
     done < steps ? [`${steps - done} of ${steps} collections (the swap was interrupted)`] : [];
+  // The database's own users can write to the journal.
+  const recorded = omissionsSchema.safeParse(result.omissions).data ?? NO_OMISSIONS;
+  // The collections are restored even if the users then fail.
+  context.omitted?.(recorded);
+  const lastNotes = [...problems.map((problem) => `could not restore ${problem}`), ...notes];
   return {
     message: result.message,
+    omissions: await omissions.finish(recorded, lastNotes),
     warnings: [...firstNotes(notes, 'collections'), ...result.warnings],
     problems: formatList([...unfinished, ...problems]),
   };
@@ -228,7 +253,7 @@ async function runAttempt(run: Run): Promise<Outcome> {
   const finished =
     replaces &&
     (await live(context.signal, (client) => journalOfReplacement(client, jobKeyOf(run), replaces).head()));
-  if (finished) return outcomeOf(finished);
+  if (finished) return outcomeOf(run, finished);
   // Not retried: nothing is lost yet, and the control plane may choose another member.
   const isCommitted = await live(context.signal, (client) => resumeOrBegin(run, client));
   const attempt = run.record().attempt as Attempt;
@@ -240,11 +265,12 @@ async function runAttempt(run: Run): Promise<Outcome> {
     run.advance();
   };
   const checksDocuments = job.kind === 'replaced' || !job.skipChecks;
-  return retried(live, context.signal, async (client) => {
+  const head = await retried(live, context.signal, async (client) => {
     const journal = new Journal(client, attempt);
     await publish({ client, journal, checksDocuments, advance });
-    return outcomeOf(await journal.head());
+    return journal.head();
   });
+  return outcomeOf(run, head);
 }
 
 /** Returns the result in words. `recover` provides the data of the target time. */
@@ -260,7 +286,14 @@ export async function restoreCollections(
   let progress = 0;
   const advance = (): void => void progress++;
   context.measures.add(() => progress);
-  const run = { ...target, context, job, names, scope, recover, advance };
+  const omissions = new OmissionTracker({ context, job, live: target.live, recover });
+  const run = { ...target, context, job, names, scope, omissions, advance };
+  if (job.kind !== 'replaced' && job.users?.action === 'only') {
+    const result = await omissions.finish(NO_OMISSIONS, []);
+    context.omitted?.(result);
+    const { restoredUsers, missingUsers } = result.totals;
+    return `restored ${restoredUsers} of the ${restoredUsers + missingUsers} missing users and roles of ${formatList(names.from)}`;
+  }
   if (job.kind === 'replaced' && job.action === 'drop')
     return retried(target.live, context.signal, async (client) => {
       await committedAttempt(run, client);
@@ -276,6 +309,7 @@ export async function restoreCollections(
   if (attempt !== undefined)
     await retried(target.live, context.signal, (client) => new Journal(client, attempt).remove(advance));
   for (const warning of outcome.warnings) context.warn(warning);
+  context.omitted?.(outcome.omissions ?? NO_OMISSIONS);
   if (outcome.problems !== '')
     throw permanentFailure(
       `could not restore ${outcome.problems}; any other collections and views are restored`,

@@ -13,6 +13,7 @@ import { type Checksum, emptyChecksum } from '../../../../collections/checksum.t
 import { publicName } from '../../../../collections/collectionKind.ts';
 import { namesIn } from '../../../../collections/liveCatalog.ts';
 import { type Fields, RawDocument } from '../../../../collections/rawDocument.ts';
+import type { Omissions } from '../../../../model/kinds/restoreOmissions.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
 import { drop, MAJORITY, permanentFailure, write } from './live.ts';
 import { isSelected } from './selection.ts';
@@ -40,6 +41,7 @@ export const jobOf = ({ name }: Attempt): string => name.split('.')[2] ?? '';
 export interface Result {
   readonly message: string;
   readonly warnings: readonly string[];
+  readonly omissions?: Omissions;
 }
 
 /** What the finished steps have to report. */

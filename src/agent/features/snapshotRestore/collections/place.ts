@@ -18,8 +18,8 @@ import {
   setIndexesAndExpiry,
   shard,
   shardingOf,
-  withoutExpiry,
 } from './commands.ts';
+import { moveTtls, withoutExpiry } from './expiry.ts';
 import type { Definition, Journal, Step } from './journal.ts';
 import { find, findStored, type Listed, permanentFailure, seriesOptionsOf, write } from './live.ts';
 
@@ -89,6 +89,7 @@ async function createSeries(task: Task): Promise<Copy> {
   const buckets = copyOf(db, swaps && existing ? existing : await createStored(db, name, options));
   await setIndexesAndExpiry(buckets, definition);
   if (sharding && !(await shardingOf(buckets))) await shard(db, name, sharding, options);
+  await moveTtls(db.client, step, buckets.uuid);
   await journal.updateStep(index, { uuid: buckets.uuid, filledUntil: null });
   return buckets;
 }

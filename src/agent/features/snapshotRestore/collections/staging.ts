@@ -15,6 +15,7 @@ import type { RecoveredNamespaces } from '../namespaces.ts';
 import { type Copying, copyPart, type Part, type Staged } from './copy.ts';
 import { type Result, type Step, stepOf } from './journal.ts';
 import { creationFailure, type Live, permanentFailure, retried } from './live.ts';
+import type { Differences } from './omissions.ts';
 import { requireRoomForCopies } from './room.ts';
 import { ownedBy, type Share } from './routing.ts';
 import { checkNewName, checkUnused, expand, isSelected, readOriginal } from './selection.ts';
@@ -130,7 +131,7 @@ export class Staging {
   }
 
   /** The views come first, so that a temporary name is listed until the last step. */
-  async finish(): Promise<{ readonly steps: readonly Step[]; readonly result: Result }> {
+  async finish(): Promise<{ readonly steps: readonly Step[]; readonly result: Result } & Differences> {
     const { names, replaces } = this.#options;
     const views = [...this.#views].map(([from, options]) => this.#viewStep(from, options));
     const copies = [...this.#copies.values()];
@@ -145,7 +146,7 @@ export class Staging {
           `${names.from[0]} is a view, so it must stay in ${db}, or be restored together with the collections that it reads`,
         );
       const message = `restored the view ${subject}; it shows the current documents of ${formatList(view.others)}`;
-      return { steps, result: { message, warnings: [] } };
+      return { steps, result: { message, warnings: [] }, ttls: [], notes: [] };
     }
     const viewNotes = views
       .filter(({ others }) => others.length > 0 && !replaces)
@@ -153,14 +154,7 @@ export class Staging {
         ({ step, others }) =>
           `the view ${step.to} reads the current ${formatList(others)}, which this restore did not create`,
       );
-    const warnings = [
-      ...firstNotes(viewNotes, 'views'),
-      ...firstNotes(
-        copies.flatMap(({ notes }) => notes),
-        'differences',
-      ),
-      ...firstNotes(this.#omissions, 'databases'),
-    ];
+    const notes = [...copies.flatMap((copy) => copy.notes), ...viewNotes, ...this.#omissions];
     const documents = formatCount(
       copies.reduce((sum, copy) => sum + copy.documents, 0),
       'document',
@@ -170,6 +164,7 @@ export class Staging {
     const message = isOneCollection(names)
       ? `restored ${documents} of ${subject}${sharded ? ', with the same shard key' : ''}`
       : `restored ${formatCount(copies.length, 'collection')} with ${documents}${viewCount} of ${subject}`;
-    return { steps, result: { message, warnings } };
+    const warnings = firstNotes(notes, 'differences');
+    return { steps, result: { message, warnings }, ttls: copies.flatMap(({ ttls }) => ttls), notes };
   }
 }

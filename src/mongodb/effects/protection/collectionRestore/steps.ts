@@ -1,15 +1,21 @@
-/** Effects that start and remove the agent's job for a collection restore. */
+/** Effects that start and remove the agent's job for a collection restore, and set the TTLs that it has left out. */
 
 import { BelayError } from '../../../../base/error.ts';
-import { isOneCollection } from '../../../../model/kinds/restoreNames.ts';
-import type { RouterAccess } from '../../../../protocol/recovery.ts';
+import { isOneCollection, isWholeDatabase } from '../../../../model/kinds/restoreNames.ts';
+import { type RouterAccess, ttlProgress, type UserRules } from '../../../../protocol/recovery.ts';
 import { views } from '../../../plan/core/interpret.ts';
 import { memberHost } from '../../../plan/core/topology.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { namesOf, requestIdOf, sourceOf } from '../../../plan/protection/collectionRestore/checks.ts';
-import type { CollectionRestoreStep } from '../../../plan/protection/collectionRestore/types.ts';
+import { userRulesOf } from '../../../plan/protection/collectionRestore/omissions.ts';
+import type { SetTtlsStep } from '../../../plan/protection/collectionRestore/omittedTtls.ts';
+import type {
+  CollectionRequest,
+  CollectionRestoreStep,
+} from '../../../plan/protection/collectionRestore/types.ts';
 import { replayTargetOf } from '../../../plan/protection/restore/source.ts';
-import { command } from '../../core/commands.ts';
+import type { RestoreSource } from '../../../plan/protection/restore/types.ts';
+import { command, outcomeOf, run } from '../../core/commands.ts';
 import type { EffectTable, Work } from '../../core/work.ts';
 import { recoverySource, startRecovery } from '../restore/snapshots/preparationEffects.ts';
 
@@ -27,7 +33,23 @@ async function routerAccess({
   return { address, as: await credentials.login(state.uid, 'backup') };
 }
 
-export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
+function userRules(work: Work, request: CollectionRequest, { namespace, name }: RestoreSource): UserRules {
+  const backup = work.informer.get({ kind: 'Backup', namespace, name });
+  return userRulesOf(
+    { ...work, observed: work.reading },
+    request,
+    backup?.status?.source?.managedUsers ?? [],
+  );
+}
+
+export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | SetTtlsStep> = {
+  setTtls: async (work, { via, restore, operation }) => {
+    const router = await routerAccess(work);
+    const reply = await run(work, via, { kind: 'setTtls', restore, operation, ...(router && { router }) });
+    return {
+      outcome: outcomeOf(reply, reply.kind === 'done' ? { ttls: ttlProgress.parse(reply.result) } : {}),
+    };
+  },
   restoreCollection: (work, { member, request }) =>
     startRecovery(work, member, requestIdOf(request.uid), async () => {
       const names = namesOf(request);
@@ -38,6 +60,7 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
           kind: 'replaced',
           action,
           by: requestIdOf(by),
+          restore: request.name,
           from: names.from,
           ...(router && { cluster: { router } }),
         };
@@ -58,6 +81,8 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
         source: await recoverySource(work, source, own),
         ...replayTargetOf(source, request, views(work.state, work.reading)),
         to: names.to,
+        restore: request.name,
+        ...(names.from.some(isWholeDatabase) && { users: userRules(work, request, source) }),
         ...(request.replaces && { replace: { keepsExpiry: !request.pauseExpiry } }),
         ...(cluster && { cluster }),
       };

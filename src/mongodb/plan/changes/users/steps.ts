@@ -69,7 +69,8 @@ export const USER_STEPS: StepTable<UserStep> = {
     onIntent: withGrantUnconfirmed,
     onFailure: (state, _, code) => withRefusedLogin(state, code),
     onSuccess: (state, step) => {
-      const next = { ...state, users: state.users.filter((u) => !isSameUser(u, step)) };
+      const users = state.users.filter((u) => !isSameUser(u, step));
+      const next = { ...withDroppedUser(state, step), users };
       return next.users.some((u) => u.uid === step.uid) ? next : withoutRetry(next, 'applyUser', step.uid);
     },
   },
@@ -117,6 +118,16 @@ type Unproven = AppliedUser['unproven'];
 
 const isSameUser = (a: AppliedUser, b: UserName): boolean =>
   a.uid === b.uid && a.username === b.username && a.db === b.db;
+
+const MAX_DROPPED_USERS = 1_000;
+
+/** A user that was found with another password was never Belay's, and has not been dropped. */
+function withDroppedUser(state: State, user: UserName): State {
+  if (unprovenOf(state, user)?.other) return state;
+  const name = `${user.db}.${user.username}`;
+  const others = (state.droppedUsers ?? []).filter((each) => each !== name);
+  return { ...state, droppedUsers: [...others, name].slice(-MAX_DROPPED_USERS) };
+}
 
 export const unprovenOf = (state: State, user: UserName): Unproven =>
   state.users.find((u) => isSameUser(u, user))?.unproven;

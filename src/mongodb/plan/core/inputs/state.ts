@@ -249,6 +249,8 @@ export interface State extends ExposureState {
   readonly pending: readonly PendingOperation[];
   readonly retries: readonly RetryState[];
   readonly users: readonly AppliedUser[];
+  /** The latest users of deleted MongoDBUsers, as `db.name`. A restore of a database's users does not bring them back. */
+  readonly droppedUsers?: readonly string[];
   /** By system user, the end of its last password rotation. */
   readonly passwordsRotatedAt?: Readonly<Record<string, Millis>>;
   /** By user of the MCP server, the uid of the last operation that rotated its password. */

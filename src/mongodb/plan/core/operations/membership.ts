@@ -19,6 +19,7 @@ const HOLDS_MEMBERSHIP: Readonly<Record<OperationWork['kind'], boolean>> = {
   Kill: false,
   ForceReconfig: false,
   ResumeExpiry: false,
+  SetTtls: false,
   AcceptDataLoss: false,
   Patch: false,
   Adoption: false,

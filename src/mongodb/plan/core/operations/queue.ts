@@ -21,7 +21,7 @@ const isRepair = (rules: OperationRules, input: PlannerInput, request: Operation
 
 const isRunning = (state: State, uid: string): boolean => runningOperations(state).some((o) => o.uid === uid);
 
-/** These change only Belay's own member and user, so a backups-only adoption allows them. */
+/** These change only Belay's own member and user, or the collections that it has restored, so a backups-only adoption allows them. */
 const BACKUP_MEMBER_OPERATIONS: readonly string[] = [
   'Restart',
   'Resync',
@@ -29,6 +29,7 @@ const BACKUP_MEMBER_OPERATIONS: readonly string[] = [
   'Move',
   'AbortAdoption',
   'ResumeAdoption',
+  'ResumeExpiry',
 ] satisfies OperationType[];
 
 /** Why the operation is impossible as requested, or null. */

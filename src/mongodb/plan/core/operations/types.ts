@@ -1,6 +1,7 @@
 /** An Operation while it waits, runs and has ended. */
 import type { Millis } from '../../../../base/units.ts';
 import type { OperationSpec, OperationType } from '../../../../model/index.ts';
+import type { TtlProgress } from '../../../../protocol/recovery.ts';
 
 /** An unfinished Operation that targets this cluster. */
 export interface OperationRequest {
@@ -21,6 +22,13 @@ export type OperationWork =
   | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
   | { readonly kind: 'Resync' }
   | { readonly kind: 'ResumeExpiry' }
+  /** A ResumeExpiry of one restore's collections. `advancedAt`: when it began, or an agent last reported `progress`. */
+  | {
+      readonly kind: 'SetTtls';
+      readonly restore: string;
+      readonly progress?: TtlProgress;
+      readonly advancedAt: Millis;
+    }
   | { readonly kind: 'AcceptDataLoss' }
   | { readonly kind: 'Patch' }
   /** The progress is in `State.adoption`. */

@@ -40,6 +40,7 @@ export const sourceOf = ({ source }: CollectionRequest): RestoreSource | null =>
 const canRun = ({ member, facts }: MemberView, request: CollectionRequest): boolean =>
   (request.time === null || !sourceOf(request)?.continuous || supports(facts, 'oplogArchive')) &&
   (!(request.replaces || request.replaced) || supports(facts, 'replaceCollections')) &&
+  (request.users === undefined || supports(facts, 'restoreOmissions')) &&
   (isOneCollection(namesOf(request)) || supports(facts, 'severalCollections')) &&
   !isRouter(member) &&
   supports(facts, member.role === 'replicaSet' ? 'recoveryJobs' : 'shardedSnapshots');
@@ -54,6 +55,8 @@ export function collectionProblems(
   const dataMembers = input.all.filter(({ member }) => !isRouter(member));
   const outdated = request.replaces ? missingFeature(dataMembers, 'replaceCollections') : null;
   if (outdated !== null) return [{ field: request.replaced ? 'undo' : 'replace', message: outdated }];
+  const withoutUsers = request.users ? missingFeature(dataMembers, 'restoreOmissions') : null;
+  if (withoutUsers !== null) return [{ field: 'users', message: withoutUsers }];
   if (request.replaced)
     return request.pauseExpiry
       ? [

@@ -2,7 +2,7 @@
 
 import type { PlannedSteps } from '../../../../api/preview.ts';
 import { formatDuration, formatList } from '../../../../base/units.ts';
-import { isOneCollection, newNameOf } from '../../../../model/kinds/restoreNames.ts';
+import { isOneCollection, isWholeDatabase, newNameOf } from '../../../../model/kinds/restoreNames.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
 import { describeUndo } from '../restore/outcome.ts';
@@ -29,7 +29,7 @@ function copySteps(input: PlannerInput, request: CollectionRequest, sizes: Colle
   const view = chooseMember(input, request);
   const notes = downloadNotes(input, source, request.namespaces, view, sizes);
   const restore = `restore ${source && describeSource(source, request)} into a temporary directory`;
-  return [
+  const steps = [
     {
       verb: PREPARING,
       targets: [view?.member.name ?? input.desired.name],
@@ -38,6 +38,7 @@ function copySteps(input: PlannerInput, request: CollectionRequest, sizes: Colle
     },
     { verb: COPYING, targets: [input.desired.name], detail: describeCopy(request), ...NO_IMPACT },
   ];
+  return request.users === 'Only' ? steps.slice(0, 1) : steps;
 }
 
 function swapStep({ desired }: PlannerInput, { namespaces, replaced }: CollectionRequest): Step {
@@ -56,6 +57,13 @@ function swapStep({ desired }: PlannerInput, { namespaces, replaced }: Collectio
   };
 }
 
+const usersStep = ({ desired }: PlannerInput, { namespaces }: CollectionRequest): Step => ({
+  verb: 'restoreUsers',
+  targets: [desired.name],
+  detail: `bring back the missing users and roles of ${formatList(namespaces.filter(isWholeDatabase))} with their old passwords, even those that were dropped on purpose; no undo drops them again`,
+  ...NO_IMPACT,
+});
+
 export function previewCollection(
   input: PlannerInput,
   request: CollectionRequest,
@@ -64,6 +72,7 @@ export function previewCollection(
   const steps = [
     ...(request.replaced ? [] : copySteps(input, request, sizes)),
     ...(request.replaces ? [swapStep(input, request)] : []),
+    ...(request.users ? [usersStep(input, request)] : []),
   ];
   return steps.map((step, index) => ({ ...step, number: index + 1, reason: 'Restoring' }));
 }

@@ -28,6 +28,7 @@ import {
   requestIdOf,
   sourceOf,
 } from './checks.ts';
+import { omissionNotes } from './omissions.ts';
 import { replacedBy, requestsOf, withExpired, withResult } from './replaced.ts';
 import { downloadedNotes, fallbackNotes } from './space.ts';
 import type {
@@ -57,6 +58,18 @@ function jobOf(
   const retry = retryOf(state, 'restoreCollection', view.member.name);
   const seen = { connected: view.facts !== null, report: reportOf(view, active.uid), retry };
   return jobState({ ...active, silentSince: active.waitingSince }, seen, now, SILENCE_LIMIT);
+}
+
+/** Adds what the job has left out, also after a failure that has restored some collections. */
+function withOmissions(
+  { desired }: PlannerInput,
+  request: CollectionRequest,
+  omissions: RecoveryReport['omissions'],
+  outcome: Outcome,
+): Outcome {
+  if (omissions === undefined) return outcome;
+  const message = [outcome.message, ...omissionNotes(desired, request, omissions)].join('; ');
+  return { ...outcome, message, omissions };
 }
 
 function success({ state }: PlannerInput, request: CollectionRequest, report: RecoveryReport): Outcome {
@@ -97,7 +110,7 @@ function follow(
 ): ActiveCollectionRestore | Outcome {
   const { all, state, desired } = input;
   const done = all.map((view) => reportOf(view, active.uid)).find((each) => each?.state === 'succeeded');
-  if (done !== undefined) return success(input, request, done);
+  if (done !== undefined) return withOmissions(input, request, done.omissions, success(input, request, done));
   if (desired.deleting !== null) return failed(DELETED);
   const full = state.restore?.active;
   if (full?.exclusive) return failed(`restore ${full.name} is replacing the data`);
@@ -116,7 +129,7 @@ function follow(
   const report = reportOf(view, active.uid);
   const withFallbacks = (reason: string): string => [reason, ...fallbackNotes(report)].join('; ');
   if (job.kind === 'failed' && job.fault !== 'member')
-    return failed(withFallbacks(job.reason), report?.cause);
+    return withOmissions(input, request, report?.omissions, failed(withFallbacks(job.reason), report?.cause));
   const { name } = view.member;
   // The agent finds the primary through its own member.
   const stranded = report?.fault === 'transient' && !isHealthy(view, all);

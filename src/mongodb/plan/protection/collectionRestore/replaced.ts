@@ -1,6 +1,7 @@
 /** Keeps track of the collections that restores have replaced, until they are returned or dropped. */
 
 import { DAY, HOUR } from '../../../../base/units.ts';
+import type { Restore } from '../../../../model/kinds/backup.ts';
 import { copiesCollections, OLD_NAMES } from '../../../../model/kinds/restoreNames.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
@@ -21,10 +22,11 @@ export const replacedBy = (state: State, name: string | undefined): ReplacedColl
 export function collectionRequest(
   state: State,
   request: RestoreRequest,
-  spec: { readonly restoreAs?: string | undefined; readonly replace?: boolean | undefined },
+  spec: Pick<Restore['spec'], 'restoreAs' | 'replace' | 'users'>,
 ): CollectionRequest | null {
+  const { restoreAs = OLD_NAMES, replace, users } = spec;
   if (copiesCollections(spec))
-    return { ...request, ...(spec.restoreAs === undefined ? IN_PLACE : { restoreAs: spec.restoreAs }) };
+    return { ...request, restoreAs, ...(replace && IN_PLACE), ...(users && { users }) };
   const undone = replacedBy(state, request.undo);
   // An undo stays open after its end until its status is stored.
   const hasEnded = state.collectionRestore?.ended.some(({ uid }) => uid === request.uid);

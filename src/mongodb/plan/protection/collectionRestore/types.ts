@@ -9,6 +9,8 @@ export interface CollectionRequest extends RestoreRequest {
   readonly restoreAs: string;
   /** The collections that have the new names are set aside. */
   readonly replaces?: true;
+  /** As `spec.users`. With `Only`, no collection is copied. */
+  readonly users?: 'Include' | 'Only';
   /** The request has no backup. It returns or drops the collections that the restore with the uid `by` has replaced. */
   readonly replaced?: { readonly action: 'undo' | 'drop'; readonly by: string };
 }

@@ -29,7 +29,7 @@ export function statusOf(
   message: string,
   restore: Partial<EndedRestore>,
 ): Status {
-  const { startedAt, at, rolledBack, outageMillis, oplogFile, cause = UNRELATED } = restore;
+  const { startedAt, at, rolledBack, outageMillis, oplogFile, omissions, cause = UNRELATED } = restore;
   return {
     state,
     phase: JOB_PHASES[state],
@@ -42,6 +42,7 @@ export function statusOf(
     ...(startedAt === undefined ? {} : { startedAt: formatTime(startedAt) }),
     ...(outageMillis === undefined ? {} : { outageMillis }),
     ...(oplogFile && { oplogFile }),
+    ...(omissions && { omissions }),
     ...(at === undefined ? {} : { finishedAt: formatTime(at) }),
   };
 }

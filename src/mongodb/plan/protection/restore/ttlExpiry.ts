@@ -91,7 +91,8 @@ export function expiryWarnings(input: Input): readonly ProblemDraft[] {
 export const RESUME_EXPIRY: OperationRule = {
   refuse: ({ state, desired }) => {
     if (awaitsCutover(state)) return BEFORE_CUTOVER;
-    return state.restore?.expiry?.paused ? null : `expiry is not paused on ${desired.name}`;
+    if (state.restore?.expiry?.paused) return null;
+    return `expiry is not paused on ${desired.name}; to set the TTLs of restored collections, name their Restore in spec.restore (--restore)`;
   },
   waitFor: () => null,
   begin: ({ state, now }) => ({ work: { kind: 'ResumeExpiry' }, state: withExpiry(state, false, now) }),

@@ -7,6 +7,7 @@ import type { DataSource } from '../../../../model/index.ts';
 import type { Restore, StoredName } from '../../../../model/kinds/backup.ts';
 import type { OplogFileUse } from '../../../../model/kinds/oplogFile.ts';
 import type { RestoreCause } from '../../../../model/kinds/restoreCause.ts';
+import type { Omissions } from '../../../../model/kinds/restoreOmissions.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
@@ -222,6 +223,8 @@ export interface RestoreOutcome extends RestoreFailure {
   readonly at: Millis;
   /** It failed, and the database has its previous data again. */
   readonly rolledBack?: true;
+  /** Of a restore of collections. */
+  readonly omissions?: Omissions;
 }
 
 /** The request is copied when the restore begins, so deleting an object cannot change it. */

@@ -12,7 +12,7 @@ import { timeOf } from './restorePoints.ts';
 
 export interface RestoreResult {
   readonly name: string;
-  readonly spec: Pick<Restore['spec'], 'namespaces' | 'skipChecks' | 'restoreAs' | 'replace'>;
+  readonly spec: Pick<Restore['spec'], 'namespaces' | 'skipChecks' | 'restoreAs' | 'replace' | 'users'>;
   /** Its point in time; 0 without one. */
   readonly time: Millis;
   /** That of its backup. */

@@ -208,6 +208,7 @@ export function selectorFor(restore: {
   namespaces?: unknown;
   restoreAs?: unknown;
   replace?: unknown;
+  users?: unknown;
   oplogPosition?: unknown;
 }): typeof selectBackup {
   if (copiesCollections(restore) || restore.oplogPosition !== undefined) return selectSnapshot;
