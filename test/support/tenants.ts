@@ -1,5 +1,5 @@
 /** Compares collections that were restored under new names with their originals. */
-import type { Db, Document } from 'mongodb';
+import type { CreateIndexesOptions, Db, Document } from 'mongodb';
 import type { RecordedState } from '../../src/selftest/state.ts';
 
 const EXPIRY = /\["expireAfterSeconds",\d+\],|,?\["expireAfterSeconds",\d+\]/;
@@ -13,20 +13,23 @@ export const stateUnder = (state: RecordedState, prefix: string): RecordedState 
   );
 
 const OLD = new Date(1e12);
+export const PARTIAL_TTL: CreateIndexesOptions = {
+  expireAfterSeconds: 20,
+  partialFilterExpression: { kind: 'short' },
+};
 
 /** Creates a collection for each kind of TTL. Their documents have expired. */
 export async function fillExpiring(db: Db): Promise<void> {
   const timeseries = { timeField: 'at', metaField: 'kind' };
-  const partial = { expireAfterSeconds: 20, partialFilterExpression: { kind: 'short' } };
   await db.collection('plain').createIndex({ at: 1 }, { expireAfterSeconds: 0 });
-  await db.collection('partial').createIndex({ at: -1 }, partial);
+  await db.collection('partial').createIndex({ at: -1 }, PARTIAL_TTL);
   await db.createCollection('clustered', {
     clusteredIndex: { key: { _id: 1 }, unique: true },
     expireAfterSeconds: 30,
   });
   await db.createCollection('series', { timeseries, expireAfterSeconds: 40 });
   await db.createCollection('partialSeries', { timeseries, expireAfterSeconds: 1_500_000_000 });
-  await db.collection('partialSeries').createIndex({ at: 1 }, partial);
+  await db.collection('partialSeries').createIndex({ at: 1 }, PARTIAL_TTL);
   for (const name of EXPIRING)
     await db.collection<Document & { _id: Date }>(name).insertOne({ _id: OLD, at: OLD, kind: 'short' });
 }

@@ -29,7 +29,7 @@ import {
 } from '../../support/collectionJobs.ts';
 import { SEED } from '../../support/comparison/restores.ts';
 import { range } from '../../support/restores.ts';
-import { EXPIRING, fillExpiring, listedTtls } from '../../support/tenants.ts';
+import { EXPIRING, fillExpiring, listedTtls, PARTIAL_TTL } from '../../support/tenants.ts';
 
 /** Restores data that the server refuses unless it is created in the right order. */
 async function restoreLegacyData(isSharded: boolean): Promise<void> {
@@ -94,7 +94,7 @@ async function restoreExpiringData(isSharded: boolean): Promise<void> {
   await copy.collection('renamed').rename('plain');
   expect(await listedTtls(copy)).toEqual(await listedTtls(source));
   await untilExpired(copy);
-  await fillExpiring(copy);
+  await copy.collection('partialSeries').createIndex({ at: 1 }, PARTIAL_TTL);
   await source.dropDatabase();
 }
 

@@ -17,7 +17,7 @@ import { findWrites, searchableDatabase } from '../../support/mistakes.ts';
 import { ONE_MEMBER, range, untilRestore } from '../../support/restores.ts';
 import { SNAPSHOT } from '../../support/snapshots.ts';
 import type { Stack } from '../../support/stack.ts';
-import { fillExpiring, listedTtls, stateUnder } from '../../support/tenants.ts';
+import { fillExpiring, listedTtls, PARTIAL_TTL, stateUnder } from '../../support/tenants.ts';
 
 const DATABASES = ['shop', 'crm', 'busy'];
 let stack: Stack;
@@ -171,8 +171,7 @@ test('a dropped tenant gets its TTLs, users and roles back, and its application 
     const app = new MongoClient(`mongodb://${hosts.join()}`, { replicaSet, tls, ...(ca && { ca }), ...auth });
     onTestFinished(() => app.close());
     await app.db('tenant').collection('c3').createIndex({ at: 1 }, { expireAfterSeconds: 3 });
-    const partial = { expireAfterSeconds: 20, partialFilterExpression: { kind: 'short' } };
-    await app.db('tenant').collection('partialSeries').createIndex({ at: 1 }, partial);
+    await app.db('tenant').collection('partialSeries').createIndex({ at: 1 }, PARTIAL_TTL);
     await app.db('tenant').collection('c3').insertOne({ started: true });
   };
 

@@ -201,27 +201,21 @@ async function prepareAndCommit(run: Run, attempt: Attempt): Promise<void> {
   const { context, job, names, advance } = run;
   const inDatabase = <T>(work: (client: MongoClient) => Promise<T>): Promise<T> =>
     retried(run.live, context.signal, work);
-  const prepared =
+  const prepared: Prepared & Partial<Differences> =
     job.kind === 'replaced'
-      ? {
-          ...(await inDatabase((client) => prepareUndo(client, recoveryKey(job.by), names.from))),
-          ttls: [],
-          notes: [],
-        }
+      ? await inDatabase((client) => prepareUndo(client, recoveryKey(job.by), names.from))
       : await prepareCopies(run, job, attempt);
   const { steps, result } = attempt.replaces
     ? await inDatabase((client) => prepareSwap(context, client, names.from, prepared, advance))
     : prepared;
+  const { ttls = [], notes = [] } = prepared;
   const setAside = steps.filter(({ action }) => action === 'remove').map(({ to }) => `${to} was set aside`);
   const commit = async (client: MongoClient): Promise<boolean> => {
     const journal = new Journal(client, attempt);
     // An abandoned attempt must not overwrite the record of its successor.
     const state = (await journal.head())?.state;
     if (state !== 'copying' && state !== 'committed') return false;
-    const omissions = await run.omissions.record(client, {
-      ttls: prepared.ttls,
-      notes: [...prepared.notes, ...setAside],
-    });
+    const omissions = await run.omissions.record(client, { ttls, notes: [...notes, ...setAside] });
     return journal.commit(steps, { ...result, omissions });
   };
   if (!(await inDatabase(commit)))
@@ -273,6 +267,13 @@ async function runAttempt(run: Run): Promise<Outcome> {
   return outcomeOf(run, head);
 }
 
+async function restoreOnlyUsers({ context, names, omissions }: Run): Promise<string> {
+  const result = await omissions.finish(NO_OMISSIONS, []);
+  context.omitted?.(result);
+  const { restoredUsers, missingUsers } = result.totals;
+  return `restored ${restoredUsers} of the ${restoredUsers + missingUsers} missing users and roles of ${formatList(names.from)}`;
+}
+
 /** Returns the result in words. `recover` provides the data of the target time. */
 export async function restoreCollections(
   context: RecoveryContext,
@@ -288,12 +289,7 @@ export async function restoreCollections(
   context.measures.add(() => progress);
   const omissions = new OmissionTracker({ context, job, live: target.live, recover });
   const run = { ...target, context, job, names, scope, omissions, advance };
-  if (job.kind !== 'replaced' && job.users?.action === 'only') {
-    const result = await omissions.finish(NO_OMISSIONS, []);
-    context.omitted?.(result);
-    const { restoredUsers, missingUsers } = result.totals;
-    return `restored ${restoredUsers} of the ${restoredUsers + missingUsers} missing users and roles of ${formatList(names.from)}`;
-  }
+  if (job.kind !== 'replaced' && job.users?.action === 'only') return restoreOnlyUsers(run);
   if (job.kind === 'replaced' && job.action === 'drop')
     return retried(target.live, context.signal, async (client) => {
       await committedAttempt(run, client);

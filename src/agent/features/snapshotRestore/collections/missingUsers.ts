@@ -13,7 +13,7 @@ export interface Account {
   readonly privilegeDatabases: readonly string[];
 }
 
-interface Comparison<A extends Account> {
+export interface Comparison<A extends Account> {
   /** Those that may be brought back. The roles come first. */
   readonly restorable: readonly A[];
   readonly refused: readonly ListedAccount[];

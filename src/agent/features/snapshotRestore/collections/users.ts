@@ -8,7 +8,7 @@ import { databaseOf, isWholeDatabase } from '../../../../model/kinds/restoreName
 import type { ListedAccount, OmissionLists } from '../../../../model/kinds/restoreOmissions.ts';
 import type { UserRules } from '../../../../protocol/recovery.ts';
 import { type Live, retried, write } from './live.ts';
-import { type Account, compareAccounts } from './missingUsers.ts';
+import { type Account, type Comparison, compareAccounts } from './missingUsers.ts';
 
 const COLLECTIONS = { role: 'system.roles', user: 'system.users' } as const;
 const BATCH_SIZE = 100;
@@ -18,7 +18,7 @@ export interface StoredAccount extends Account {
 }
 
 /** What is needed to compare the users of a restore with the running database. */
-export interface UserSelection {
+interface UserSelection {
   readonly from: readonly string[];
   readonly rules: UserRules;
   /** All accounts at the target time. */
@@ -39,7 +39,11 @@ const accountOf = (kind: Account['kind'], stored: RawDocument): StoredAccount =>
 /** In a sharded cluster, `client` must reach the config servers or a router. */
 export async function readAccounts(client: MongoClient): Promise<readonly StoredAccount[]> {
   const read = async (kind: Account['kind']): Promise<readonly StoredAccount[]> => {
-    const stored = await rawDocuments(client.db('admin'), { find: COLLECTIONS[kind], sort: { _id: 1 }, ...LOCAL });
+    const stored = await rawDocuments(client.db('admin'), {
+      find: COLLECTIONS[kind],
+      sort: { _id: 1 },
+      ...LOCAL,
+    });
     return stored.map((each) => accountOf(kind, each));
   };
   return [...(await read('role')), ...(await read('user'))];
@@ -48,7 +52,7 @@ export async function readAccounts(client: MongoClient): Promise<readonly Stored
 async function compare(
   client: MongoClient,
   { from, rules, earlier }: UserSelection,
-): Promise<ReturnType<typeof compareAccounts<StoredAccount>>> {
+): Promise<Comparison<StoredAccount>> {
   const databases = new Set(from.filter(isWholeDatabase).map(databaseOf));
   return compareAccounts(earlier, await readAccounts(client), databases, rules);
 }

@@ -8,10 +8,10 @@ import { memberHost } from '../../../plan/core/topology.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { namesOf, requestIdOf, sourceOf } from '../../../plan/protection/collectionRestore/checks.ts';
 import { userRulesOf } from '../../../plan/protection/collectionRestore/omissions.ts';
-import type { SetTtlsStep } from '../../../plan/protection/collectionRestore/omittedTtls.ts';
 import type {
   CollectionRequest,
   CollectionRestoreStep,
+  SetTtlsStep,
 } from '../../../plan/protection/collectionRestore/types.ts';
 import { replayTargetOf } from '../../../plan/protection/restore/source.ts';
 import type { RestoreSource } from '../../../plan/protection/restore/types.ts';

@@ -13,14 +13,7 @@ import { retryOf } from '../../core/state.ts';
 import { BACKGROUND_STEP, type StepTable, withWork } from '../../core/stepDefinition.ts';
 import { isRouter } from '../../core/topology.ts';
 import { databaseObstacle } from './checks.ts';
-
-export interface SetTtlsStep {
-  readonly kind: 'setTtls';
-  readonly via: string;
-  readonly restore: string;
-  /** The uid of the operation. */
-  readonly operation: string;
-}
+import type { SetTtlsStep } from './types.ts';
 
 const STALL_LIMIT: Millis = 30 * MINUTE;
 

@@ -46,3 +46,11 @@ export type CollectionRestoreState = JobQueue<ActiveCollectionRestore, EndedColl
 export type CollectionRestoreStep =
   | { readonly kind: 'restoreCollection'; readonly member: string; readonly request: CollectionRequest }
   | { readonly kind: 'removeCollectionJob'; readonly member: string; readonly requestId: string };
+
+export interface SetTtlsStep {
+  readonly kind: 'setTtls';
+  readonly via: string;
+  readonly restore: string;
+  /** The uid of the operation. */
+  readonly operation: string;
+}
