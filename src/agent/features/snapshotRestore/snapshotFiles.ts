@@ -5,6 +5,7 @@ import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { METADATA_FILES } from '../../../backup/replay/neededData.ts';
 import { ResticError, ResticOutOfMemory, type ResticRun } from '../../../backup/snapshots/cli.ts';
 import { REPAIRABLE, runReading } from '../../../backup/snapshots/repository.ts';
 import { MarkerMissing } from '../../../backup/storage/marker.ts';
@@ -137,6 +138,12 @@ export async function inspect(context: RecoveryContext, source: RecoverySource):
 export const sizeOf = ({ files }: Contents, names: readonly string[]): Bytes =>
   names.reduce((sum, name) => sum + (files.get(name) ?? 0), 0);
 
+/** The metadata files are left out, because a job with a limit counts them once. Each start of mongod needs them again. */
+function announceDownload(context: RecoveryContext, contents: Contents, names: readonly string[]): void {
+  const dataFiles = names.filter((name) => !METADATA_FILES.includes(name));
+  context.beforeDownload?.(sizeOf(contents, dataFiles));
+}
+
 /** The space that these files need beyond what an earlier attempt of the job has written. */
 export async function missingBytes(
   context: RecoveryContext,
@@ -187,7 +194,7 @@ export async function restoreFiles(
   const target = dataPathOf(context);
   const wanted = names ?? [...contents.files.keys()];
   const size = sizeOf(contents, wanted);
-  context.beforeDownload?.(size);
+  announceDownload(context, contents, wanted);
   await mkdir(target, { recursive: true, mode: 0o700 });
   context.progress('files', 0, size);
   const filter = names === undefined ? '--delete' : await filterOption(context, contents, names);
@@ -218,7 +225,7 @@ export async function streamFile<T>(
   consume: (stream: Readable) => Promise<T>,
 ): Promise<T> {
   let result: Promise<T> | undefined;
-  context.beforeDownload?.(sizeOf(contents, [name]));
+  announceDownload(context, contents, [name]);
   await read(context, source, ['dump', contents.tree, `/${name}`], {
     output: async (stream) => {
       result = consume(stream);

@@ -5,7 +5,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { MongoServerError } from 'mongodb';
 import { WrongKey } from '../../../../backup/archive/keys.ts';
-import { isKeyDatabase, WantedNamespaces } from '../../../../backup/replay/neededData.ts';
+import { isKeyDatabase, METADATA_FILES, WantedNamespaces } from '../../../../backup/replay/neededData.ts';
 import { attempt } from '../../../../base/attempt.ts';
 import { type Bytes, formatBytes } from '../../../../base/units.ts';
 import { publicNamespace } from '../../../../collections/collectionKind.ts';
@@ -19,7 +19,7 @@ import { requireRestoreMode } from '../checkpoint.ts';
 import { withPartOfFiles } from '../namespaces.ts';
 import type { Survey } from '../partial/survey.ts';
 import { readSavedOplog, startInEachMode, type Target, withRecoveredFiles } from '../replay.ts';
-import { type Contents, inspect, NeedsMoreFiles, restoreFiles } from '../snapshotFiles.ts';
+import { type Contents, inspect, NeedsMoreFiles, restoreFiles, sizeOf } from '../snapshotFiles.ts';
 import { chooseCollections, readBack } from './selection.ts';
 
 type Finding = Omit<ProofVerdict, 'downloadedBytes'>;
@@ -137,10 +137,13 @@ async function prove(context: RecoveryContext, job: ProofJob, remaining: Run['re
     return failure(isDamage(error) ? 'Damage' : 'Setup', error);
   }
   const run = { context, job, contents, remaining };
-  return restorePart(run, job).then(
-    (read) => proven(run, 'a part of the snapshot', read),
-    (error: unknown) => proveAfter(run, error),
-  );
+  try {
+    // These files are read up to three times. They grow with the number of collections, but are stored highly compressed.
+    context.beforeDownload?.(sizeOf(contents, METADATA_FILES));
+    return proven(run, 'a part of the snapshot', await restorePart(run, job));
+  } catch (error) {
+    return proveAfter(run, error);
+  }
 }
 
 export async function proveSnapshot(context: RecoveryContext, job: ProofJob): Promise<ProofVerdict> {
