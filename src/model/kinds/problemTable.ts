@@ -261,6 +261,7 @@ const WARNINGS = {
     SnapshotStallsWrites: 'The next snapshot will stall writes.',
     ClockSkew: ['Recent writes cannot be restored by their time, because a clock was wrong.', { alert: 'ClockSkew', delay: 0 }],
     ReplacedDataKept: 'Many backups of replaced data do not expire.',
+    OplogKeptForProof: 'Retention keeps all oplog since the last proven snapshot, because later proofs fail.',
     EarlierDataUnknown: 'The search for backups of earlier data failed.',
     StorageNotCompared: 'The comparison of the members with the storage failed, so they may lack writes that it has.',
     RecordOutdated: 'The record on a storage, from which a lost database gets its spec and users, could not be updated.',

@@ -231,6 +231,22 @@ test('retention keeps the last proven snapshot until a later one is proven', () 
   expect(db.expired()).toContain(proven);
 });
 
+test('the status says when failing proofs keep more oplog than the window', () => {
+  const db = new Fixture();
+  db.prove();
+  const problemsByDay = [1, 2, 3, 4].map(() => {
+    db.wait(DAY);
+    db.snapshot('main');
+    db.prove(() => failed('Snapshot'));
+    return db.problems;
+  });
+  expect(problemsByDay[0]).toEqual(['ProofFailed']);
+  expect(problemsByDay[3]).toEqual(['ProofFailed', 'OplogKeptForProof']);
+  db.desired = { ...db.desired, backup: { ...db.desired.backup!, proof: { enabled: false } } };
+  expect(db.problems).toEqual([]);
+  expect(db.expired()).toContain(db.backups[0]?.name);
+});
+
 test('turning proofs off stops them, and forgets their failures', () => {
   const db = new Fixture();
   db.prove(() => failed('Snapshot'));

@@ -3,7 +3,7 @@
 import { formatMoment } from '../../../../../base/units.ts';
 import { codeFor } from '../../../../../model/kinds/problemTable.ts';
 import { notEncryptedText } from '../../../../../model/kinds/snapshotRules.ts';
-import { manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
+import { editSpec, manual, type Remedy } from '../../../../../model/remedies/remedy.ts';
 import { isTakingSnapshot } from '../../../core/activity/backup.ts';
 import { awaitsCutover } from '../../../core/activity/migration.ts';
 import { awaitsClone } from '../../../core/activity/restore.ts';
@@ -31,6 +31,7 @@ import { isDataMissing, missingDataProblems, searchWarnings, sourceWarnings } fr
 import { comparisonWarnings } from './outdatedData.ts';
 import { currentFailures, proofWarnings } from './proofs.ts';
 import { clockWarnings, hasOtherIcu } from './ranges.ts';
+import { overdueForProofs } from './retention.ts';
 import { nextRenewal, renewalReason } from './schedules.ts';
 import { suspectProblems } from './suspects.ts';
 import { storageSearchWarnings } from './uncatalogued.ts';
@@ -45,6 +46,7 @@ export const catalogProblems = (input: PlannerInput, isRunning: boolean): readon
   ...missingDataProblems(input),
   ...searchWarnings(input),
   ...comparisonWarnings(input),
+  ...keptOplog(input),
   ...problemsOf('DataSourceIgnored', sourceWarnings(input)),
   ...problemsOf('ClockSkew', clockWarnings(input)),
   ...problemsOf('ReplacedDataKept', historyWarnings(input)),
@@ -147,6 +149,21 @@ const failedProofs = (input: PlannerInput): readonly ProblemDraft[] =>
       ],
     };
   });
+
+function keptOplog(input: PlannerInput): readonly ProblemDraft[] {
+  const proven = overdueForProofs(input);
+  if (proven === undefined) return [];
+  return [
+    problem(
+      'OplogKeptForProof',
+      `the storage keeps growing: while proofs fail, it keeps the last proven snapshot, ${proven.name}, and all oplog since ${proven.status.restoreTo}`,
+      editSpec(
+        'if a drill shows that the proofs are wrong, set spec.backup.proof.enabled to false; retention then deletes that oplog',
+        'spec.backup.proof.enabled',
+      ),
+    ),
+  ];
+}
 
 /** Why the oplog that is being saved continues no backup. */
 function baseProblems(input: PlannerInput): readonly ProblemDraft[] {

@@ -44,14 +44,26 @@ const seedSources = (input: PlannerInput): readonly (BackupRequest | undefined)[
     .filter(({ seed }) => seed?.phase === 'downloading')
     .map(({ initialSync }) => backupsOf(input).find(({ name }) => name === initialSync?.backup));
 
+/** The last proven snapshot while proofs fail. Its oplog may be the only way to the times after it. */
+const heldForProofs = (input: PlannerInput): BackupRequest | undefined =>
+  currentFailures(goodBackups(input)).length > 0 ? provenPredecessor(goodBackups(input)) : undefined;
+
+/** That snapshot, if retention would otherwise delete its oplog. */
+export function overdueForProofs(input: PlannerInput): BackupRequest | undefined {
+  const held = heldForProofs(input);
+  if (held === undefined || input.desired.backup?.pitr !== true) return undefined;
+  const { confirmed } = safeguardsOf(input);
+  const start = recoveryWindow(input, confirmed)?.start ?? windowStart(input, confirmed);
+  return timeOf(held.status.restoreTo) < start ? held : undefined;
+}
+
 /** A backup replaces an older one only after a storage check has found its files. */
 export const safeguardsOf = (input: PlannerInput): Safeguards => ({
   confirmed: goodBackups(input).filter((backup) => wasChecked(input, backup)),
   held: [
     ...pitrBases(input),
     ...seedSources(input),
-    // Its oplog may be the only way to the times after it.
-    currentFailures(goodBackups(input)).length > 0 ? provenPredecessor(goodBackups(input)) : undefined,
+    heldForProofs(input),
     ...backupsOf(input).filter(
       (backup) => backup.neededBy !== null || (input.state.earlierData && isEarlier(input, backup)),
     ),
