@@ -43,6 +43,12 @@ function decoder(encoding: BufferEncoding): (bytes: Buffer, at: number, length: 
 
 const [utf8, hex] = [decoder('utf8'), decoder('hex')];
 
+/** Splits concatenated BSON documents, without copying them. */
+export function* splitDocuments(documents: Buffer): Generator<Buffer> {
+  for (let at = 0; at < documents.length; at += documents.readInt32LE(at))
+    yield documents.subarray(at, at + documents.readInt32LE(at));
+}
+
 export class RawDocument {
   readonly bytes: Buffer;
   readonly #elements: readonly Element[];

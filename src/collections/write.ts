@@ -4,7 +4,7 @@ import type { Millis } from '../base/units.ts';
 import { codeOf } from '../driver/command.ts';
 import { documentSequence } from '../internals/driver.ts';
 import { publicName } from './collectionKind.ts';
-import { type Fields, RawDocument } from './rawDocument.ts';
+import { RawDocument, splitDocuments } from './rawDocument.ts';
 
 const EMPTY_BATCH = 16;
 const MIXED_SCHEMA_BUCKET = 408;
@@ -18,10 +18,7 @@ export const majorityWithin = (limit: Millis): { readonly writeConcern: WriteCon
 export function rawArray(field: string, documents: Buffer): Document {
   const sequence = documentSequence(field, documents);
   if (sequence !== undefined) return { [field]: sequence };
-  const decoded: Fields[] = [];
-  for (let at = 0; at < documents.length; at += documents.readInt32LE(at))
-    decoded.push(new RawDocument(documents.subarray(at, at + documents.readInt32LE(at))).fields());
-  return { [field]: decoded };
+  return { [field]: Array.from(splitDocuments(documents), (bytes) => new RawDocument(bytes).fields()) };
 }
 
 export const insertOf = (documents: readonly Buffer[]): Document =>

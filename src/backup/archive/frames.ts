@@ -7,7 +7,7 @@ import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 import { Outline } from '../../collections/oplog/outline.ts';
 import { trackPrepared } from '../../collections/oplog/prepared.ts';
 import { timeOf } from '../../collections/oplog/timestamp.ts';
-import { RawDocument } from '../../collections/rawDocument.ts';
+import { RawDocument, splitDocuments } from '../../collections/rawDocument.ts';
 import { discardedBuffers } from '../../internals/v8.ts';
 import {
   BREAK_HINTS,
@@ -18,7 +18,7 @@ import {
 } from '../oplog/breaks.ts';
 import { type Cursor, Discontinuity } from '../oplog/cursor.ts';
 import { readingAhead } from '../oplog/readingAhead.ts';
-import { DamagedFile, MissingFile, Reader, showsDamage } from '../storage/documents.ts';
+import { DamagedFile, isAlteredFile, Reader, showsDamage } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { skewedWallOf, withWall } from './clockSkew.ts';
 import type { ArchiveKeys } from './keys.ts';
@@ -52,11 +52,6 @@ export const positionOf = (entry: RawDocument): Position => ({
   term: entry.uint64('t'),
 });
 
-export function* entriesOf(entries: Buffer): Generator<RawDocument> {
-  for (let at = 0; at < entries.length; at += entries.readInt32LE(at))
-    yield new RawDocument(entries.subarray(at, at + entries.readInt32LE(at)));
-}
-
 export async function frameOf({ start, end, entries }: Batch): Promise<Buffer> {
   const data = await compress(entries);
   const header = Buffer.alloc(HEADER);
@@ -87,9 +82,8 @@ export async function* framesOf(
   try {
     yield* checkedFrames(files, keys, segment);
   } catch (error) {
-    const isAltered = error instanceof DamagedFile && !(error instanceof MissingFile);
     // The reader may have no right to write.
-    if (isAltered) await files.write(damageMarkOf(segment), MARK_TEXT).catch(() => {});
+    if (isAlteredFile(error)) await files.write(damageMarkOf(segment), MARK_TEXT).catch(() => {});
     throw error;
   }
   if (segment.fault === 'damaged') await files.remove(damageMarkOf(segment)).catch(() => {});
@@ -149,7 +143,8 @@ export async function* segmentEntries(
   for await (const { start, end, entries } of segmentBatches(files, keys, segment, cursor.ts)) {
     if (end.ts <= cursor.ts) continue;
     let previous = start;
-    for (const entry of entriesOf(entries)) {
+    for (const bytes of splitDocuments(entries)) {
+      const entry = new RawDocument(bytes);
       const connected = cursor.term === 0n || samePosition(previous, cursor);
       previous = positionOf(entry);
       if (previous.ts <= cursor.ts) continue;

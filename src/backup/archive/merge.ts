@@ -6,7 +6,7 @@
 import { crc32 } from 'node:zlib';
 import { type Bytes, DAY, MIB, MINUTE, type Millis } from '../../base/units.ts';
 import { discardedBuffers } from '../../internals/v8.ts';
-import { DamagedFile, MissingFile } from '../storage/documents.ts';
+import { DamagedFile, isAlteredFile } from '../storage/documents.ts';
 import { inBatches, listFiles, type StorageFiles } from '../storage/files.ts';
 import type { Data } from './age.ts';
 import { type Chain, chainsOf, contains } from './chains.ts';
@@ -65,7 +65,7 @@ async function findsDamage(work: Promise<void>): Promise<boolean> {
     await work;
     return false;
   } catch (error) {
-    if (error instanceof DamagedFile) return !(error instanceof MissingFile);
+    if (error instanceof DamagedFile) return isAlteredFile(error);
     throw error;
   }
 }

@@ -1,8 +1,10 @@
 /** Checks a backup and its oplog before a restore changes anything. */
+
 import { posix } from 'node:path';
 import { BSON } from 'mongodb';
 import { type Bytes, formatMoment, MIB, SECOND } from '../../base/units.ts';
 import { isBuckets, publicName } from '../../collections/collectionKind.ts';
+import { splitDocuments } from '../../collections/rawDocument.ts';
 import { BACKUP_UNUSABLE, UNRELATED } from '../../protocol/restoreCause.ts';
 import type { StorageCommand, StorageResult } from '../../protocol/storageCommands.ts';
 import { archivedText, firstArchived } from '../storage/coldStorage.ts';
@@ -80,10 +82,8 @@ async function checkLogical(
 
 function physicalFiles(data: Buffer, suffix: string): Sizes {
   const sizes = new Map<string, number>();
-  for (let at = 0; at < data.length; at += data.readInt32LE(at)) {
-    const { filename, offset, length, stgSize } = BSON.deserialize(
-      data.subarray(at, at + data.readInt32LE(at)),
-    );
+  for (const file of splitDocuments(data)) {
+    const { filename, offset, length, stgSize } = BSON.deserialize(file);
     if (length >= 0) sizes.set(`${filename}${suffix}${length === 0 ? '' : `.${offset}-${length}`}`, stgSize);
   }
   return sizes;

@@ -22,6 +22,10 @@ export class DamagedFile extends Error {
 
 export class MissingFile extends DamagedFile {}
 
+/** The file exists, but its contents are wrong. */
+export const isAlteredFile = (error: unknown): boolean =>
+  error instanceof DamagedFile && !(error instanceof MissingFile);
+
 export class Reader {
   readonly #source: AsyncIterator<Buffer>;
   #buffer: Buffer = Buffer.alloc(0);

@@ -3,7 +3,7 @@ import { setImmediate as yieldToSocket } from 'node:timers/promises';
 import { BSON, type Db, type Document, MongoServerError } from 'mongodb';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { BATCH_DOCUMENTS, RESTORE_BATCH_BYTES, RESTORE_WRITE_TIMEOUT } from '../limits.ts';
-import { RawDocument } from '../rawDocument.ts';
+import { RawDocument, splitDocuments } from '../rawDocument.ts';
 import { rawArray } from '../write.ts';
 
 /** A socket takes a batch in pieces, one for each turn of the event loop, and reading from memory gives it no turn. */
@@ -26,18 +26,13 @@ async function insertUnchecked(db: Db, command: Document, entry: Buffer): Promis
   );
 }
 
-function* entriesOf(batch: Buffer): Generator<Buffer> {
-  for (let at = 0; at < batch.length; at += batch.readInt32LE(at))
-    yield batch.subarray(at, at + batch.readInt32LE(at));
-}
-
 async function send(db: Db, command: Document, batch: Buffer): Promise<void> {
   const documents = rawArray('documents', batch);
   const reply = await bounded(systemClock, db.command({ ...command, ...documents }), RESTORE_WRITE_TIMEOUT);
   const error = reply['writeErrors']?.[0];
   if (!error) return;
   // The insert is ordered, so it has stopped at the refused entry.
-  const [refused, ...later] = [...entriesOf(batch)].slice(error.index);
+  const [refused, ...later] = [...splitDocuments(batch)].slice(error.index);
   const isInserted =
     refused !== undefined && OVER_LIMIT.includes(error.code) && (await insertUnchecked(db, command, refused));
   if (!isInserted) throw new MongoServerError(error);

@@ -3,7 +3,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import type { Agents } from '../../../channel/agents.ts';
-import type { Informer } from '../../../engine/informer.ts';
+import type {} from '../../../engine/informer.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { UNKNOWN_ICU } from '../../../model/mongodb/collation.ts';
 import { textAt } from '../../../model/schema/paths.ts';
@@ -82,13 +82,3 @@ export function sourceBackupKey(namespace: string, dataSource: unknown): ObjectK
 
 export const backupIcu = (backup: StoredObject<'Backup'> | null): number =>
   backup?.status?.settings?.collation?.icu ?? UNKNOWN_ICU;
-
-/** The ICU of the backup that a `spec.dataSource` names. Undefined without one. */
-export function cloneIcu(
-  informer: Pick<Informer, 'get'>,
-  namespace: string,
-  dataSource: unknown,
-): number | undefined {
-  const key = sourceBackupKey(namespace, dataSource);
-  return key && backupIcu(informer.get(key));
-}

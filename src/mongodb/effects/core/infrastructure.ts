@@ -6,7 +6,7 @@ import { type Platform, platformOf, type ResourceRef } from '../../../platforms/
 import type { MemberSpec } from '../../../protocol/goalConfig.ts';
 import { icuOf } from '../../plan/core/collation.ts';
 import { componentOf, isRouter, serviceHostname } from '../../plan/core/topology.ts';
-import { cloneIcu, hasData } from './collation.ts';
+import { backupIcu, hasData, sourceBackupKey } from './collation.ts';
 import type { Effect } from './effect.ts';
 import { done, member, notPlaced, primaryPrecondition, type Work } from './work.ts';
 
@@ -57,9 +57,10 @@ function wantedIcu({ agents, informer, state, desired, object, reading }: Work):
     .map((member) => icuOf(reading, member))
     .find(Boolean);
   if (own !== undefined || state.phase !== 'creating') return own ?? UNKNOWN_ICU;
+  const backupKey = sourceBackupKey(desired.namespace, object.spec.dataSource);
   return (
     state.adoption?.icu ??
-    cloneIcu(informer, desired.namespace, object.spec.dataSource) ??
+    (backupKey && backupIcu(informer.get(backupKey))) ??
     reading.hosts.map(({ name }) => agents.host(name)?.facts.icu?.[desired.version]).find(Boolean)
   );
 }

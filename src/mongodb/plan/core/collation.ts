@@ -31,6 +31,15 @@ export const dependsOnSource = (version: string): boolean =>
 export const icuOf = (observed: Pick<Observed, 'icu'>, { host, deployedVersion }: MemberState): number =>
   icuOn(observed, host, deployedVersion);
 
+/** The first member whose build cannot open these collations, because it has another ICU version. */
+export const memberWithOtherIcu = (
+  { state, observed }: PlannerInput,
+  use: CollationUse | undefined,
+): MemberState | undefined =>
+  state.members.find(
+    (member) => !isRouter(member) && !member.lost && conflictsWith(use, icuOf(observed, member)),
+  );
+
 /** A delayed member may still have an index that the primary has dropped, so the longest list of each replica set counts. */
 function conflictIn(readings: readonly CollationReading[], icu: number): CollationUse | null {
   const bySet = new Map<string, CollationUse>();

@@ -17,6 +17,7 @@ import type { ConditionState, ProblemDraft } from '../core/problems.ts';
 import { everyMember, isUserAction } from '../core/state.ts';
 import { stepName, stepText } from '../core/stepNames.ts';
 import { isBackupAction } from '../protection/backup/steps.ts';
+import { isProofAction } from '../protection/proof/progress.ts';
 import { overdueProblems } from '../protection/restore/overdue.ts';
 import { remediesFor } from './advice/explain.ts';
 import { type Blockage, grouped } from './advice/grouping.ts';
@@ -24,10 +25,12 @@ import { hostRecovery } from './advice/recovery.ts';
 import { deleteKeptData } from './space.ts';
 import { type StallInput, stalledWaits } from './stalls.ts';
 
-/** Users and backups report their own failures, unless they hold up a deletion. */
+/** Users, proofs and backups report their own failures. Those of backups count if they hold up a deletion. */
 function failingSteps(input: StallInput): readonly Blockage[] {
   const counts = (action: string): boolean =>
-    !isUserAction(action) && (!isBackupAction(action) || input.desired.deleting !== null);
+    !isUserAction(action) &&
+    !isProofAction(action) &&
+    (!isBackupAction(action) || input.desired.deleting !== null);
   return input.state.retries
     .filter(({ action, failures }) => failures >= RETRY_KEEPS_FAILING && counts(action))
     .map((retry) => ({

@@ -11,7 +11,7 @@ import {
   type Segment,
   segmentsAmong,
 } from '../../../../backup/archive/layout.ts';
-import { DamagedFile, MissingFile } from '../../../../backup/storage/documents.ts';
+import { isAlteredFile } from '../../../../backup/storage/documents.ts';
 import { listFiles, type StorageFiles } from '../../../../backup/storage/files.ts';
 import { withStorageProgress } from '../../../../backup/stored/run.ts';
 import { MINUTE, type Millis } from '../../../../base/units.ts';
@@ -106,7 +106,7 @@ async function lastLostWrite(
     if (!(await lacksEntry(primary, segment.end))) return null;
     const lastWrite = await lastWriteIn(segment).catch((error: unknown) => {
       // A damaged segment may have writes. A missing one has been merged, and the next attempt reads the result.
-      if (error instanceof DamagedFile && !(error instanceof MissingFile)) return segment.end;
+      if (isAlteredFile(error)) return segment.end;
       throw error;
     });
     if (lastWrite !== undefined) return (await lacksEntry(primary, lastWrite)) ? lastWrite : null;

@@ -104,5 +104,4 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
 
 /** Failures of these actions appear in BackupReady, and do not block the database. Those of a purge block its deletion. */
 export const isBackupAction = (action: string): boolean =>
-  [FAILED_JOB, 'startProof', 'removeProofJob'].includes(action) ||
-  (Object.hasOwn(BACKUP_STEPS, action) && action !== 'purgeBackups');
+  action === FAILED_JOB || (Object.hasOwn(BACKUP_STEPS, action) && action !== 'purgeBackups');

@@ -7,7 +7,7 @@ import type { Proof } from '../../../../model/kinds/proof.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { goodBackups, storageOf } from '../backup/catalog/backups.ts';
-import { hasFailedProof, isProven } from '../backup/catalog/proofs.ts';
+import { areProofsOff, hasFailedProof, isProven } from '../backup/catalog/proofs.ts';
 import { endPointOf, startPointOf, timeOf } from '../backup/catalog/restorePoints.ts';
 import { hasOplog } from '../backup/catalog/selection.ts';
 import type { BackupRequest } from '../backup/types.ts';
@@ -78,7 +78,7 @@ function dueOnStorage(input: PlannerInput, snapshots: readonly BackupRequest[]):
 
 /** The newest snapshot of each storage comes first. */
 export function dueSnapshots(input: PlannerInput): readonly BackupRequest[] {
-  if (input.desired.backup?.proof?.enabled === false) return [];
+  if (areProofsOff(input)) return [];
   const byStorage = Map.groupBy(provableSnapshots(input).toReversed(), ({ status }) => status.storage);
   return [...byStorage.values()].flatMap((snapshots) => dueOnStorage(input, snapshots));
 }

@@ -1,4 +1,5 @@
 /** Begins the next proof, follows its jobs and records the result. */
+
 import { equalValues } from '../../../../base/equal.ts';
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import type { Proof, ProofVerdict } from '../../../../model/kinds/proof.ts';
@@ -13,6 +14,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
+import { areProofsOff } from '../backup/catalog/proofs.ts';
 import { timeText } from '../backup/catalog/restorePoints.ts';
 import { backupState } from '../backup/state.ts';
 import type { BackupRequest } from '../backup/types.ts';
@@ -36,7 +38,7 @@ type Change = Partial<ProofState>;
 function subjectOf(input: PlannerInput): Subject | null {
   const active = input.state.proofs?.active;
   const backup = active && provableSnapshots(input).find(({ uid }) => uid === active.uid);
-  if (!active || !backup || input.desired.backup?.proof?.enabled === false) return null;
+  if (!active || !backup || areProofsOff(input)) return null;
   const source = provableSource(input, backup);
   const isCurrent = active.setup === setupOf(input, backup) && otherWork(input) === null;
   return source.ok && isCurrent ? { active, backup, source: source.value } : null;
@@ -75,14 +77,12 @@ function postpone({ state, now }: PlannerInput, { member }: ActiveProof, reason:
   return { active: undefined, postponed: { since, at: now, member, reason } };
 }
 
-/** The worst of the verdicts speaks for the snapshot. */
-function resultOf({ now }: PlannerInput, { active, backup, source }: Subject): Proof {
-  const { verdicts, setup } = active;
-  const withState = (wanted: ProofVerdict['state']): number =>
-    verdicts.findLastIndex(({ state }) => state === wanted);
-  const index = (['Failed', 'Partial', 'Proven'] as const).map(withState).find((found) => found >= 0) ?? 0;
-  const worst = verdicts[index] as ProofVerdict;
-  const subject = source.replicaSets.length > 1 ? `${source.replicaSets[index]?.name}: ` : '';
+/** The worst of the verdicts speaks for the snapshot. A failure ends the proof, so it can only be the last. */
+function resultOf({ now }: PlannerInput, { active, backup, source }: Subject, last: ProofVerdict): Proof {
+  const verdicts = [...active.verdicts, last];
+  const worst = verdicts.findLast(({ state }) => state !== 'Proven') ?? last;
+  const subject =
+    source.replicaSets.length > 1 ? `${source.replicaSets[verdicts.lastIndexOf(worst)]?.name}: ` : '';
   const at = timeText(now);
   return {
     ...worst,
@@ -90,7 +90,7 @@ function resultOf({ now }: PlannerInput, { active, backup, source }: Subject): P
     downloadedBytes: verdicts.reduce((sum, { downloadedBytes }) => sum + downloadedBytes, 0),
     at,
     ...(worst.state === 'Failed' && { failingSince: backup.status.proof?.failingSince ?? at }),
-    setup,
+    setup: active.setup,
   };
 }
 
@@ -103,7 +103,7 @@ function afterVerdict(input: PlannerInput, subject: Subject, verdict: ProofVerdi
   const verdicts = repeats ? active.verdicts : [...active.verdicts, verdict];
   const nextSet = source.replicaSets[verdicts.length];
   if (nextSet === undefined || (hasFailed && !repeats)) {
-    const proof = resultOf(input, { ...subject, active: { ...active, verdicts } });
+    const proof = resultOf(input, subject, verdict);
     const others = input.state.proofs?.results.filter((result) => result.uid !== uid) ?? [];
     return { active: undefined, postponed: undefined, results: [...others, { uid, proof }] };
   }
@@ -135,12 +135,12 @@ export function trackProofs(input: PlannerInput): State {
   const isUnwritten = ({ uid, proof }: ProofState['results'][number]): boolean =>
     observed.backup?.backups.some((each) => each.uid === uid && each.status.proof?.at !== proof.at) === true;
   const { active, postponed } = changed;
-  const results = input.desired.backup?.proof?.enabled === false ? [] : changed.results.filter(isUnwritten);
+  const results = areProofsOff(input) ? [] : changed.results.filter(isUnwritten);
   const isIdle = active === undefined && postponed === undefined && results.length === 0;
   const proofs = isIdle ? undefined : { results, ...(active && { active }), ...(postponed && { postponed }) };
   if (equalValues(proofs, before)) return state;
   const isSameJob = active?.requestId === before?.active?.requestId;
-  const retries = state.retries.filter(({ action }) => isSameJob || action !== 'startProof');
+  const retries = state.retries.filter(({ action }) => isSameJob || !isProofAction(action));
   return { ...others, retries, ...(proofs && { proofs }) };
 }
 
@@ -180,3 +180,5 @@ export const PROOF_STEPS: StepTable<ProofStep> = {
   },
   removeProofJob: removalStep(isWanted),
 };
+
+export const isProofAction = (action: string): boolean => Object.hasOwn(PROOF_STEPS, action);

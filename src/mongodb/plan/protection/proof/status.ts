@@ -3,7 +3,7 @@ import type { ProofSummary } from '../../../../model/kinds/proof.ts';
 import { recoveryOf } from '../../core/agentJob.ts';
 import { findView } from '../../core/cluster.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { currentFailures } from '../backup/catalog/proofs.ts';
+import { areProofsOff, currentFailures } from '../backup/catalog/proofs.ts';
 import type { BackupRequest } from '../backup/types.ts';
 import { firstMember, otherWork } from './checks.ts';
 import { provableSnapshots, setupOf } from './due.ts';
@@ -29,8 +29,7 @@ function withoutResult(input: PlannerInput, backup: BackupRequest): Finding {
 }
 
 function findingOf(input: PlannerInput, backup: BackupRequest): Finding {
-  if (input.desired.backup?.proof?.enabled === false)
-    return { state: 'Disabled', message: 'spec.backup.proof.enabled is false' };
+  if (areProofsOff(input)) return { state: 'Disabled', message: 'spec.backup.proof.enabled is false' };
   const { proof } = backup.status;
   const stands = proof !== undefined && (proof.state === 'Failed' || proof.setup === setupOf(input, backup));
   return stands ? { state: proof.state, message: proof.message } : withoutResult(input, backup);

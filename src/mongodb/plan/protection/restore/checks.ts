@@ -2,9 +2,9 @@
 
 import { formatPosition, timestampOf } from '../../../../base/oplogPosition.ts';
 import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
-import { conflictsWith, describeConflict } from '../../../../model/mongodb/collation.ts';
+import { describeConflict } from '../../../../model/mongodb/collation.ts';
 import { missingFeature } from '../../../../protocol/features.ts';
-import { icuOf } from '../../core/collation.ts';
+import { icuOf, memberWithOtherIcu } from '../../core/collation.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { groupsOf, isRouter } from '../../core/topology.ts';
@@ -118,19 +118,23 @@ export function agentProblems(
 
 /** A selective restore passes if the backup names all its collated objects, and none is selected. */
 export function collationProblems(
-  { observed, state }: PlannerInput,
+  input: PlannerInput,
   { source, namespaces }: Pick<Request, 'source' | 'namespaces'>,
 ): readonly RestoreProblem[] {
   if (source === null || 'unavailable' in source) return [];
   const use = source.settings?.collation;
-  const unfit = state.members.find((m) => !isRouter(m) && !m.lost && conflictsWith(use, icuOf(observed, m)));
+  const unfit = memberWithOtherIcu(input, use);
   if (use === undefined || unfit === undefined) return [];
   if (
     use.count === use.objects.length &&
     !use.objects.some(({ namespace }) => selects(namespaces, namespace))
   )
     return [];
-  const conflict = describeConflict(use, `${unfit.deployedVersion} of ${unfit.name}`, icuOf(observed, unfit));
+  const conflict = describeConflict(
+    use,
+    `${unfit.deployedVersion} of ${unfit.name}`,
+    icuOf(input.observed, unfit),
+  );
   return [
     {
       field: 'backup',

@@ -6,6 +6,8 @@ import { timeOf } from './restorePoints.ts';
 
 type Backups = readonly BackupRequest[];
 
+export const areProofsOff = ({ desired }: PlannerInput): boolean => desired.backup?.proof?.enabled === false;
+
 export const hasFailedProof = ({ proof }: Partial<BackupStatus>): boolean => proof?.state === 'Failed';
 
 /** A proof or a drill has restored from it, as far as the limit of proofs allows. */
@@ -13,11 +15,11 @@ export const isProven = ({ status, validated }: BackupRequest): boolean =>
   (status.proof !== undefined || validated === true) && !hasFailedProof(status);
 
 /** Adds the result that the object does not show yet. */
-export function withProof({ state, desired }: PlannerInput, backup: BackupRequest): BackupRequest {
+export function withProof(input: PlannerInput, backup: BackupRequest): BackupRequest {
   const { proof: shown, ...status } = backup.status;
-  const proof = state.proofs?.results.find(({ uid }) => uid === backup.uid)?.proof ?? shown;
+  const proof = input.state.proofs?.results.find(({ uid }) => uid === backup.uid)?.proof ?? shown;
   if (proof === undefined) return backup;
-  if (desired.backup?.proof?.enabled === false) return { ...backup, status };
+  if (areProofsOff(input)) return { ...backup, status };
   if (!backup.validated || proof.cause !== 'Snapshot') return { ...backup, status: { ...status, proof } };
   const { cause: _, failingSince: __, ...fields } = proof;
   const message = 'a drill has restored the whole snapshot, although the proof of a part failed';

@@ -5,11 +5,9 @@ import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import { clockSkewText } from '../../../../../model/kinds/clockSkew.ts';
 import { endFields, knownEnd } from '../../../../../model/kinds/rangeEnd.ts';
-import { conflictsWith } from '../../../../../model/mongodb/collation.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
-import { icuOf } from '../../../core/collation.ts';
+import { memberWithOtherIcu } from '../../../core/collation.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { isRouter } from '../../../core/topology.ts';
 import type { ListedRanges } from '../method.ts';
 import { oplogMethodOf } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
@@ -69,12 +67,8 @@ export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd
 }
 
 /** The backup has collations that a member's build cannot open, because it has another ICU version. */
-export const hasOtherIcu = ({ state, observed }: PlannerInput, { status }: BackupRequest): boolean =>
-  status.settings?.collation !== undefined &&
-  state.members.some(
-    (member) =>
-      !isRouter(member) && !member.lost && conflictsWith(status.settings?.collation, icuOf(observed, member)),
-  );
+export const hasOtherIcu = (input: PlannerInput, { status }: BackupRequest): boolean =>
+  memberWithOtherIcu(input, status.settings?.collation) !== undefined;
 
 /** Data files need as many shards as they were taken from, and only a snapshot brings its own feature compatibility version. */
 function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupRequest): boolean {
