@@ -6,6 +6,7 @@ import { chooseCollections } from './selection.ts';
 const SIZES = {
   'admin.system.users': 1,
   'shop.system.views': 1,
+  'shop.empty': 4096,
   'shop.small': MIB,
   'shop.medium': 20 * MIB,
   'shop.system.buckets.weather': MIB,
@@ -22,11 +23,12 @@ function chosenOverTime(available: number): readonly string[] {
   return [...new Set(choices.flat())].sort();
 }
 
-test('over time, proofs read each small collection of the applications', () => {
+test('over time, proofs read each small collection of the applications that has documents', () => {
   expect(chosenOverTime(10 * GIB)).toEqual(['shop.medium', 'shop.small', 'shop.weather']);
 });
 
 test('they choose only what the limit leaves room for', () => {
   expect(chosenOverTime(10 * MIB)).toEqual(['shop.small', 'shop.weather']);
-  expect(chosenOverTime(MIB)).toEqual([]);
+  expect(chosenOverTime(MIB)).toEqual(['shop.empty']);
+  expect(chosenOverTime(4096)).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /** Chooses the collections that a proof restores, and reads them back. */
 import type { MongoClient } from 'mongodb';
 import { hash } from '../../../../base/rng.ts';
-import { type Bytes, formatCount, MIB } from '../../../../base/units.ts';
+import { type Bytes, formatCount, KIB, MIB } from '../../../../base/units.ts';
 import { publicNamespace } from '../../../../collections/collectionKind.ts';
 import { isApplicationDatabase, splitNamespace } from '../../../../collections/namespace.ts';
 import { BACKUP_UNUSABLE } from '../../../../protocol/restoreCause.ts';
@@ -12,6 +12,9 @@ import { type Contents, sizeOf } from '../snapshotFiles.ts';
 /** With its indexes and its replayed entries. The cost of a proof must not grow with the database. */
 const LARGEST_COLLECTION: Bytes = 64 * MIB;
 
+/** The file of a table that has never had a record. */
+const EMPTY_TABLE: Bytes = 4 * KIB;
+
 /** Every restore includes this collection, so it stands in when all others are too large. */
 const SERVER_COLLECTION = 'admin.system.version';
 
@@ -21,8 +24,9 @@ function isApplicationCollection(namespace: string): boolean {
 }
 
 /**
- * Returns any small collection, and one that the replay writes to. The choice follows from the snapshot's id, so it varies
- * over time, and a repeated proof meets the same fault. `available` is the download that the collections may take.
+ * Returns a small collection, if possible one with documents, and one that the replay writes to. The choice follows from the
+ * snapshot's id, so it varies over time, and a repeated proof meets the same fault.
+ * `available` is the download that the collections may take.
  */
 export function chooseCollections(
   { catalog, changes }: Pick<Survey, 'catalog' | 'changes'>,
@@ -35,13 +39,21 @@ export function chooseCollections(
   const candidates = [...changes.names]
     .map(([uuid, name]) => {
       const replayedBytes = changes.sizeOf([uuid]) - sharedEntries;
-      const size = sizeOf(contents, filesByUuid.get(uuid) ?? []) + replayedBytes;
+      const files = filesByUuid.get(uuid) ?? [];
+      const size = sizeOf(contents, files) + replayedBytes;
+      const isEmpty = size <= files.length * EMPTY_TABLE;
       const namespace = publicNamespace(name);
-      return { namespace, size, isWritten: replayedBytes > 0, rank: hash(`${namespace}/${snapshotId}`) };
+      return {
+        namespace,
+        size,
+        isEmpty,
+        isWritten: replayedBytes > 0,
+        rank: hash(`${namespace}/${snapshotId}`),
+      };
     })
     .filter(({ namespace }) => isApplicationCollection(namespace))
     .filter(({ size }) => size <= Math.min(LARGEST_COLLECTION, available / 2))
-    .sort((a, b) => a.rank - b.rank);
+    .sort((a, b) => Number(a.isEmpty) - Number(b.isEmpty) || a.rank - b.rank);
   const chosen = [candidates[0], candidates.find(({ isWritten }) => isWritten)];
   return [...new Set(chosen.flatMap((each) => each?.namespace ?? []))];
 }
