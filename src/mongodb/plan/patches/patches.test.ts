@@ -441,6 +441,17 @@ test('a sharded cluster is patched in its usual order, and a failing shard membe
   expect([upgraded(back)[0], upgraded(back).length, back.converges]).toEqual([member, roles.length, true]);
 });
 
+test('unknown sources are reported, except before the first observation of a host', () => {
+  const set = new Patched({}, 1);
+  const observed = set.reading();
+  const problemsWith = (sources: Record<string, undefined>) =>
+    patchProblems(
+      withViews({ ...set, observed: { ...observed, releases: { ...observed.releases!, sources } } }),
+    );
+  expect(problemsWith({ db1: undefined })).toMatchObject([{ code: 'PatchHeld' }]);
+  expect(problemsWith({})).toEqual([]);
+});
+
 test('with a dead host, the release waits and the status names the host', () => {
   const set = new Patched();
   set.lose('db3');

@@ -144,6 +144,9 @@ function holdProblems(input: PlannerInput): readonly ProblemDraft[] {
 
 /** Releases are on offer, but it cannot be shown that they have the source of the running build. */
 function unknownSource(input: PlannerInput): readonly ProblemDraft[] {
+  // The observation has no sources yet for a host on which this reconcile has placed a member.
+  const observedHosts = Object.keys(input.observed.releases?.sources ?? {});
+  if (input.state.members.some(({ host }) => !observedHosts.includes(host ?? ''))) return [];
   const { version } = input.desired;
   const offers = patchOffers(input, version);
   const isKnown = sourceOf(input, version) !== null;
