@@ -69,6 +69,7 @@ test('a build whose temporary mongod fails makes BackupReady False after the fir
   expect(await backupReady()).toMatchObject({ status: 'False', reason: 'ProofFailed' });
   expect(await summary()).toMatchObject({ restorable: [] });
   expect(await stack.run('get', 'mongodb')).toContain('Not protected');
+  expect(await stack.run('backup', 'list', 'shop')).toMatch(/Succeeded .* Failed/);
   expect(spareDirectories(stack)).toEqual([]);
   await stack.until(() => alertsOf(receiver, 'BackupFailing').length > 0, 'the alert');
 });
@@ -79,7 +80,7 @@ test('the proof passes by itself once the build works, and leaves no files', asy
   expect(message).toMatch(/^restored a part of the snapshot.* read shop.orders \(50 documents\)/);
   expect(await backupReady()).toMatchObject({ status: 'True' });
   expect((await summary())?.restorable).toHaveLength(1);
-  expect(await stack.run('get', 'mongodb')).toMatch(/Proven, until \d+ s ago/);
+  expect(await stack.run('get', 'mongodb')).toMatch(/Proven, restorable to \d+ s ago/);
   expect(spareDirectories(stack)).toEqual([]);
 });
 

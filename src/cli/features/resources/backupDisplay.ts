@@ -84,6 +84,8 @@ export const BACKUP_COLUMNS: ColumnsByKind = {
     column('STORAGE', ({ spec, status }) => status?.storage ?? spec.storage),
     wide('SOURCE', ({ status }) => status?.prefix),
     ...JOB_END,
+    // It comes last, so that scripts find the other columns at their positions.
+    column('PROOF', (backup) => (state(backup) === 'Succeeded' ? backup.status?.proof?.state : undefined)),
   ],
   Restore: [
     ...JOB_START,
@@ -216,8 +218,11 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
   if (backup === undefined) return [];
   const { lastSuccessful: last, restorable, schedules, archive } = backup;
   const { lastProven: proven, lastFailed: failed } = drills;
+  const withoutBackup = backup.proof?.state === 'Failed' ? 'none that is known to restore' : 'none';
+  const part = backup.proof?.lastProven;
+  const withoutDrill = part ? `${ago(part.at, now)}: only a part of ${part.backup};` : 'never:';
   return [
-    ['Last backup', last ? `${last.name}, data as of ${ago(last.restoreTo, now)}` : 'none'],
+    ['Last backup', last ? `${last.name}, data as of ${ago(last.restoreTo, now)}` : withoutBackup],
     ['Backing up', backup.running],
     ...schedules.map(
       ({ name, next, skipped }): Field => [
@@ -249,7 +254,7 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
       'Last proven',
       proven
         ? `${ago(proven.at, now)}: a drill restored ${proven.backup} in ${formatDuration(proven.recoveryMillis)}`
-        : `${backup.proof?.lastProven ? 'only in part' : 'never'}: no restore drill has succeeded`,
+        : `${withoutDrill} no restore drill has succeeded`,
     ],
     ['Drill failed', failed && `${ago(failed.at, now)}: ${failed.message}`],
     ['Next drill', drills.next && moment(drills.next)],

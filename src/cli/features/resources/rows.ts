@@ -46,7 +46,7 @@ function versions(o: Database): string {
 function protection(o: Database, now: number): string | undefined {
   if (isWatched(o)) return undefined;
   const { label, until } = protectionOf(o.status);
-  return until === null ? label : `${label}, until ${age(until, now)} ago`;
+  return until === null ? label : `${label}, restorable to ${age(until, now)} ago`;
 }
 
 const desiredMembers = ({ spec }: Database): number | null =>
