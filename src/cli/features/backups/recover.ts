@@ -5,7 +5,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import type { SourceDocument } from '../../../model/index.ts';
-import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
+import { mapAt, textAt } from '../../../model/schema/paths.ts';
 import { applicationChanges } from '../../../mongodb/plan/protection/recovery/applications.ts';
 import { getObject } from '../../core/connection/client.ts';
 import { type Context, inform, printResult, warn } from '../../core/context.ts';
@@ -98,8 +98,8 @@ function onlyStorage(given: readonly SourceDocument[], declared: SourceDocument 
 /** The files may also declare other databases, which would start empty. */
 function isNeeded(document: SourceDocument, database: string, onlyPrints = false): boolean {
   if (isOfKind(document, 'Secret') || isOfKind(document, 'BackupStorage')) return true;
-  const reference: Loose = mapAt(document.value, 'spec', 'mongodbResourceRef');
-  return !onlyPrints && isOfKind(document, 'MongoDBUser') && reference['name'] === database;
+  const owner = textAt(document.value, 'spec', 'mongodbResourceRef', 'name');
+  return !onlyPrints && isOfKind(document, 'MongoDBUser') && owner === database;
 }
 
 /** Standard output is left to the result. */

@@ -1,7 +1,7 @@
 /** Puts back what a record has besides the database's spec. Nothing that exists is replaced, so a recovery can be repeated. */
 
+import { asBelayError } from '../../../base/error.ts';
 import { secret } from '../../../base/secret.ts';
-import { formatList } from '../../../base/units.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import type { Inheritance } from '../../../mongodb/effects/core/credentials.ts';
@@ -43,25 +43,35 @@ export function prepareInheritance(
   return secrets.put(recoverySecrets(namespace, name) + backup, secret(JSON.stringify(inheritance)));
 }
 
-/** The documents of the recorded MongoDBUsers whose names are free, and notes about the others. */
-export async function missingUsers(
+/** Creates the recorded MongoDBUsers whose names are free. Returns their names, and a note for each that is not managed now. */
+export async function restoreUsers(
   { store }: Pick<ApiDeps, 'store'>,
-  { namespace, name }: Database,
-  record: DatabaseRecord,
-): Promise<{ readonly users: readonly Loose[]; readonly notes: readonly string[] }> {
-  const users: Loose[] = [];
-  const unmanaged = [...record.otherUsers];
+  { namespace, name: database }: Database,
+  record: Pick<DatabaseRecord, 'users' | 'otherUsers'>,
+  create: (document: Loose) => Promise<unknown>,
+): Promise<{ readonly users: readonly string[]; readonly notes: readonly string[] }> {
+  const unmanaged = (name: string, cause: string): string =>
+    `MongoDBUser ${name} was not created, but its database user keeps its password: ${cause}`;
+  const users: string[] = [];
+  const notes = record.otherUsers.map((name) => unmanaged(name, 'it was in another namespace'));
   for (const user of record.users) {
-    const key = { kind: 'MongoDBUser', namespace, name: textAt(user, 'metadata', 'name') ?? '' } as const;
-    const existing = await store.get(key);
+    const name = textAt(user, 'metadata', 'name') ?? '';
+    const existing = await store.get({ kind: 'MongoDBUser', namespace, name });
+    if (existing?.spec.mongodbResourceRef.name === database) continue;
     const metadata = { ...mapAt(user, 'metadata'), namespace };
-    if (existing === null)
-      users.push({ ...user, metadata, spec: { ...mapAt(user, 'spec'), mongodbResourceRef: { name } } });
-    else if (existing.spec.mongodbResourceRef.name !== name) unmanaged.push(`${namespace}/${key.name}`);
+    const spec = { ...mapAt(user, 'spec'), mongodbResourceRef: { name: database } };
+    await create({ ...user, metadata, spec }).then(
+      () => users.push(name),
+      (error) => notes.push(unmanaged(name, asBelayError(error).message)),
+    );
   }
-  const note = `the MongoDBUser of ${formatList(unmanaged)} is in another namespace, or its name is taken; the database user keeps its password, but is not managed until you apply one`;
-  return { users, notes: unmanaged.length === 0 ? [] : [note] };
+  return { users, notes };
 }
 
-export const noRecordText = (record: Exclude<StoredRecord, DatabaseRecord>): string =>
-  `${record === 'absent' ? 'the backups have no record of the database' : 'the record of the database is damaged, or has another password'}, so its MongoDBUsers and its CA do not return; the database users keep their passwords`;
+const NO_RECORD = {
+  absent: 'the backups have no record of the database',
+  unreadable: 'the record of the database is damaged, or has another password',
+} as const;
+
+export const noRecordText = (cause: Exclude<StoredRecord, DatabaseRecord>): string =>
+  `${NO_RECORD[cause]}, so its MongoDBUsers and its CA do not return; the database users keep their passwords`;

@@ -7,7 +7,7 @@ import type { StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
 import { editable } from '../../../model/schema/editable.ts';
 import { credentialSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
-import { databaseCaSecret, NAMED_SECRETS, namedSecretPrefix } from '../../../mongodb/effects/core/names.ts';
+import { databaseCaSecret, NAMED_SECRETS, namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { pathOf } from '../../../mongodb/effects/core/objectIndex.ts';
 import {
   certificateSecret,
@@ -43,7 +43,7 @@ function certificateSecrets({ namespace, name, suppliedCertificates }: Desired, 
     clusterCertificateSecret(prefix, scope),
   ]);
   return [...names, ...(ca === null ? [] : [ca])].flatMap((secret) =>
-    CERTIFICATE_KEYS.map((key) => namedSecretPrefix(namespace, secret) + key),
+    CERTIFICATE_KEYS.map((key) => namedSecret(namespace, secret, key)),
   );
 }
 

@@ -2,7 +2,7 @@
 
 import type { Recovery, RecoveryRequest } from '../../../api/recovery.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { asBelayError, notFound, permanent, refused } from '../../../base/error.ts';
+import { notFound, permanent, refused } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { formatMoment } from '../../../base/units.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
@@ -24,7 +24,7 @@ import { deletedSourceOf } from '../../../mongodb/plan/protection/restore/cloneS
 import type { ApiDeps, Identity } from '../../deps.ts';
 import { applyDocument, getObject } from '../../objects/objects.ts';
 import { hostsOf, uncertified } from '../external/discovery.ts';
-import { missingUsers, noRecordText, prepareInheritance, restoreSecrets } from './inheritance.ts';
+import { noRecordText, prepareInheritance, restoreSecrets, restoreUsers } from './inheritance.ts';
 import { findRecoverySource, importSource, type RecoverySource } from './source.ts';
 
 type Database = Omit<ObjectKey, 'kind'>;
@@ -43,7 +43,7 @@ export async function recover(
   const found = {
     document,
     time: formatMoment(reachOf(source.backup)),
-    ...(record && { earlierConnection: JSON.parse(JSON.stringify(record.connection)) }),
+    ...(record && { earlierConnection: record.connection }),
   };
   if (request.dryRun) return { ...found, backup: source.backup.name, users: [], changedSecrets: [], notes };
 
@@ -54,25 +54,16 @@ export async function recover(
     applyDocument(deps, object, database.namespace, { by, dryRun, absent: 'create' });
   // The database is created last, because a repeated request is refused once it exists.
   await create({ ...document, spec }, true);
-  const missing = record ? await missingUsers(deps, database, record) : { users: [], notes: [] };
-  const users: string[] = [];
-  const refusals: string[] = [];
-  for (const user of missing.users) {
-    const name = textAt(user, 'metadata', 'name') ?? '';
-    await create(user).then(
-      () => users.push(name),
-      (error) => refusals.push(`MongoDBUser ${name} was not created: ${asBelayError(error).message}`),
-    );
-  }
+  const restored = record && (await restoreUsers(deps, database, record, create));
   if (record) await prepareInheritance(deps, database, { backup, keepsPorts: !request.trial }, record);
   const { warnings } = await create({ ...document, spec });
   const admissionNotes = warnings.map(({ path, message }) => `${path}: ${message}`);
   return {
     ...found,
     backup,
-    users,
+    users: restored?.users ?? [],
     changedSecrets,
-    notes: [...notes, ...missing.notes, ...refusals, ...admissionNotes],
+    notes: [...notes, ...(restored?.notes ?? []), ...admissionNotes],
   };
 }
 

@@ -13,10 +13,10 @@ import { addressesIn } from '../../../../mongodb/plan/protection/recovery/applic
 import { desiredFrom } from '../../../../mongodb/plan/spec/desired.ts';
 import type { ControlPlane } from '../../../../server/controlplane.ts';
 import {
-  missingUsers,
   noRecordText,
   prepareInheritance,
   restoreSecrets,
+  restoreUsers,
 } from '../../../../server/features/recovery/inheritance.ts';
 import {
   findRecoverySource,
@@ -107,17 +107,14 @@ async function recover(start: DatabaseStart, startFrom: string): Promise<DataSou
   const key = databaseKey(start.database, context.namespace);
   for (const secret of await restoreSecrets(controlPlane, key.namespace, record))
     warn(`Secret ${secret} has changed since the volume was lost; the applications need its current value`);
-  const { users, notes } = await missingUsers(controlPlane, key, record);
-  notes.forEach(warn);
-  const declared = ofKind(documents, 'MongoDBUser').map(({ value }) => textAt(value, 'metadata', 'name'));
-  for (const user of users) {
-    const name = textAt(user, 'metadata', 'name');
-    if (declared.includes(name)) continue;
-    await create({ ...context, namespace: key.namespace }, user).then(
-      () => context.terminal.out(`mongodbusers/${name} recovered`),
-      (error) => warn(`MongoDBUser ${name} was not created: ${asBelayError(error).message}`),
-    );
-  }
+  const nameOf = (user: unknown): string | undefined => textAt(user, 'metadata', 'name');
+  const declared = ofKind(documents, 'MongoDBUser').map(({ value }) => nameOf(value));
+  const undeclared = { ...record, users: record.users.filter((user) => !declared.includes(nameOf(user))) };
+  const { users, notes } = await restoreUsers(controlPlane, key, undeclared, (user) =>
+    create({ ...context, namespace: key.namespace }, user),
+  );
+  for (const user of users) context.terminal.out(`mongodbusers/${user} recovered`);
+  for (const note of notes) warn(note);
   await prepareInheritance(controlPlane, key, { backup: dataSource.backup, keepsPorts: false }, record);
   const earlier = record.connection.connectionString;
   if (!addressesIn(earlier).includes(`${start.address}:${DEFAULT_PORT}`))
