@@ -48,7 +48,7 @@ export async function newStorageFor(
   if (existsSync(secretsFile))
     throw usage(
       `${secretsFile} already exists`,
-      'delete it if no backup uses its password, or work in another directory',
+      'to continue its backups, apply it with the earlier document, and run this command without the options of the storage; delete it only if no backup uses its password',
     );
   return { name, document, secrets, secretsFile };
 }

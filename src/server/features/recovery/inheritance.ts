@@ -17,16 +17,21 @@ type Database = Omit<ObjectKey, 'kind'>;
 export async function restoreSecrets(
   { secrets }: Pick<ApiDeps, 'secrets'>,
   namespace: string,
-  record: DatabaseRecord,
+  record: Pick<DatabaseRecord, 'secrets'>,
 ): Promise<readonly string[]> {
-  const differing = new Set<string>();
+  const pathOf = (key: string): string => `${NAMED_SECRETS}${namespace}/${key}`;
+  const nameOf = (key: string): string => key.slice(0, key.indexOf('/'));
+  const missing: [key: string, value: string][] = [];
+  const differing: string[] = [];
   for (const [key, value] of Object.entries(record.secrets)) {
-    const path = `${NAMED_SECRETS}${namespace}/${key}`;
-    const stored = await secrets.get(path);
-    if (stored === null) await secrets.put(path, secret(value));
-    else if (stored.reveal() !== value) differing.add(key.slice(0, key.indexOf('/')));
+    const stored = await secrets.get(pathOf(key));
+    if (stored === null) missing.push([key, value]);
+    else if (stored.reveal() !== value) differing.push(key);
   }
-  return [...differing];
+  // The recorded CA must not be added to a Secret that has a new certificate.
+  for (const [key, value] of missing)
+    if (!differing.includes(`${nameOf(key)}/tls.crt`)) await secrets.put(pathOf(key), secret(value));
+  return [...new Set(differing.map(nameOf))];
 }
 
 /** The database takes the CA, and with `keepsPorts` the addresses, when it is created from this backup. */
