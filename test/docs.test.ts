@@ -33,6 +33,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   vault: 'run by test/kubernetes/vault.test.ts',
   bsondump: 'run by test/real/health/rollback.test.ts',
   mongodump: 'run by test/real/manual/backups-only.test.ts',
+  mongosh: 'run by test/real/manual/backups-only.test.ts',
   mongorestore: 'run by test/real/health/rollback.test.ts',
   mongoexport: 'run by test/real/health/rollback.test.ts',
   mongod: 'run by test/real/health/rollback.test.ts',

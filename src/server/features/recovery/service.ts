@@ -132,7 +132,7 @@ async function recoveredDocument(
   if (isBackupsOnlySpec(lostSpec) && !setIsLost && !trial && !dryRun)
     throw refused(
       `Belay only backed up ${database.name}, so its replica set may still be running`,
-      `if the set is lost and stays down, add --set-is-lost; if only Belay was lost, apply the database's document and run ${belay(database.namespace, 'adopt', database.name, '--backups-only', '--keyfile', 'FILE')}`,
+      `if the set is lost and stays down, add --set-is-lost; if only Belay was lost, remove its old member and user from the set, apply the database's document, and run ${belay(database.namespace, 'adopt', database.name, '--backups-only', '--keyfile', 'FILE')}`,
     );
   const backup = { type: source.backup.listed.spec.type, status: source.backup.status };
   const hosts = await recoveryHosts(deps, database, lostSpec, record);
