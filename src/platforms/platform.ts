@@ -57,13 +57,21 @@ export interface Listing {
   covers(host: string): boolean;
 }
 
+export interface ReservedPort {
+  readonly port: number;
+  /** The member or, for an external one, its database. Both begin with the namespace. */
+  readonly by: string;
+  /** Belay does not run the member, so the host's agent does not know that the port is reserved. */
+  readonly external?: true;
+}
+
 export interface HostQuery {
   readonly clusterUid: string;
   readonly hosts: readonly string[];
   /** Set when `place` may be called. */
   readonly placing: null | {
-    /** Ports of other databases' members, including suspended ones. */
-    reservedPorts(host: string): readonly { readonly port: number; readonly by: string }[];
+    /** Ports of other databases' members, including suspended ones, and of external members. */
+    reservedPorts(host: string): readonly ReservedPort[];
     maintenance(host: string): NonNullable<ObservedHost['maintenance']> | null;
   };
 }

@@ -12,7 +12,7 @@ import type { Subject } from '../../engine/provider.ts';
 import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
 import type { TaskView } from '../../maintenance/service/ports.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import type { Platforms } from '../../platforms/platform.ts';
+import type { Platforms, ReservedPort } from '../../platforms/platform.ts';
 import type { Secrets } from '../../security/types.ts';
 import { everyMember } from '../plan/core/state.ts';
 import type { Desired, State } from '../plan/core/types.ts';
@@ -22,6 +22,7 @@ import { orphanedUsers } from './changes/users/orphans.ts';
 import { credentialSecret, UserIndex, UserSecrets } from './changes/users/userObjects.ts';
 import { Credentials } from './core/credentials.ts';
 import type { DatabaseCas } from './core/databaseCas.ts';
+import type { ResolveHost } from './core/externalPorts.ts';
 import { OperationIndex } from './core/operationObjects.ts';
 import { PatchedFleetIndex } from './core/patchedFleet.ts';
 import { ReconnectGrace } from './core/reconnectGrace.ts';
@@ -44,6 +45,7 @@ export interface ProviderOptions {
   readonly log: Log;
   readonly installation: string;
   readonly localAccess?: LocalAccess;
+  readonly resolveHost?: ResolveHost;
   readonly releases?: KnownReleases;
   /** Grants maintenance locks. */
   readonly gate?: Gate & TaskView;
@@ -317,7 +319,7 @@ class PlacementIndex {
   }
 
   /** The ports assigned to other clusters' members on this host, running or not. */
-  portsOn(host: string, except: string): readonly { readonly port: number; readonly by: string }[] {
+  portsOn(host: string, except: string): readonly ReservedPort[] {
     return [...this.on(host)]
       .filter((uid) => uid !== except)
       .flatMap((uid) => this.#members.get(uid) ?? [])

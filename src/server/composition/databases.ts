@@ -6,6 +6,7 @@ import { KubernetesPlatform } from '../../platforms/kubernetes/platform.ts';
 import type { ZeropsPlatform } from '../../platforms/zerops/platform.ts';
 import { CaRotation } from '../auth/caRotation.ts';
 import { forgetHost } from '../auth/hostKeys.ts';
+import { hostResolver } from '../core/resolveHost.ts';
 import { LOCAL_ACCESS } from '../features/backups/storageAccess.ts';
 import { Watcher } from '../features/external/watcher.ts';
 import type { Core } from './core.ts';
@@ -54,6 +55,7 @@ export async function openDatabases(
     ...core,
     platforms,
     localAccess: LOCAL_ACCESS,
+    resolveHost: hostResolver(core.clock),
     gate: maintenance,
     reconcileWatched: (database) => watcher.reconcile(database),
     ...(options.maintenancePriority !== undefined && { maintenancePriority: options.maintenancePriority }),

@@ -4,6 +4,9 @@ import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { splitHostPort } from '../../../src/base/address.ts';
+import { documentOf } from '../../support/backups.ts';
+import { Database } from '../../support/database.ts';
 import type { StatusProblem } from '../../../src/model/kinds/statusProblem.ts';
 import { BackedUpSet } from '../../support/external/backupsOnly.ts';
 import { ROOT } from '../../support/external/replicaSet.ts';
@@ -65,6 +68,9 @@ test("when only Belay's member is left, the printed command saves the writes tha
   const dump = offer.slice(offer.indexOf('mongodump')).replace('USER', ROOT.user);
   expect(await stack.run('describe', 'mongodb', 'orders')).toContain('mongodump');
 
+  // The search for the clone's port begins at that of a member that is down.
+  const ownersPorts = set.members.map(({ host }) => splitHostPort(host).port);
+  await stack.apply(documentOf('Host', 'local', { firstPort: Math.min(...ownersPorts) }));
   const clone = await stack.belay([
     'restore',
     'clone',
@@ -76,6 +82,9 @@ test("when only Belay's member is left, the printed command saves the writes tha
     '1',
   ]);
   expect([clone.code, clone.err]).toEqual([0, expect.stringContaining('mongodump')]);
+  const [copy] = await new Database(stack, 'copy', {}).members({});
+  expect(copy?.port).toBeGreaterThan(Math.min(...ownersPorts));
+  expect(ownersPorts).not.toContain(copy?.port);
   const marks = async (): Promise<unknown> => {
     const client = await stack.connect('copy', 'databaseAdmin');
     return client

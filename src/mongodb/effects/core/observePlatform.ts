@@ -6,15 +6,16 @@ import type { Agents } from '../../../channel/agents.ts';
 import type { Subject } from '../../../engine/provider.ts';
 import type { Fence } from '../../../engine/store.ts';
 import type { TaskView } from '../../../maintenance/service/ports.ts';
-import { type HostQuery, type Listing, type Platforms, platformOf } from '../../../platforms/platform.ts';
+import { type HostQuery, type Listing, type Platforms, platformOf, type ReservedPort } from '../../../platforms/platform.ts';
 import type { OperationFacts, ServiceFacts } from '../../../protocol/facts.ts';
 import { everyMember, memberOf } from '../../plan/core/state.ts';
 import { serviceHostname } from '../../plan/core/topology.ts';
 import type { Desired, Observed, ObservedHost, PendingOperation, State } from '../../plan/core/types.ts';
 import type { Credentials } from './credentials.ts';
+import { type ExternalPortDeps, externalPorts } from './externalPorts.ts';
 import { OBSERVATION_LIMIT, within } from './within.ts';
 
-export interface PlatformDeps {
+export interface PlatformDeps extends ExternalPortDeps {
   readonly agents: Agents;
   readonly platforms: Platforms;
   readonly clock: Clock;
@@ -24,10 +25,7 @@ export interface PlatformDeps {
   readonly fenceOf: (uid: string) => Fence | null;
   readonly gate?: TaskView;
   /** Ports of other databases' members on a host, including suspended ones. */
-  readonly portsKept: (
-    host: string,
-    uid: string,
-  ) => readonly { readonly port: number; readonly by: string }[];
+  readonly portsKept: (host: string, uid: string) => readonly ReservedPort[];
 }
 
 type Cluster = Subject<Desired, State>;
@@ -74,7 +72,7 @@ export async function observePlatform(
   );
   const listing = unknown.length === 0 ? first : await listServices(deps, cluster, unknown);
   const services = listing?.usable ? await relevantServices(deps, cluster, listing.items) : null;
-  const hosts = platform.hosts(hostQuery(deps, cluster, mayPlace), listing);
+  const hosts = platform.hosts(await hostQuery(deps, cluster, mayPlace), listing);
   for (const lost of unknown) {
     const conclusive = lost.host === undefined ? services !== null : listing?.covers(lost.host);
     if (conclusive) operations[lost.stepId] = recoverImport(lost, state.uid, services ?? [], hosts);
@@ -183,14 +181,16 @@ const hostsOf = (state: State): readonly string[] => [
   ...new Set(everyMember(state).flatMap(({ host }) => host ?? [])),
 ];
 
-function hostQuery(deps: PlatformDeps, { object, state }: Cluster, mayPlace: boolean): HostQuery {
-  const placing: HostQuery['placing'] = {
-    reservedPorts: (host) => deps.portsKept(host, object.metadata.uid),
-    maintenance: (host) => deps.gate?.hostHolderOf(host) ?? null,
-  };
+async function hostQuery(deps: PlatformDeps, { object, state }: Cluster, mayPlace: boolean): Promise<HostQuery> {
+  const query = { clusterUid: state.uid, hosts: hostsOf(state) };
+  if (!mayPlace && !hasUnplaced(state)) return { ...query, placing: null };
+  const { uid } = object.metadata;
+  const external = await externalPorts(deps, uid);
   return {
-    clusterUid: state.uid,
-    hosts: hostsOf(state),
-    placing: mayPlace || hasUnplaced(state) ? placing : null,
+    ...query,
+    placing: {
+      reservedPorts: (host) => [...deps.portsKept(host, uid), ...(external.get(host) ?? [])],
+      maintenance: (host) => deps.gate?.hostHolderOf(host) ?? null,
+    },
   };
 }

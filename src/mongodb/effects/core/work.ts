@@ -20,12 +20,14 @@ import type { BackupIndex } from '../protection/backup/catalog/objects.ts';
 import type { Storages } from '../protection/backup/storage/storages.ts';
 import type { Credentials } from './credentials.ts';
 import type { Effect } from './effect.ts';
+import type { ResolveHost } from './externalPorts.ts';
 import type { PlatformDeps } from './observePlatform.ts';
 
 export interface EffectDeps {
   readonly agents: Agents;
   readonly platforms: Platforms;
   readonly portsKept?: PlatformDeps['portsKept'];
+  readonly resolveHost?: ResolveHost;
   readonly store: Store;
   readonly informer: Informer;
   readonly clock: Clock;

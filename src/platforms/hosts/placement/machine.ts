@@ -1,5 +1,6 @@
 import type { Millis } from '../../../base/units.ts';
 import type { Observed, ObservedHost } from '../../../mongodb/plan/core/types.ts';
+import type { ReservedPort } from '../../platform.ts';
 
 /** A host with the inputs of placement. */
 export interface Machine extends ObservedHost {
@@ -11,7 +12,7 @@ export interface Machine extends ObservedHost {
   readonly executables: Readonly<Record<string, readonly string[]>>;
   readonly memberCount: number;
   /** Ports used by other databases. */
-  readonly portsTaken: readonly { readonly port: number; readonly by: string }[];
+  readonly portsTaken: readonly ReservedPort[];
 }
 
 /** A platform's `place` only receives the hosts that the same platform observed. */

@@ -18,12 +18,15 @@ import type { MemberState, Replacement } from '../../../mongodb/plan/core/types.
 import { firstVersion } from '../../../mongodb/plan/core/versions.ts';
 import { isOwned } from '../../../mongodb/plan/lifecycle/provisioning/ownership.ts';
 import type { Placement } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
+import type { ReservedPort } from '../../platform.ts';
 import { awaitProbes, canProvide, noBinaries } from './binaries.ts';
 import { type Machine, machinesOf, type PlacementInput } from './machine.ts';
 import { peersInDomain, spreadHosts } from './spreading.ts';
 
 /** After a start of the control plane, how long placement waits for agents. They retry every 5 s. */
 const RECONNECT_WAIT: Millis = 20 * SECOND;
+/** An agent takes the next free port if the chosen one is in use. This many ports above a chosen one belong to no external member. */
+const EXTERNAL_PORT_DISTANCE = 50;
 
 /**
  * Chooses a host and port for each member, deterministically. A member that was placed before keeps its host, which
@@ -309,11 +312,12 @@ function choosePort(
   const routes = input.state.members.filter((m) => m.host === host.name).map((m) => m.route?.port ?? null);
   const lost = member.lostPorts ?? [];
   const own = [...lost, ...routes, ...used.filter((u) => u.host === host.name).map((u) => u.port)];
-  const taken = new Map(host.portsTaken.map((p) => [p.port, p.by]));
+  const taken = new Map(host.portsTaken.map((p) => [p.port, p]));
   if (input.desired.port === null) {
     const from = host.firstPort ?? FIRST_PORT;
     const earlier = earlierPorts(input, host).filter((port) => !taken.has(port) && !own.includes(port));
-    const free = (servesClients(member) ? earlier[0] : null) ?? firstFree(from, taken, [...own, ...earlier]);
+    const free =
+      (servesClients(member) ? earlier[0] : null) ?? firstClearOfExternal(from, taken, [...own, ...earlier]);
     const fix = manual(`lower spec.firstPort of host ${host.name}, or add hosts`);
     return free === null ? err(noPortLeft(host, from, fix)) : ok(free);
   }
@@ -323,7 +327,7 @@ function choosePort(
     return err(
       noPortLeft(host, input.desired.port, editSpec('lower or remove spec.port, or add hosts', 'spec.port')),
     );
-  const by = taken.get(port);
+  const { by, external } = taken.get(port) ?? {};
   if (by === undefined) return ok(port);
   const free = firstFree(input.desired.port, taken, own);
   const holder = by.startsWith(`${input.desired.namespace}/`) ? by : 'another database';
@@ -331,7 +335,7 @@ function choosePort(
   return err(
     blocked(
       'PortTaken',
-      `port ${port} on host ${host.name} is in use by ${holder}`,
+      `port ${port} on host ${host.name} ${external ? 'is reserved for an external member of' : 'is in use by'} ${holder}`,
       editSpec(`set spec.port to a free port${example}, or remove it`, 'spec.port'),
     ),
   );
@@ -342,10 +346,24 @@ const noPortLeft = (host: Machine, from: number, fix: Remedy): PlacementError =>
 
 function firstFree(
   from: number,
-  taken: ReadonlyMap<number, string>,
+  taken: ReadonlyMap<number, ReservedPort>,
   own: readonly (number | null)[],
 ): number | null {
   let port = from;
   while (taken.has(port) || own.includes(port)) port++;
   return port <= LAST_PORT ? port : null;
+}
+
+/** The first free port from which the agent's own search does not run into the port of an external member that is down. */
+function firstClearOfExternal(
+  from: number,
+  taken: ReadonlyMap<number, ReservedPort>,
+  own: readonly (number | null)[],
+): number | null {
+  const free = firstFree(from, taken, own);
+  if (free === null) return null;
+  const near = [...taken.values()].find(
+    ({ port, external }) => external && port > free && port <= free + EXTERNAL_PORT_DISTANCE,
+  );
+  return near === undefined ? free : firstClearOfExternal(near.port, taken, own);
 }

@@ -2,6 +2,7 @@ import { permanent } from '../../../../base/error.ts';
 import { type PublicRoutes, platformOf } from '../../../../platforms/platform.ts';
 import type { ExposureStep } from '../../../plan/changes/exposure/types.ts';
 import { everyMember } from '../../../plan/core/state.ts';
+import { externalPorts } from '../../core/externalPorts.ts';
 import { resource } from '../../core/infrastructure.ts';
 import { done, type EffectTable, member, notPlaced, type Work } from '../../core/work.ts';
 
@@ -13,7 +14,7 @@ export const EXPOSURE_EFFECTS: EffectTable<ExposureStep> = {
     const request = {
       cidrs,
       port: route?.port ?? null,
-      reservedPorts: reservedPorts(work, name, runtime.host),
+      reservedPorts: await reservedPorts(work, name, runtime.host),
     };
     return done(await routes(work).open(runtime, request, work));
   },
@@ -22,11 +23,14 @@ export const EXPOSURE_EFFECTS: EffectTable<ExposureStep> = {
 };
 
 /** The ports of other members, running or not, that share the host or the public address. */
-function reservedPorts(work: Work, name: string, host: string): readonly number[] {
+async function reservedPorts(work: Work, name: string, host: string): Promise<readonly number[]> {
   const { publicAddress } = member(work, name);
   const others = everyMember(work.state).filter((m) => m.name !== name);
+  const { uid } = work.object.metadata;
+  const external = await externalPorts(work, uid);
   return [
-    ...(work.portsKept?.(host, work.object.metadata.uid) ?? []),
+    ...(work.portsKept?.(host, uid) ?? []),
+    ...(external.get(host) ?? []),
     ...others.filter((m) => m.host === host),
     ...others.filter((m) => m.publicAddress === publicAddress).map((m) => m.route),
   ].flatMap((holder) => holder?.port ?? []);

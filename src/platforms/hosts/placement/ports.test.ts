@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest';
+import { desired, host, observed } from '../../../../test/support/plan/fixtures.ts';
+import { initialState } from '../../../mongodb/plan/core/state.ts';
+import { placeAll } from './place.ts';
+
+test.each<[number[], number | null, string]>([
+  [[], null, '27017 27018'],
+  [[27017, 27018, 27019], null, '27020 27021'],
+  // If another program had 27017, the agent would go on to 27018.
+  [[27018], null, '27019 27020'],
+  [[27040, 27080], null, '27081 27082'],
+  [[28000], null, '27017 27018'],
+  [[27019], 27017, '27017 27018'],
+  [[27018], 27017, 'port 27018 on host db1 is reserved for an external member of default/shop'],
+])('beside external members on %j, spec.port %j gives %s', (external, port, expected) => {
+  const want = desired({ port }, 2);
+  const state = initialState(want);
+  const portsTaken = external.map((each) => ({ port: each, by: 'default/shop', external: true as const }));
+  const hosts = [host('db1', { portsTaken })];
+  const placed = placeAll({ observed: observed({ hosts }), desired: want, state, now: 0 }, state.members);
+  expect(placed.ok ? [...placed.value.values()].map((p) => p.port).join(' ') : placed.error.detail).toBe(expected);
+});
