@@ -72,6 +72,7 @@ const LIMITATIONS = {
   /** Includes recording the TTLs that a copy lacks, and naming the missing users. */
   restoreOmissions: 'set the TTLs of restored collections, or bring their users back',
   partialSnapshots: 'measure or select the files of collections',
+  copyGuard: "pace a collection restore, or check the other members' disks for it",
   proofs: 'prove snapshots',
   expectReleases: 'look for the Percona releases that the control plane names',
   /** Archives the oplog as a replica set's only uploader, and samples a rehearsal without the profiler. */

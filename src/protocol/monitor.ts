@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
 import { type CollationUse, collationUseSchema } from '../model/mongodb/collation.ts';
+import { copySpace } from './copySpace.ts';
 import { collectionFiles, diskUsage } from './diskUsage.ts';
 import { login } from './login.ts';
 import { currentOp } from './queries.ts';
@@ -59,6 +60,7 @@ export const monitorQuery = union('kind', {
   diskUsage: { serviceId: text },
   /** Each namespace is `db.collection` or `db.*`. */
   collectionFiles: { serviceId: text, namespaces: list(text) },
+  copySpace: { serviceId: text, namespaces: list(text) },
   log: { serviceId: text, tail: z.int().min(0).max(MAX_LOG_LINES), cursor },
   logRange: { serviceId: text, ...rangeFields },
   slowQueries: { serviceId: text, since: number },
@@ -157,6 +159,7 @@ const resultSchemas = {
   /** Null while the agent is still measuring. */
   diskUsage: z.object({ usage: diskUsage.nullable() }),
   collectionFiles,
+  copySpace,
   log: logPage,
   logRange: logPage,
   slowQueries: slowShapes,

@@ -30,7 +30,9 @@ export const measurements = (count: number): Document[] =>
 export let servers: Source;
 export let client: MongoClient;
 /** Direct connections by the name of the replica set. Empty unless the servers are a sharded cluster. */
-const replicaSets = new Map<string, MongoClient>();
+export const replicaSets = new Map<string, MongoClient>();
+/** The same connections by their address. */
+const byAddress = new Map<string | undefined, MongoClient>();
 
 const live: Live = (_, work) => work(client);
 
@@ -69,6 +71,7 @@ export class Job {
       memory: () => GIB,
       measures: new Set(),
       signal: abort.signal,
+      members: { client: (peer) => byAddress.get(peer) ?? client, archive: () => undefined },
       warn: (message) => void this.warnings.push(message),
       omitted: (omissions) => {
         this.omissions = omissions;
@@ -173,7 +176,9 @@ export async function startServers(topology?: 'sharded'): Promise<void> {
   const options = { auth, authSource: 'local', tls: true, ca: servers.caPem, directConnection: true };
   for (const address of Object.values<string>((await admin({ getShardMap: 1 }))['map'])) {
     const [name = '', host] = address.split('/');
-    replicaSets.set(name, new MongoClient(`mongodb://${host}`, options));
+    const direct = new MongoClient(`mongodb://${host}`, options);
+    replicaSets.set(name, direct);
+    byAddress.set(host, direct);
   }
   await admin({ balancerStop: 1 });
 }

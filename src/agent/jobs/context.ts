@@ -1,5 +1,6 @@
 /** What the stages of a recovery job share. */
 
+import type { MongoClient } from 'mongodb';
 import { Discontinuity } from '../../backup/oplog/cursor.ts';
 import { isDiskFull } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
@@ -14,6 +15,14 @@ import type {
   SnapshotDownload,
 } from '../../protocol/recovery.ts';
 import { UNKNOWN, UNRELATED } from '../../protocol/restoreCause.ts';
+
+/** The members of the running database. */
+export interface MemberAccess {
+  /** Without an address, a client of the job's own member. */
+  readonly client: (peer?: string) => MongoClient;
+  /** The location of the storage to which the database archives its oplog now. */
+  readonly archive: () => string | undefined;
+}
 
 export interface RecoveryContext {
   /** A private directory on the member's volume. The data is restored into its `data`. */
@@ -42,6 +51,8 @@ export interface RecoveryContext {
   readonly downloaded?: (addition: Partial<SnapshotDownload>) => void;
   /** Reports what a collection restore has left out. */
   readonly omitted?: (omissions: Omissions) => void;
+  /** With it, a collection restore watches the members' disks and replication. */
+  readonly members?: MemberAccess;
 }
 
 /** What a temporary mongod needs. */

@@ -1,10 +1,12 @@
 /** Builds the parts of a member that carry out the control plane's commands. */
+import { internalLogin, memberEndpoint } from '../core/database/mongo.ts';
 import { BACKUP_DIRECTORY } from '../features/backup/methods.ts';
 import { MemberMigration } from '../features/migration/memberMigration.ts';
 import { endSamplingOn, removeSamples } from '../features/profiler/members.ts';
 import { MemberExpiry } from '../features/settings/memberExpiry.ts';
 import { MemberSettings } from '../features/settings/memberSettings.ts';
 import { ShardDrain } from '../features/shardRemoval/drain.ts';
+import { type MemberAccess, RecoveryFailure } from '../jobs/context.ts';
 import { MemberBackups } from './backups.ts';
 import { MemberCertificate } from './certificate.ts';
 import type { MemberContext } from './context.ts';
@@ -31,6 +33,18 @@ interface Parts {
   readonly released: () => void;
 }
 
+const memberAccess = ({ clients, config }: MemberContext, backups: MemberBackups): MemberAccess => ({
+  client: (peer) => {
+    const current = config();
+    if (current === null) throw new RecoveryFailure('transient', 'the member has no configuration');
+    return clients.get(memberEndpoint(current, peer), internalLogin(current));
+  },
+  archive: () => {
+    const { state, location } = backups.facts.backup?.archive ?? {};
+    return state === 'stopped' ? undefined : location;
+  },
+});
+
 export function memberFeatures(context: MemberContext, parts: Parts): MemberFeatures {
   const { paths, executables, config } = context;
   const { data, resources } = parts;
@@ -43,6 +57,7 @@ export function memberFeatures(context: MemberContext, parts: Parts): MemberFeat
       data,
       directory: `${paths.folder}/recovery`,
       endSampling: () => endSamplingOn(config(), { log: paths.log }),
+      members: memberAccess(context, backups),
       mongod: (version) => executables.find('mongod', version),
       changed: () => {
         resources.refreshMemory();

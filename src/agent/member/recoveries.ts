@@ -40,6 +40,7 @@ import { proveSnapshot } from '../features/snapshotRestore/proof/job.ts';
 import { checkSource } from '../features/snapshotRestore/replay.ts';
 import {
   faultOf,
+  type MemberAccess,
   MemoryShortage,
   type RecoveryContext,
   RecoveryFailure,
@@ -80,6 +81,7 @@ interface RecoveryOptions extends MemberContext {
   readonly data: MemberData;
   readonly mongod: (version: string) => Promise<string>;
   readonly endSampling: () => Promise<void>;
+  readonly members: MemberAccess;
 }
 
 interface Entry {
@@ -346,6 +348,7 @@ export class Recoveries {
         show({ stage, doneBytes, totalBytes });
       },
       measures: new Set(),
+      members: this.#options.members,
       retrying: (error) => {
         retried = error === null ? '' : ` (retrying after: ${new Redactor().add(job).message(error)})`;
         show();

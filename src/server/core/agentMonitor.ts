@@ -17,6 +17,7 @@ const NEEDS: Readonly<Record<MonitorQuery['kind'], Feature>> = {
   sizes: 'metricDetails',
   diskUsage: 'history',
   collectionFiles: 'partialSnapshots',
+  copySpace: 'copyGuard',
   log: 'monitor',
   logRange: 'queries',
   databases: 'queries',

@@ -1,8 +1,8 @@
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
-import { within } from '../../base/within.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { within } from '../../base/within.ts';
 import type { ResolveHost } from '../../mongodb/effects/core/externalPorts.ts';
 
 const LOOKUP_LIMIT: Millis = 2 * SECOND;

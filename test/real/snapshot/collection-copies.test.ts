@@ -9,6 +9,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { type Db, type Document, Long, MongoClient, ObjectId } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { MAX_LISTED_OMISSIONS, OMISSIONS_COLLECTION } from '../../../src/model/kinds/restoreOmissions.ts';
+import { destinationsOf } from '../../../src/agent/features/snapshotRestore/collections/room.ts';
 import { OPERATIONS } from '../../../src/selftest/operations.ts';
 import { recordData } from '../../../src/selftest/state.ts';
 import { Workload } from '../../../src/selftest/workload.ts';
@@ -20,6 +21,7 @@ import {
   fillTenant,
   Job,
   measurements,
+  replicaSets,
   SERIES,
   servers,
   shardKeys,
@@ -421,6 +423,38 @@ describe('a sharded cluster', () => {
   test('a copy has no TTL until they are set, and lists the TTLs that act', () => restoreExpiringData(true));
 
   test('dropped users and roles come back, and no log has their credentials', restoreDroppedUsers);
+
+  test('the space of the copies is counted on the shards that get them', async () => {
+    await admin({ enableSharding: 'placed', primaryShard: 's0' });
+    const copying = {
+      scratch: replicaSets.get('s1') as MongoClient,
+      live: client,
+      isCluster: true,
+      replaces: false,
+      advance: () => {},
+    };
+    const documentsBy = async (chunks: object): Promise<Document> => {
+      const part = {
+        from: 'tenant.b',
+        to: 'placed.b',
+        original: { stored: { name: 'b' } },
+        ...chunks,
+      } as never;
+      const destinations = [...(await destinationsOf(copying, [part]))];
+      return Object.fromEntries(destinations.map(([shard, { size }]) => [shard, size.documents]));
+    };
+    const count = await replicaSets.get('s1')!.db('tenant').collection('b').countDocuments();
+    expect(count).toBeGreaterThan(0);
+    expect(await documentsBy({})).toEqual({ s0: count });
+    expect(await documentsBy({ chunks: { key: new Map([['a', 1]]) } })).toEqual({ s0: count, s1: 0 });
+    expect(await documentsBy({ chunks: { key: new Map([['a', 'hashed']]) } })).toEqual({
+      s0: count / 2,
+      s1: count / 2,
+    });
+    const job = new Job(['tenant.b'], 'placed.*');
+    await job.run();
+    expect(job.warnings).toEqual([]);
+  });
 
   test('a database that did not exist is refused', async () => {
     await expect(new Job(['Tenant.*'], 'old.*').run()).rejects.toThrow('database Tenant did not exist');

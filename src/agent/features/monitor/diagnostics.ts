@@ -10,6 +10,7 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import { namesIn } from '../../../collections/liveCatalog.ts';
 import { codeOf } from '../../../driver/command.ts';
 import type { CollationUse } from '../../../model/mongodb/collation.ts';
+import type { CopySpace } from '../../../protocol/copySpace.ts';
 import type { CollectionFiles, DiskUsage } from '../../../protocol/diskUsage.ts';
 import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { MAX_COLLECTION_NAMES } from '../../../protocol/monitor.ts';
@@ -18,12 +19,13 @@ import type { IndexPage, ShardKeys, SlowShapes } from '../../../protocol/querySt
 import { bounded } from '../../../system/clock.ts';
 import { identify } from '../../../system/procfs.ts';
 import { backgroundReading } from '../../core/database/backgroundReading.ts';
-import { ClientPool, endpointOf, internalLogin, refusal } from '../../core/database/mongo.ts';
+import { ClientPool, endpointOf, internalLogin, memberEndpoint, refusal } from '../../core/database/mongo.ts';
 import type { Layout } from '../../core/layout.ts';
 import { killCurrentOp, readCurrentOps, type Server } from './currentOps.ts';
 import {
   CATALOG_TIME,
   readCollectionFiles,
+  readCopySpace,
   readDirectorySizes,
   readLargestCollections,
 } from './diskUsage.ts';
@@ -169,6 +171,18 @@ export class Diagnostics {
     );
   }
 
+  copySpace(namespaces: readonly string[]): Promise<CopySpace> {
+    return this.#run(
+      (config) => [internalLogin(config)],
+      ({ client, config }) =>
+        readCopySpace(
+          client,
+          (peer) => this.#clients.get(memberEndpoint(config, peer), internalLogin(config)),
+          namespaces,
+        ),
+    );
+  }
+
   /** Null while the catalog is being read. Objects that were found stay in the result until a reading lacks them. */
   async collations(): Promise<CollationUse | null> {
     const use = await this.#run(
@@ -223,7 +237,7 @@ export class Diagnostics {
 
   async #run<T>(
     logins: (config: MemberGoalConfig) => readonly Login[],
-    work: (server: Server) => Promise<T>,
+    work: (server: Server & { readonly config: MemberGoalConfig }) => Promise<T>,
     { unanswered = 'NotReady', within = ANSWER_WITHIN } = {},
   ): Promise<T> {
     const [config, process] = [this.#options.config(), this.#process];
@@ -231,7 +245,7 @@ export class Diagnostics {
       throw new BelayError('NotReady', 'the member is not running');
     const isRouter = config.product === 'mongos';
     const attempt = ([login, ...others]: readonly Login[]): Promise<T> =>
-      work({ client: this.#clients.get(endpointOf(config), login ?? null), process, isRouter }).catch(
+      work({ client: this.#clients.get(endpointOf(config), login ?? null), process, isRouter, config }).catch(
         (failure) =>
           LOGIN_REFUSED.includes(codeOf(failure)) && others.length > 0
             ? attempt(others)

@@ -6,14 +6,22 @@ import type { Document, MongoClient } from 'mongodb';
 import { METADATA_FILES, WantedNamespaces } from '../../../backup/replay/neededData.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
 import { publicName } from '../../../collections/collectionKind.ts';
+import { splitNamespace } from '../../../collections/namespace.ts';
+import { NAMESPACE_NOT_FOUND, unless } from '../../../driver/command.ts';
 import { STORAGE_STATS } from '../../../driver/oplog.ts';
+import { isWholeDatabase } from '../../../model/kinds/restoreNames.ts';
+import { type CopySize, type CopySpace, totalSize } from '../../../protocol/copySpace.ts';
 import { type CollectionFiles, type DiskUsage, LARGEST_COLLECTIONS } from '../../../protocol/diskUsage.ts';
+import { readMembers, readReplicaSetSpace, sizeOfCollection } from '../../core/database/replicaSetSpace.ts';
 import { keptPath } from '../../core/host/dataDirectories.ts';
 import { fileBytes, readSpace, usedBytes } from '../../core/host/space.ts';
 import type { Layout } from '../../core/layout.ts';
 
 export const CATALOG_TIME: Millis = 60 * SECOND;
 const LIMIT = { maxTimeMS: CATALOG_TIME };
+/** How long a member may take to report its disk, within the time of one query. */
+const MEMBER_TIME: Millis = 2.5 * SECOND;
+const NOT_SUPPORTED_ON_VIEW = 166;
 
 /** `service` is the directory of the member's logs, which may be on another file system. */
 export async function readDirectorySizes(
@@ -78,6 +86,31 @@ export async function readCollectionFiles(
     bytes: await sizeOf(dataPath, [...METADATA_FILES, ...[...needed].flatMap(filesOf)]),
     found: namespaces.filter((namespace) => byName.has(namespace) || databases.has(namespace)),
   };
+}
+
+/** Zero for a view, and for a namespace that does not exist. */
+async function readCopySize(client: MongoClient, namespace: string): Promise<CopySize> {
+  const [db, name] = splitNamespace(namespace);
+  if (!isWholeDatabase(namespace)) {
+    const stats = client.db(db).command({ collStats: name });
+    return sizeOfCollection((await unless([NAMESPACE_NOT_FOUND, NOT_SUPPORTED_ON_VIEW], stats)) ?? {});
+  }
+  // The free space in the files is not subtracted, because the server would have to open them all.
+  const { objects, dataSize, storageSize, indexSize } = await client.db(db).command({ dbStats: 1 });
+  return sizeOfCollection({ count: objects, size: dataSize, storageSize, totalIndexSize: indexSize });
+}
+
+export async function readCopySpace(
+  client: MongoClient,
+  peerAt: (host: string) => MongoClient,
+  namespaces: readonly string[],
+): Promise<CopySpace> {
+  const set = await readMembers(client);
+  const [replicaSet, ...sizes] = await Promise.all([
+    readReplicaSetSpace(set, ({ host, isSelf }) => (isSelf ? client : peerAt(host)), MEMBER_TIME),
+    ...namespaces.map((namespace) => readCopySize(client, namespace)),
+  ]);
+  return { size: totalSize(sizes), replicaSet };
 }
 
 /** Ranks by the sizes of files, because `$collStats` of every collection would make the server open them all. */

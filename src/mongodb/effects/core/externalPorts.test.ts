@@ -5,7 +5,10 @@ const HOSTS = [
   { metadata: { name: 'a' }, spec: { address: 'a.example' } },
   { metadata: { name: 'b' }, spec: {} },
 ];
-const DNS: Readonly<Record<string, readonly string[]>> = { 'a.example': ['192.0.2.1'], 'alias.example': ['192.0.2.1'] };
+const DNS: Readonly<Record<string, readonly string[]>> = {
+  'a.example': ['192.0.2.1'],
+  'alias.example': ['192.0.2.1'],
+};
 
 async function portsOf(status: object, placedUid = 'other'): Promise<Record<string, number[]>> {
   const metadata = { namespace: 'default', name: 'shop', uid: 'shop' };

@@ -24,14 +24,18 @@ interface ExternalMember extends ReservedPort {
 const isLoopback = (address: string): boolean => /^(localhost|127(\.\d+){3}|::1)$/i.test(address);
 
 /** The status keeps the members of a watched or backed-up replica set while they are down. */
-function externalMembersOf({ metadata, status }: StoredObject<'MongoDB'>, placedUid: string): ExternalMember[] {
+function externalMembersOf(
+  { metadata, status }: StoredObject<'MongoDB'>,
+  placedUid: string,
+): ExternalMember[] {
   const { members = [], replicaSets = [], adoption } = knownStatus(status) ?? {};
   const reservation = { by: `${metadata.namespace}/${metadata.name}`, external: true } as const;
   const watched = members.flatMap(({ external, host, hostName, port }) =>
     external && host && port ? { ...reservation, port, names: [host, hostName ?? host] } : [],
   );
   // A database may give a new member the address of one that it has lost.
-  const unmanaged = metadata.uid === placedUid ? [] : replicaSets.flatMap((set) => set.unmanagedMembers ?? []);
+  const unmanaged =
+    metadata.uid === placedUid ? [] : replicaSets.flatMap((set) => set.unmanagedMembers ?? []);
   const configured = [...(adoption?.externalMembers ?? []), ...unmanaged.map(({ host }) => host)];
   // If one member of a replica set has a loopback address, all of them are on one machine.
   const ownHosts = members.flatMap(({ hostName }) => hostName ?? []);

@@ -6,7 +6,13 @@ import type { Agents } from '../../../channel/agents.ts';
 import type { Subject } from '../../../engine/provider.ts';
 import type { Fence } from '../../../engine/store.ts';
 import type { TaskView } from '../../../maintenance/service/ports.ts';
-import { type HostQuery, type Listing, type Platforms, platformOf, type ReservedPort } from '../../../platforms/platform.ts';
+import {
+  type HostQuery,
+  type Listing,
+  type Platforms,
+  platformOf,
+  type ReservedPort,
+} from '../../../platforms/platform.ts';
 import type { OperationFacts, ServiceFacts } from '../../../protocol/facts.ts';
 import { everyMember, memberOf } from '../../plan/core/state.ts';
 import { serviceHostname } from '../../plan/core/topology.ts';
@@ -181,7 +187,11 @@ const hostsOf = (state: State): readonly string[] => [
   ...new Set(everyMember(state).flatMap(({ host }) => host ?? [])),
 ];
 
-async function hostQuery(deps: PlatformDeps, { object, state }: Cluster, mayPlace: boolean): Promise<HostQuery> {
+async function hostQuery(
+  deps: PlatformDeps,
+  { object, state }: Cluster,
+  mayPlace: boolean,
+): Promise<HostQuery> {
   const query = { clusterUid: state.uid, hosts: hostsOf(state) };
   if (!mayPlace && !hasUnplaced(state)) return { ...query, placing: null };
   const { uid } = object.metadata;

@@ -18,5 +18,7 @@ test.each<[number[], number | null, string]>([
   const portsTaken = external.map((each) => ({ port: each, by: 'default/shop', external: true as const }));
   const hosts = [host('db1', { portsTaken })];
   const placed = placeAll({ observed: observed({ hosts }), desired: want, state, now: 0 }, state.members);
-  expect(placed.ok ? [...placed.value.values()].map((p) => p.port).join(' ') : placed.error.detail).toBe(expected);
+  expect(placed.ok ? [...placed.value.values()].map((p) => p.port).join(' ') : placed.error.detail).toBe(
+    expected,
+  );
 });

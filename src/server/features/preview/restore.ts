@@ -1,6 +1,6 @@
 /** `?dryRun=plan` of a new Restore: its stages, what they destroy, and what it would wait for. */
 
-import type { PlannedSteps } from '../../../api/preview.ts';
+import type { Plan, PlannedSteps } from '../../../api/preview.ts';
 import { refused } from '../../../base/error.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
@@ -10,13 +10,14 @@ import { storageHosts } from '../../../mongodb/effects/protection/backup/storage
 import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
 import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
 import { canBeUndone, describeLoss, previewRestore } from '../../../mongodb/plan/preview/restore.ts';
-import { sourceOf } from '../../../mongodb/plan/protection/collectionRestore/checks.ts';
+import { chooseMember, sourceOf } from '../../../mongodb/plan/protection/collectionRestore/checks.ts';
 import {
   previewCollection,
   previewLoss,
 } from '../../../mongodb/plan/protection/collectionRestore/preview.ts';
 import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/progress.ts';
 import { collectionRequest } from '../../../mongodb/plan/protection/collectionRestore/replaced.ts';
+import { copyWarnings } from '../../../mongodb/plan/protection/collectionRestore/space.ts';
 import { acceptRestore } from '../../../mongodb/plan/protection/restore/accept.ts';
 import { externalObstacle } from '../../../mongodb/plan/protection/restore/queue.ts';
 import type { AcceptedRestore } from '../../../mongodb/plan/protection/restore/types.ts';
@@ -26,7 +27,7 @@ import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
 import { requestOf } from '../../objects/restores.ts';
 import { sceneOf } from '../../objects/scene.ts';
-import { measureCollectionFiles } from './collectionFiles.ts';
+import { measureCollections } from './collectionFiles.ts';
 import { waitsForLocks } from './planLocks.ts';
 
 const MEASURE_LIMIT: Millis = 10 * SECOND;
@@ -56,7 +57,10 @@ async function measureOplog(
     : succeeded(await storages.runOn(host, command, MEASURE_LIMIT)).replayBytes;
 }
 
-export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>): Promise<PlannedSteps> {
+export async function planRestore(
+  deps: ApiDeps,
+  object: StoredObject<'Restore'>,
+): Promise<PlannedSteps & Partial<Pick<Plan, 'warnings'>>> {
   const { spec } = object;
   const cluster = await getObject(deps, databaseKeyOf(object));
   const backup = await deps.store.get(backupKeyOf(object.metadata.namespace, spec));
@@ -67,13 +71,18 @@ export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>
   if (copy !== null) {
     const detail = waitReason(scene, copy);
     const waits = detail === null ? [] : [{ on: 'RestoreQueued', detail }];
-    const [files, replayBytes] = await Promise.all([
-      measureCollectionFiles(deps, scene.all, copy.namespaces),
+    const [measured, replayBytes] = await Promise.all([
+      measureCollections(deps, scene.all, copy.namespaces),
       measureOplog(deps, cluster, { source: sourceOf(copy), time: copy.time }).catch(() => undefined),
     ]);
+    const sizes = { ...measured, replayBytes };
+    const warnings = copy.replaced
+      ? []
+      : copyWarnings(scene, sourceOf(copy), chooseMember(scene, copy), sizes);
     return {
       ...previewLoss(scene, copy),
-      steps: previewCollection(scene, copy, { files, replayBytes }),
+      steps: previewCollection(scene, copy, sizes),
+      warnings: warnings.map((message) => ({ path: 'spec.namespaces', message })),
       refusals: [],
       waits,
       converges: true,

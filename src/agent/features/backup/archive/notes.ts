@@ -1,7 +1,7 @@
 /** The no-op entries that the archive writes to the oplog. */
 import { hash } from 'node:crypto';
 import { type Document, type MongoClient, Timestamp } from 'mongodb';
-import type { Position, Segment } from '../../../../backup/archive/layout.ts';
+import { allSegmentsAmong, type Position, type Segment } from '../../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
 import { isAnotherHistory } from '../../../../backup/oplog/breaks.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
@@ -25,6 +25,46 @@ async function append(primary: MongoClient, fields: Document, w: 'majority' | 1)
 /** A time can be restored only if the archive has a later entry. Returns whether the note was committed. */
 export const appendNote = (primary: MongoClient): Promise<boolean> => append(primary, {}, 'majority');
 
+/** Finds the notes that name the uploaded segments of one archive. */
+export class Announcements {
+  /** Tells the archives of two storages apart. */
+  readonly archive: string;
+  #searchedUntil: bigint | undefined;
+
+  constructor(location: string) {
+    this.archive = hash('sha256', location).slice(0, 16);
+  }
+
+  /** The next search begins after this timestamp. */
+  skipTo(ts: bigint): void {
+    if (ts > (this.#searchedUntil ?? 0n)) this.#searchedUntil = ts;
+  }
+
+  /**
+   * The newest announcement since the last call. mongod limits only a forward scan of the oplog by its timestamps, so only the
+   * first search reads backward.
+   */
+  async newest(member: MongoClient, until: bigint): Promise<Document | undefined> {
+    const after = this.#searchedUntil;
+    if (until <= (after ?? 0n)) return undefined;
+    this.#searchedUntil = until;
+    const ts = { $gt: new Timestamp(after ?? 0n), $lte: new Timestamp(until) };
+    const order = after === undefined && ({ sort: { $natural: -1 }, limit: 1 } as const);
+    const entries = await oplogOf(member)
+      .find({ ts, op: 'n', 'o.archive': this.archive }, { ...LOCAL, timeoutMS: SEARCH_LIMIT, ...order })
+      .toArray();
+    return entries.at(-1)?.['o'];
+  }
+
+  /** The timestamp at which the segment of that announcement ends. */
+  async newestEnd(member: MongoClient, until: bigint): Promise<bigint | undefined> {
+    const note = await this.newest(member, until);
+    if (note === undefined) return undefined;
+    return allSegmentsAmong([{ key: String(note['key']), size: Number(note['size']), version: '' }])[0]?.end
+      .ts;
+  }
+}
+
 /**
  * Names each uploaded segment in the oplog. So a standby sees the archive advance without a request to the storage, and a new
  * uploader knows where the archive ends. Notes are only hints: a member checks the storage before it takes over.
@@ -33,25 +73,23 @@ export class ProgressNotes {
   /** The last segment that this member has uploaded. */
   ownKey: string | undefined;
   readonly #writer: ArchiveWriter;
-  /** Tells the archives of two storages apart. */
-  readonly #archive: string;
-  #searchedUntil: bigint | undefined;
+  readonly #announcements: Announcements;
 
   constructor(writer: ArchiveWriter, location: string) {
     this.#writer = writer;
-    this.#archive = hash('sha256', location).slice(0, 16);
+    this.#announcements = new Announcements(location);
   }
 
   /** Never rejects. */
   async announce(primary: MongoClient, { key, keyId, size, end }: Segment): Promise<void> {
     this.ownKey = key;
-    if (end.ts > (this.#searchedUntil ?? 0n)) this.#searchedUntil = end.ts;
-    await append(primary, { archive: this.#archive, key, keyId, size }, 1);
+    this.#announcements.skipTo(end.ts);
+    await append(primary, { archive: this.#announcements.archive, key, keyId, size }, 1);
   }
 
   /** Passes the newest segment that has been announced since the last call to the writer. Never rejects. */
   async read(member: MongoClient, committed: Position): Promise<void> {
-    const note = await this.#findNewest(member, committed.ts).catch(() => undefined);
+    const note = await this.#announcements.newest(member, committed.ts).catch(() => undefined);
     if (note === undefined || note['key'] === this.ownKey) return;
     const segment = this.#writer.parse({
       key: String(note['key']),
@@ -60,18 +98,5 @@ export class ProgressNotes {
     });
     // Restored data brings back old notes, and the archive has gone on since then.
     if (segment && !isAnotherHistory(segment.end.term, committed.term)) this.#writer.learn([segment]);
-  }
-
-  /** mongod limits only a forward scan of the oplog by its timestamps, so only the first search reads backward. */
-  async #findNewest(member: MongoClient, until: bigint): Promise<Document | undefined> {
-    const after = this.#searchedUntil;
-    if (until <= (after ?? 0n)) return undefined;
-    this.#searchedUntil = until;
-    const ts = { $gt: new Timestamp(after ?? 0n), $lte: new Timestamp(until) };
-    const order = after === undefined && ({ sort: { $natural: -1 }, limit: 1 } as const);
-    const entries = await oplogOf(member)
-      .find({ ts, op: 'n', 'o.archive': this.#archive }, { ...LOCAL, timeoutMS: SEARCH_LIMIT, ...order })
-      .toArray();
-    return entries.at(-1)?.['o'];
   }
 }

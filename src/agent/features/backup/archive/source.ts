@@ -118,12 +118,12 @@ export async function* batchesOf(
 /** Each entry is read once. A measurement that would read more leaves the rest to the next. */
 const MAX_ENTRIES = 250_000;
 
-/** Measures the entries that await their upload. An estimate from the oplog's period would miss a burst of writes. */
+/** Measures the entries that a reader of the oplog still lacks. An estimate from the oplog's period would miss a burst of writes. */
 export class Backlog {
   #counted: { readonly end: Timestamp; readonly bytes: Bytes }[] = [];
 
-  /** The share of the oplog's capacity that follows this timestamp, rounded down to a tenth. */
-  async shareAfter(client: MongoClient, ts: bigint): Promise<number> {
+  /** The size of the entries that follow this timestamp. It may include earlier ones of the same measurement. */
+  async bytesAfter(client: MongoClient, ts: bigint): Promise<Bytes> {
     this.#counted = this.#counted.filter(({ end }) => end.toBigInt() > ts);
     const pipeline = [
       { $match: { ts: { $gt: this.#counted.at(-1)?.end ?? new Timestamp(ts) } } },
@@ -132,9 +132,14 @@ export class Backlog {
     ];
     for (const { end, bytes } of await oplogOf(client).aggregate(pipeline, LOCAL).toArray())
       this.#counted.push({ end, bytes });
+    return this.#counted.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** The share of the oplog's capacity that follows this timestamp, rounded down to a tenth. */
+  async shareAfter(client: MongoClient, ts: bigint): Promise<number> {
+    const total = await this.bytesAfter(client, ts);
     const [stats] = await oplogOf(client).aggregate([STORAGE_STATS], LOCAL).toArray();
     const { size = 1, maxSize = 1 } = stats?.['storageStats'] ?? {};
-    const total = this.#counted.reduce((sum, { bytes }) => sum + bytes, 0);
     return Math.min(1, Math.floor((10 * total) / Math.max(size, maxSize)) / 10);
   }
 }

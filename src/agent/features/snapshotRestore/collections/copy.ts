@@ -29,6 +29,7 @@ import {
   shard,
 } from './commands.ts';
 import { type Ttl, ttlsOf, withoutExpiry } from './expiry.ts';
+import type { CopyGuard } from './guard.ts';
 import type { Definition, Step } from './journal.ts';
 import { drop, find, permanentFailure } from './live.ts';
 import type { Chunks } from './routing.ts';
@@ -64,6 +65,7 @@ export interface Copying {
   readonly skipChecks: boolean;
   /** The copy gets its TTLs after it has been read back. */
   readonly keepsExpiry: boolean;
+  readonly guard: CopyGuard | undefined;
   /** Says in the job's progress which of several collections this is. */
   readonly label: string;
   /** Counts as progress of the job. */
@@ -124,14 +126,14 @@ function measurementsIn(bucket: Buffer, timeField: unknown): number {
 
 /** Yields the results of the queries in batches, and shows the share that has been handled. */
 async function* batchesOf(
-  { context, label }: Copying,
+  { context, label, guard }: Copying,
   { db, name, access }: Source,
   queries: readonly Document[],
 ): AsyncGenerator<Buffer[]> {
   const { size } = await db.command({ collStats: name });
   let done = 0;
-  const show = (): void =>
-    context.progress('copy', done, Math.max(done, size), `copying the documents${label}`);
+  const show = (activity = `copying the documents${label}`): void =>
+    context.progress('copy', done, Math.max(done, size), activity);
   show();
   for (const query of queries)
     for await (const batch of rawBatches(
@@ -141,12 +143,13 @@ async function* batchesOf(
     )) {
       yield batch;
       done += sizeOf(batch);
+      await guard?.pace(sizeOf(batch), show);
       show();
     }
 }
 
 /** Builds the copy's indexes. The job has progress as long as the running database lists an operation on the copy. */
-function buildIndexes({ context, label }: Copying, copy: Copy, definition: Definition): Promise<void> {
+function buildIndexes({ context, label, guard }: Copying, copy: Copy, definition: Definition): Promise<void> {
   const activity = `building the indexes${label}`;
   let sightings = 0;
   const measure = async (): Promise<number> => {
@@ -161,7 +164,8 @@ function buildIndexes({ context, label }: Copying, copy: Copy, definition: Defin
     return sightings;
   };
   context.progress('indexes', 0, 0, activity);
-  return measuring(context, measure, setIndexes(copy, definition));
+  const build = setIndexes(copy, definition);
+  return measuring(context, measure, guard?.whileBuilding(build) ?? build);
 }
 
 /** Returns how many of the oldest documents a capped copy lacks because its source was over its limit. */

@@ -21,6 +21,7 @@ import { CLEANUP_TIMEOUT } from '../../../jobs/limits.ts';
 import { dataPathOf } from '../../../jobs/scratchMongod.ts';
 import { recoveryKey } from '../../../jobs/store.ts';
 import { withNamespaces } from '../namespaces.ts';
+import { committedPace } from './guard.ts';
 import { type Attempt, earlierAttempts, type Head, Journal, type Result } from './journal.ts';
 import { creationFailure, drop, find, type Live, permanentFailure, retried } from './live.ts';
 import { type Differences, OmissionTracker } from './omissions.ts';
@@ -261,7 +262,8 @@ async function runAttempt(run: Run): Promise<Outcome> {
   const checksDocuments = job.kind === 'replaced' || !job.skipChecks;
   const head = await retried(live, context.signal, async (client) => {
     const journal = new Journal(client, attempt);
-    await publish({ client, journal, checksDocuments, advance });
+    const pace = await committedPace(context, client, replaces ? 'swap' : 'copy');
+    await publish({ client, journal, checksDocuments, advance, pace });
     return journal.head();
   });
   return outcomeOf(run, head);

@@ -64,7 +64,7 @@ function unchanged(bucket: Buffer): Document {
 export async function moveBuckets(
   buckets: Copy,
   into: string,
-  beforeDelete: () => Promise<void>,
+  beforeDelete: (batch: readonly Buffer[]) => Promise<void>,
 ): Promise<void> {
   const { db, name, access } = buckets;
   const remove = (batch: readonly Buffer[], condition: (bucket: Buffer) => Document): Promise<void> => {
@@ -74,7 +74,7 @@ export async function moveBuckets(
   if ((await find(db, into)) === null) await create(db, into, new Map());
   for await (const batch of batchesOf(buckets)) {
     await keepAll(db, into, batch);
-    await beforeDelete();
+    await beforeDelete(batch);
     await remove(batch, unchanged);
     // A bucket that has changed since is deleted directly after it is read, and stored afterwards.
     for (let attempt = 1, changed = batch; changed.length > 0; attempt++) {

@@ -3,7 +3,7 @@
 import { type Db, type Document, UUID } from 'mongodb';
 import { describeDifference, readChecksum } from '../../../../collections/checksum.ts';
 import { BUCKETS } from '../../../../collections/collectionKind.ts';
-import { rawBatches } from '../../../../collections/cursor.ts';
+import { rawBatches, sizeOf } from '../../../../collections/cursor.ts';
 import { idOf, idValue } from '../../../../collections/ids.ts';
 import { RESTORE_BATCH_BYTES } from '../../../../collections/limits.ts';
 import { differingFields } from '../../../../collections/options.ts';
@@ -35,6 +35,8 @@ export interface Task {
   /** Whether a refilled collection is read back. */
   readonly checksDocuments: boolean;
   readonly advance: () => void;
+  /** Gets the size of each batch of buckets, and returns when the next one may follow. */
+  readonly pace: ((bytes: number) => Promise<void>) | undefined;
 }
 
 const nameTaken = (): Error => permanentFailure('it was created in the meantime');
@@ -106,6 +108,7 @@ async function refill(task: Task): Promise<void> {
     const refused = (await insert(batch)).find(({ error }) => error.code !== DUPLICATE_KEY);
     if (refused !== undefined) throw refused.error;
     await journal.updateStep(index, { filledUntil: idValue(idOf(batch.at(-1)!)) });
+    await task.pace?.(sizeOf(batch));
     task.advance();
   }
   if (swaps) await setIndexesAndExpiry(buckets, step.definition);

@@ -14,6 +14,7 @@ export interface Publishing {
   readonly checksDocuments: boolean;
   /** Called whenever there is progress, with the number of finished steps and of all steps. */
   readonly advance: (done: number, total: number) => void;
+  readonly pace?: Task['pace'];
 }
 
 /** Returns why the work is impossible, or null. */
@@ -39,14 +40,30 @@ async function runStep(task: Task): Promise<StepReport> {
   return { problems: [`${step.to} (${obstacle}${location})`], notes };
 }
 
-export async function publish({ client, journal, checksDocuments, advance }: Publishing): Promise<void> {
+export async function publish({
+  client,
+  journal,
+  checksDocuments,
+  advance,
+  pace,
+}: Publishing): Promise<void> {
   const first = await journal.claim();
   const steps = await journal.steps();
   const swaps = journal.attempt.replaces !== undefined;
   const taskOf = (step: Step, index: number): Task => {
     const [database, name] = splitNamespace(step.to);
     const progress = (): void => advance(index, steps.length);
-    return { journal, index, step, db: client.db(database), name, swaps, checksDocuments, advance: progress };
+    return {
+      journal,
+      index,
+      step,
+      db: client.db(database),
+      name,
+      swaps,
+      checksDocuments,
+      advance: progress,
+      pace,
+    };
   };
   const tasks = steps.map(taskOf).slice(first);
   // A new view could otherwise form a cycle with an old one, or have another collation than the old one that it reads.

@@ -1,26 +1,17 @@
-import type { MongoClient } from 'mongodb';
 import { expect, test } from 'vitest';
-import { GIB } from '../../../../base/units.ts';
-import type { Part } from './copy.ts';
-import { requireRoomForCopies } from './room.ts';
+import { memberSpace } from '../../../../../test/support/copySpace.ts';
+import { GIB, MIB } from '../../../../base/units.ts';
+import { crampedDisk } from './room.ts';
 
-const STATS: Readonly<Record<string, unknown>> = {
-  orders: { storageSize: 10 * GIB, freeStorageSize: 9 * GIB },
-  'system.buckets.visits': { storageSize: 2 * GIB },
-};
-const command = async ({ collStats }: { readonly collStats: string }): Promise<unknown> => STATS[collStats];
-const copying = { scratch: { db: () => ({ command }) } as unknown as MongoClient, advance: () => {} };
-const parts = Object.keys(STATS).map(
-  (name) => ({ from: 'shop.any', original: { stored: { name } } }) as Part,
-);
+const busy = (host: string) => memberSpace({ host, freeBytes: GIB, dirtyBytes: 600 * MIB });
 
-test('the unused space in a file is not needed again', async () => {
-  await expect(requireRoomForCopies(copying, parts, 4 * GIB)).resolves.toBeUndefined();
+test('the changes that the next checkpoint writes count for each member of a disk', () => {
+  expect(crampedDisk([busy('a:1'), busy('b:1')], 10 * GIB)).toBeNull();
+  expect(crampedDisk([busy('a:1'), busy('a:2')], 10 * GIB)).toBe(
+    'the disk of a:1 and a:2 has only 1 GiB free',
+  );
 });
 
-test('copies that fit only one by one leave the job to another member', async () => {
-  await expect(requireRoomForCopies(copying, parts, 3 * GIB)).rejects.toMatchObject({
-    fault: 'member',
-    message: expect.stringContaining('at least 3.1 GiB'),
-  });
+test("a small copy is not blamed for the application's changes", () => {
+  expect(crampedDisk([busy('a:1'), busy('a:2')], 8 * MIB)).toBeNull();
 });

@@ -10,13 +10,12 @@ import {
   newNameOf,
   type RestoreNames,
 } from '../../../../model/kinds/restoreNames.ts';
-import { readSpace } from '../../../core/host/space.ts';
 import type { RecoveredNamespaces } from '../namespaces.ts';
 import { type Copying, copyPart, type Part, type Staged } from './copy.ts';
+import { CopyGuard } from './guard.ts';
 import { type Result, type Step, stepOf } from './journal.ts';
 import { creationFailure, type Live, permanentFailure, retried } from './live.ts';
 import type { Differences } from './omissions.ts';
-import { requireRoomForCopies } from './room.ts';
 import { ownedBy, type Share } from './routing.ts';
 import { checkNewName, checkUnused, expand, isSelected, readOriginal } from './selection.ts';
 import { redirectView } from './views.ts';
@@ -43,9 +42,12 @@ export class Staging {
   readonly #copies = new Map<string, Staged>();
   readonly #views = new Map<string, Fields>();
   readonly #omissions: string[] = [];
+  readonly #guard: CopyGuard | undefined;
 
   constructor(options: StagingOptions) {
+    const { members } = options.context;
     this.#options = options;
+    this.#guard = members && new CopyGuard({ ...options, members });
   }
 
   async #partsOf(share: Share, recovered: RecoveredNamespaces): Promise<readonly Part[]> {
@@ -81,22 +83,22 @@ export class Staging {
   }
 
   async add(share: Share, recovered: RecoveredNamespaces): Promise<void> {
-    const { context, live, names, prefix, isCluster, advance } = this.#options;
+    const { context, live, names, prefix, advance } = this.#options;
     const parts = await this.#partsOf(share, recovered);
     await this.#checkUnused(parts.map(({ to }) => to));
     for (const { from, original } of parts)
       if (original.type === 'view') this.#views.set(from, original.options);
     const collections = parts.filter(({ original }) => original.type !== 'view');
-    // In a sharded cluster, the copies may go to other shards than this member's.
-    const space = isCluster ? null : readSpace(context.directory);
-    if (space)
-      await requireRoomForCopies({ scratch: recovered.client, advance }, collections, space.freeBytes);
+    const shared = { ...this.#options, scratch: recovered.client, guard: this.#guard };
+    await retried(live, context.signal, async (client) =>
+      this.#guard?.admit({ ...shared, live: client }, collections),
+    );
     let done = 0;
     const copyAll = async (client: MongoClient, queue: Part[]): Promise<void> => {
       for (let part = queue[0]; part !== undefined; part = queue[0]) {
         const { from, to } = part;
         const label = isOneCollection(names) ? '' : ` of ${from} (${done + 1} of ${collections.length})`;
-        const copying = { ...this.#options, scratch: recovered.client, live: client, label };
+        const copying = { ...shared, live: client, label };
         const copied = copyPart(copying, part, `${prefix}.${this.#copies.size}`, this.#copies.get(from));
         this.#copies.set(
           from,

@@ -4,7 +4,7 @@
  */
 import { type Document, UUID } from 'mongodb';
 import { formatCount } from '../../../../base/units.ts';
-import { eachDocument } from '../../../../collections/cursor.ts';
+import { eachDocument, sizeOf } from '../../../../collections/cursor.ts';
 import { canonical } from '../../../../collections/rawDocument.ts';
 import { copyOf, definitionOf, shardingOf } from './commands.ts';
 import { type Definition, jobOf, replacedPrefix, type Step, stepOf } from './journal.ts';
@@ -62,7 +62,8 @@ export async function setAside(task: Task): Promise<Step> {
       .command({ ...renameCommand({ step: source, db, name: undo.copy }), ...AT_ONCE });
   }
   if (undo.action === 'refill' && live.options.has('timeseries')) {
-    await moveBuckets(copyOf(db, live), undo.copy, async () => {
+    await moveBuckets(copyOf(db, live), undo.copy, async (batch) => {
+      await task.pace?.(sizeOf(batch));
       await journal.confirm();
       task.advance();
     });

@@ -9,7 +9,8 @@ import type { RestoreSource } from '../restore/types.ts';
 import { collectionProblems, requestIdOf } from './checks.ts';
 import { previewCollection, previewLoss } from './preview.ts';
 import { collectionRequest } from './replaced.ts';
-import type { CollectionSizes } from './space.ts';
+import { memberSpace } from '../../../../../test/support/copySpace.ts';
+import { type CollectionSizes, copyWarnings } from './space.ts';
 import { collectionStatus } from './status.ts';
 import type { CollectionRequest } from './types.ts';
 
@@ -217,7 +218,7 @@ test.each<[Partial<MemberFacts>, CollectionSizes, RegExp]>([
   [
     SELECTS_FILES,
     { files: [{ bytes: 20 * MIB, found: ['shop.a'] }], replayBytes: 8 * MIB },
-    /about 20 MiB of the snapshot's 1 GiB and needs about 420 MiB.*copies need up to 20 MiB.*up to 8 MiB more; a fallback.*1.4 GiB$/,
+    /about 20 MiB of the snapshot's 1 GiB and needs about 420 MiB.*up to 8 MiB more.*three times their size.*; a fallback.*1.4 GiB$/,
   ],
   [
     { ...SELECTS_FILES, ...CRAMPED },
@@ -230,6 +231,23 @@ test.each<[Partial<MemberFacts>, CollectionSizes, RegExp]>([
   const f = new Fixture();
   f.facts(ALL, facts);
   expect(previewCollection(f.scene(), f.request, sizes)[0]?.detail).toMatch(detail);
+});
+
+test('the plan counts the oplog and the journal, and warns of a full disk and an overwritten oplog', () => {
+  const f = new Fixture();
+  f.facts(ALL, SELECTS_FILES);
+  const size = { documents: 0, dataBytes: 600 * MIB, storageBytes: 400 * MIB, indexBytes: 0 };
+  const members = [memberSpace({ freeBytes: 1230 * MIB })];
+  const sizes = {
+    files: [{ bytes: 400 * MIB, found: ['shop.a'] }],
+    copies: [{ size, replicaSet: { name: 'orders', members, unmeasured: ['db2:1'], unpaced: [] } }],
+  };
+  expect(previewCollection(f.scene(), f.request, sizes)[0]?.detail).toContain('about 1.2 GiB more');
+  expect(copyWarnings(f.scene(), null, undefined, sizes)).toEqual([
+    expect.stringMatching(/the disk of db1:27017 has 1.2 GiB free and needs about 1.4 GiB .* for the journal/),
+    expect.stringMatching(/ChangeStreamHistoryLost.* to 1590 MB$/),
+    'the disk space of db2:1 could not be checked',
+  ]);
 });
 
 test.each<Partial<RecoveryReport>>([{ state: 'running' }, { state: 'succeeded' }, { fault: 'source' }])(

@@ -1,12 +1,27 @@
-/** How much of a snapshot a collection restore downloads, and the disk space that it needs. */
+/** How much of a snapshot a collection restore downloads, and the disk space that it and its copies need. */
 
 import { type Bytes, formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { partialSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
+import { MIN_OPLOG_RESIZE_MB } from '../../../../model/mongodb/serverOptions.ts';
+import {
+  type CopySpace,
+  describeNeeds,
+  disksOf,
+  ENLARGE_OPLOG,
+  MORE_SPACE,
+  needOn,
+  oplogOverwrite,
+  shortageOn,
+  sufficientOplogMB,
+  totalNeed,
+  totalSize,
+} from '../../../../protocol/copySpace.ts';
 import type { CollectionFiles } from '../../../../protocol/diskUsage.ts';
-import { lacks, limitation } from '../../../../protocol/features.ts';
+import { lacks, limitation, missingFeature } from '../../../../protocol/features.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { memberHost } from '../../core/topology.ts';
 import { freeSpace } from '../restore/snapshots/jobMemory.ts';
 import { filesBytesOf } from '../restore/source.ts';
 import type { RestoreSource } from '../restore/types.ts';
@@ -18,6 +33,8 @@ export const SPACE_MARGIN: Bytes = 400 * MIB;
 export interface CollectionSizes {
   /** One answer for each replica set. */
   readonly files?: readonly CollectionFiles[] | undefined;
+  /** One answer for each replica set with application data. */
+  readonly copies?: readonly CopySpace[] | undefined;
   /** For replaying the saved oplog of all collections. */
   readonly replayBytes?: Bytes | undefined;
 }
@@ -51,6 +68,14 @@ export const spaceNeeded = (input: PlannerInput, source: RestoreSource | null, v
 export const fitsWholeSnapshot = (source: RestoreSource | null, view: MemberView): boolean =>
   freeSpace(view) >= spaceFor(setSizes(source));
 
+function missingNamespaces(
+  namespaces: readonly string[],
+  files: CollectionSizes['files'] = [],
+): readonly string[] {
+  const found = new Set(files.flatMap((answer) => answer.found));
+  return namespaces.filter((namespace) => !found.has(namespace));
+}
+
 /** A snapshot does not record the sizes of its collections, so the estimate is their current size. */
 function estimateNote(
   snapshot: readonly Bytes[],
@@ -60,13 +85,59 @@ function estimateNote(
   const total = formatBytes(sum(snapshot));
   const unknown = `downloads only the needed part of the snapshot's ${total}, whose size is not known in advance`;
   if (files === undefined) return `${unknown}, because a member could not measure the collections`;
-  const found = new Set(files.flatMap((answer) => answer.found));
-  const gone = namespaces.filter((namespace) => !found.has(namespace));
+  const gone = missingNamespaces(namespaces, files);
   if (gone.length > 0)
-    return `${unknown}, because ${formatList(gone)} cannot be found now; needs that size plus ${formatBytes(SPACE_MARGIN)} of disk space, and that size again on each member that stores the copies`;
+    return `${unknown}, because ${formatList(gone)} cannot be found now; needs that size plus ${formatBytes(SPACE_MARGIN)} of disk space`;
   const sizes = files.map(({ bytes }) => Math.min(bytes, Math.max(...snapshot)));
   const download = formatBytes(Math.min(sum(sizes), sum(snapshot)));
-  return `downloads about ${download} of the snapshot's ${total} and needs about ${formatBytes(spaceFor(sizes))} of disk space, judging by the current sizes; the copies need up to ${download} more on each member that stores them`;
+  return `downloads about ${download} of the snapshot's ${total} and needs about ${formatBytes(spaceFor(sizes))} of disk space, judging by the current sizes`;
+}
+
+/** In a sharded cluster, any shard may get all copies. */
+function copiesNote(namespaces: readonly string[], { files, copies = [] }: CollectionSizes): string {
+  const size = totalSize(copies.map((answer) => answer.size));
+  const members = copies.flatMap(({ replicaSet }) => replicaSet.members);
+  const [largest] = members
+    .map((member) => [needOn(member, size)])
+    .sort((a, b) => totalNeed(b) - totalNeed(a));
+  if (largest !== undefined && (files === undefined || missingNamespaces(namespaces, files).length === 0))
+    return `each member that stores the copies needs about ${formatBytes(totalNeed(largest))} more (${describeNeeds(largest)})`;
+  const smallestOplog = Math.min(...members.map(({ oplog }) => oplog.maxBytes));
+  const capacity = members.length === 0 ? '' : ` of ${formatBytes(smallestOplog)}`;
+  return `each member that stores the copies needs up to three times their size, because they also pass through its journal and its oplog${capacity}`;
+}
+
+/** What the copies would do to the running database. They are not refusals, because only the job learns the real sizes. */
+export function copyWarnings(
+  input: PlannerInput,
+  source: RestoreSource | null,
+  view: MemberView | undefined,
+  { files = [], copies = [], replayBytes = 0 }: CollectionSizes,
+): readonly string[] {
+  const size = totalSize(copies.map((answer) => answer.size));
+  const ownHost = view && memberHost(view.member);
+  const isWhole = wholeSnapshotReason(input, source, view) !== null;
+  const download =
+    Math.max(0, ...(isWhole ? setSizes(source) : files.map(({ bytes }) => bytes))) + replayBytes;
+  const outdated = view && missingFeature([view], 'copyGuard');
+  const warningsFor = ({ replicaSet }: CopySpace): readonly string[] => {
+    const { members, unmeasured } = replicaSet;
+    const shortages = disksOf(members.map((member) => needOn(member, size))).flatMap(
+      (disk) => shortageOn(disk, disk.hosts.some((host) => host === ownHost) ? download : 0) ?? [],
+    );
+    const overwrite = oplogOverwrite(replicaSet, size);
+    const sufficient = Math.max(MIN_OPLOG_RESIZE_MB, sufficientOplogMB(replicaSet, size));
+    return [
+      ...shortages.map((shortage) => `the restore may fail, because ${shortage}; ${MORE_SPACE}`),
+      ...(overwrite === null
+        ? []
+        : [`${overwrite}; to avoid that, first ${ENLARGE_OPLOG} to ${sufficient} MB`]),
+      ...(unmeasured.length === 0
+        ? []
+        : [`the disk space of ${formatList(unmeasured)} could not be checked`]),
+    ];
+  };
+  return [...(outdated ? [outdated] : []), ...copies.flatMap(warningsFor)];
 }
 
 /** For the plan of a restore on this member. */
@@ -75,8 +146,10 @@ export function downloadNotes(
   source: RestoreSource | null,
   namespaces: readonly string[],
   view: MemberView | undefined,
-  { files, replayBytes = 0 }: CollectionSizes,
+  sizes: CollectionSizes,
 ): readonly string[] {
+  const { files, replayBytes = 0 } = sizes;
+  const copies = copiesNote(namespaces, sizes);
   const snapshot = setSizes(source);
   const wholeSpace = formatBytes(spaceFor(snapshot));
   const replay = replayBytes > 0 ? [`replaying the oplog needs up to ${formatBytes(replayBytes)} more`] : [];
@@ -85,12 +158,14 @@ export function downloadNotes(
     return [
       `downloads the whole snapshot of ${formatBytes(sum(snapshot))} and needs ${wholeSpace} of disk space, because ${reason}`,
       ...replay,
+      copies,
     ];
   const shortage =
     view === undefined || fitsWholeSnapshot(source, view) ? '' : `, which ${view.member.name} does not have`;
   return [
     estimateNote(snapshot, namespaces, files),
     ...replay,
+    copies,
     `a fallback to the whole snapshot would need ${wholeSpace}${shortage}`,
   ];
 }
