@@ -102,7 +102,7 @@ export function describeNeeds(needs: readonly MemberNeed[]): string {
   return `${total('copies')} for the documents and indexes, ${total('oplog')} for the oplog, ${total('journal')} for the journal`;
 }
 
-export interface Disk<T> {
+interface Disk<T> {
   readonly users: readonly T[];
   readonly hosts: readonly string[];
   /** Such as "the disk of db1:27017 and db1:27018". */

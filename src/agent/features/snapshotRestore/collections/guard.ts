@@ -13,6 +13,7 @@ import {
   MORE_SPACE,
   needOn,
   oplogOverwrite,
+  type ReplicaSetSpace,
   shortageOn,
   totalSize,
 } from '../../../../protocol/copySpace.ts';
@@ -118,7 +119,7 @@ export class CopyGuard {
       const observation = await this.#watch(shard, seeds).observe();
       if (observation === null) continue;
       needs.push(...observation.space.members.map((member) => needOn(member, size)));
-      this.#warnOfOverwrite(shard, observation, size);
+      this.#warnOfOverwrite(shard, observation.space, size);
     }
     if (this.#options.skipChecks) return;
     const short = disksOf(needs).filter((disk) => shortageOn(disk) !== null);
@@ -130,7 +131,7 @@ export class CopyGuard {
     throw isOnlyOwnDisk ? new RecoveryFailure('member', message) : permanentFailure(message);
   }
 
-  #warnOfOverwrite(shard: string, { space }: SetObservation, added: CopySize): void {
+  #warnOfOverwrite(shard: string, space: ReplicaSetSpace, added: CopySize): void {
     const earlier = this.#sizes.get(shard) ?? totalSize([]);
     if (earlier === 'warned') return;
     const size = totalSize([earlier, added]);
@@ -142,22 +143,19 @@ export class CopyGuard {
       );
   }
 
-  async #observe(): Promise<readonly (readonly [WatchedSet, SetObservation])[]> {
-    const all = await Promise.all(
-      [...this.#sets.values()].map(async (set) => [set, await set.observe()] as const),
-    );
-    return all.flatMap(([set, observation]) => (observation === null ? [] : [[set, observation] as const]));
+  async #observe(): Promise<readonly SetObservation[]> {
+    const observations = await Promise.all([...this.#sets.values()].map((set) => set.observe()));
+    return observations.filter((observation) => observation !== null);
   }
 
   async #findObstacle(): Promise<Obstacle | undefined> {
     const observed = await this.#observe();
-    const members = observed.flatMap(([, { space }]) => space.members);
+    const members = observed.flatMap(({ space }) => space.members);
     if (!this.#options.isCommitted) requireSpace(members, SPACE_RESERVE);
     const cramped = crampedDisk(members, this.#written);
     const obstacles = cramped === null ? [] : [spaceObstacle(cramped)];
-    for (const [set, observation] of observed)
-      for (const reader of await set.readersBehind(observation))
-        obstacles.push(readerObstacle(reader, observation.space.name));
+    for (const { space, readersBehind } of observed)
+      for (const reader of await readersBehind()) obstacles.push(readerObstacle(reader, space.name));
     return obstacles.find(({ id }) => !this.#ignored.has(id));
   }
 
@@ -197,7 +195,7 @@ export class CopyGuard {
       context.signal.throwIfAborted();
       const observed = await this.#observe();
       requireSpace(
-        observed.flatMap(([, { space }]) => space.members),
+        observed.flatMap(({ space }) => space.members),
         COPY_RESERVE,
       );
     }

@@ -14,7 +14,7 @@ import { sizeOfCollection } from '../../../core/database/replicaSetSpace.ts';
 import type { Copying, Part } from './copy.ts';
 
 /** A replica set that gets copies. */
-export interface Destination {
+interface Destination {
   /** Some of its members. Empty for the replica set of the job's own member. */
   readonly seeds: readonly string[];
   readonly size: CopySize;

@@ -17,8 +17,8 @@ const ANSWER_LIMIT: Millis = 10 * SECOND;
 const MAX_SILENCES = 3;
 
 export interface SetObservation {
-  readonly members: readonly DataMember[];
   readonly space: ReplicaSetSpace;
+  readonly readersBehind: () => Promise<readonly OplogReader[]>;
 }
 
 export class WatchedSet {
@@ -71,11 +71,14 @@ export class WatchedSet {
       if (isUp) this.#silences.set(host, (this.#silences.get(host) ?? 0) + 1);
       this.#warn(`the disk space of ${host} could not always be checked`);
     }
-    return { members: set.members, space };
+    return { space, readersBehind: () => this.#readersBehind(set.members, space) };
   }
 
   /** The secondaries and archives that lack too much of the smallest oplog, because any member can be a sync source. */
-  async readersBehind({ members, space }: SetObservation): Promise<readonly OplogReader[]> {
+  async #readersBehind(
+    members: readonly DataMember[],
+    space: ReplicaSetSpace,
+  ): Promise<readonly OplogReader[]> {
     if (this.#primary === undefined) return [];
     const primary = this.#client(this.#primary);
     const oplogBytes = Math.min(...space.members.map(({ oplog }) => oplog.maxBytes));

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { memberSpace } from '../../../../../test/support/copySpace.ts';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { DAY, GIB, HOUR, MIB, MINUTE } from '../../../../base/units.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
@@ -9,7 +10,6 @@ import type { RestoreSource } from '../restore/types.ts';
 import { collectionProblems, requestIdOf } from './checks.ts';
 import { previewCollection, previewLoss } from './preview.ts';
 import { collectionRequest } from './replaced.ts';
-import { memberSpace } from '../../../../../test/support/copySpace.ts';
 import { type CollectionSizes, copyWarnings } from './space.ts';
 import { collectionStatus } from './status.ts';
 import type { CollectionRequest } from './types.ts';
@@ -244,7 +244,9 @@ test('the plan counts the oplog and the journal, and warns of a full disk and an
   };
   expect(previewCollection(f.scene(), f.request, sizes)[0]?.detail).toContain('about 1.2 GiB more');
   expect(copyWarnings(f.scene(), null, undefined, sizes)).toEqual([
-    expect.stringMatching(/the disk of db1:27017 has 1.2 GiB free and needs about 1.4 GiB .* for the journal/),
+    expect.stringMatching(
+      /the disk of db1:27017 has 1.2 GiB free and needs about 1.4 GiB .* for the journal/,
+    ),
     expect.stringMatching(/ChangeStreamHistoryLost.* to 1590 MB$/),
     'the disk space of db2:1 could not be checked',
   ]);
