@@ -22,6 +22,8 @@ interface Common {
 
 /** Something that a user asks for. If it throws `Refusal` because of a fault, it runs again after that fault. */
 export interface Change extends Common {
+  /** For a change that causes a fault itself. */
+  readonly allows?: Fault['allows'];
   readonly run: (scenario: Scenario) => Promise<void>;
 }
 

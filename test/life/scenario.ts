@@ -144,7 +144,7 @@ export class Scenario {
   }
 
   beginStep(step: Step): Period {
-    const faults = step.filter(isFault).map(({ allows }) => allows);
+    const faults = step.flatMap(({ allows }) => allows ?? []);
     this.periods.push({
       from: Date.now(),
       until: Number.POSITIVE_INFINITY,

@@ -140,7 +140,7 @@ test('a restore that fails on one shard leaves the cluster running on its data',
     new AbortController().signal,
   );
   const key = `restic/snapshots/${snapshot?.parts?.at(-1)?.oplogId}`;
-  const [content, processes] = [await files.read(key), stack.mongods()];
+  const [content, processes, before] = [await files.read(key), stack.mongods(), await readBooks(db)];
   await files.write(key, Buffer.alloc(content!.length, 1));
   await stack.apply(restoreDocument(db, 'damaged', { backup }));
   const status = await untilRestore(stack, 'damaged');
@@ -151,7 +151,7 @@ test('a restore that fails on one shard leaves the cluster running on its data',
     message: expect.stringMatching(/on bank-s1-0: .*no data was changed/),
   });
   expect(processes).toEqual(expect.arrayContaining((await db.members()).map((member) => db.pidOf(member))));
-  expect(await readBooks(db)).toEqual(books.divided);
+  expect(await readBooks(db)).toEqual(before);
 });
 
 test("without a time, all shards have the snapshot's time", async () => {

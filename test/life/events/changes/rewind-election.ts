@@ -4,6 +4,7 @@ import { rewind } from '../../rewind.ts';
 
 export default {
   needs: isManaged,
+  allows: 'delay',
   run: (scenario) =>
     rewind(scenario, async () => {
       for (const { state, serviceId } of scenario.shop.status.members ?? [])

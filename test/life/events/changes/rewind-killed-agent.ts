@@ -3,6 +3,7 @@ import type { Change } from '../../event.ts';
 import { rewind } from '../../rewind.ts';
 
 export default {
+  allows: 'shared',
   run: (scenario) =>
     rewind(scenario, async () => {
       await scenario.site.killAgent();
