@@ -12,7 +12,7 @@ export interface Cost {
 }
 
 export const COSTS = 'test/all/costs.json';
-const ASSUMED: Cost = { seconds: 240, cpuSeconds: 100, memoryMiB: 1500 };
+const ASSUMED: Cost = { seconds: 240, cpuSeconds: 140, memoryMiB: 1500 };
 
 const readCosts = (): Readonly<Record<string, Cost>> =>
   JSON.parse(readFileSync(path.join(ROOT, COSTS), 'utf8'));
