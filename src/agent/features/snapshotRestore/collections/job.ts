@@ -22,7 +22,7 @@ import { dataPathOf } from '../../../jobs/scratchMongod.ts';
 import { recoveryKey } from '../../../jobs/store.ts';
 import { withNamespaces } from '../namespaces.ts';
 import { committedPace } from './guard.ts';
-import { type Attempt, earlierAttempts, type Head, Journal, type Result } from './journal.ts';
+import { type Attempt, earlierAttempts, type Head, Journal, jobOf, type Result } from './journal.ts';
 import { creationFailure, drop, find, type Live, permanentFailure, retried } from './live.ts';
 import { type Differences, OmissionTracker } from './omissions.ts';
 import { publish } from './publish.ts';
@@ -118,9 +118,6 @@ export function endAttempt(live: Live, record: CopyRecord, { keepCommitted = fal
   };
   return succeeds(live(AbortSignal.timeout(CLEANUP_TIMEOUT), end));
 }
-
-const jobKeyOf = ({ record }: Run): string =>
-  record().temporary.slice(record().temporary.lastIndexOf('.') + 1);
 
 /** Returns this job's committed attempt, if there is one. Ends all other attempts in its databases. */
 async function committedAttempt(
@@ -245,9 +242,9 @@ async function runAttempt(run: Run): Promise<Outcome> {
   const { context, job, scope, live } = run;
   const { replaces } = scope;
   // Another member may have finished the swap. A second one would replace the writes since then.
+  const key = jobOf({ name: collectionOf(run.record().temporary) });
   const finished =
-    replaces &&
-    (await live(context.signal, (client) => journalOfReplacement(client, jobKeyOf(run), replaces).head()));
+    replaces && (await live(context.signal, (client) => journalOfReplacement(client, key, replaces).head()));
   if (finished) return outcomeOf(run, finished);
   // Not retried: nothing is lost yet, and the control plane may choose another member.
   const isCommitted = await live(context.signal, (client) => resumeOrBegin(run, client));

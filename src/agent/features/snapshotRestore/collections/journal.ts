@@ -36,7 +36,7 @@ export interface Attempt {
   readonly replaces?: readonly string[];
 }
 
-export const jobOf = ({ name }: Attempt): string => name.split('.')[2] ?? '';
+export const jobOf = ({ name }: Pick<Attempt, 'name'>): string => name.split('.')[2] ?? '';
 
 export interface Result {
   readonly message: string;

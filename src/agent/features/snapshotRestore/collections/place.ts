@@ -111,11 +111,12 @@ async function refill(task: Task): Promise<void> {
     await task.pace?.(sizeOf(batch));
     task.advance();
   }
-  if (swaps) await setIndexesAndExpiry(buckets, step.definition);
+  const comparesDocuments = checksDocuments && !swaps;
+  const found = comparesDocuments ? await readChecksum(buckets, task.advance) : step.checksum;
+  await setIndexesAndExpiry(buckets, step.definition);
   if (!checksDocuments) return;
   const difference =
-    (swaps ? null : describeDifference(step.checksum, await readChecksum(buckets, task.advance))) ??
-    (await missingIndexes(buckets, step.definition.indexes));
+    describeDifference(step.checksum, found) ?? (await missingIndexes(buckets, step.definition.indexes));
   if (difference !== null)
     throw permanentFailure(`${difference}, perhaps because an application wrote to it`);
 }

@@ -9,7 +9,7 @@ import {
   publicNamespace,
 } from '../../../../collections/collectionKind.ts';
 import { eachDocument } from '../../../../collections/cursor.ts';
-import { databaseOf } from '../../../../model/kinds/restoreNames.ts';
+import { newDatabasesOf, OLD_NAMES } from '../../../../model/kinds/restoreNames.ts';
 import type { RecoveryContext } from '../../../jobs/context.ts';
 import { COPY_RETRY } from '../../../jobs/limits.ts';
 import { dropAll, Journal, type Result, replacedPrefix, type Step, stepOf } from './journal.ts';
@@ -23,9 +23,7 @@ export interface Prepared {
   readonly untouched?: readonly string[];
 }
 
-const databasesOf = (selection: readonly string[]): readonly string[] => [
-  ...new Set(selection.map(databaseOf)),
-];
+const databasesOf = (from: readonly string[]): readonly string[] => newDatabasesOf({ from, to: OLD_NAMES });
 
 /** The journal that a replacement has left. Its head is null if the job has not ended, or has replaced nothing. */
 export const journalOfReplacement = (
