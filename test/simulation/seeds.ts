@@ -373,5 +373,6 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
   { seed: 161_229_017, found: 'a password rotation, a move and a changed option waited for each other' },
   { seed: 7100310, found: 'the alert Blocked repeated its sentence for each member' },
   { seed: 731_200_743, found: 'a lost config was resent for ever to an only member that served again' },
+  { seed: 812_300_331, found: 'the checker took a waiting request for a lock' },
   { seed: 731_200_919, found: 'a config without a reply was resent for ever to an only member that ran it' },
 ];

@@ -22,8 +22,10 @@ export function acquireHold(manager: LockManager, request: LockRequest, now: Mil
   return admitMember(manager, request, now);
 }
 
-export function holdIds(manager: LockManager, prefix: string): readonly string[] {
+/** Includes the requests that wait, unless `granted` is set. */
+export function holdIds(manager: LockManager, prefix: string, granted: boolean): readonly string[] {
   return [...manager.entries()]
+    .filter((entry) => !granted || entry.held.length > 0)
     .filter((entry) => isInternal(entry) && entry.uid?.startsWith(`hold:${prefix}`))
     .map((entry) => String(entry.uid).slice('hold:'.length));
 }

@@ -321,8 +321,8 @@ export class MaintenanceService {
   }
 
   /** The ids of the engine's locks and pending requests with this prefix. Cached, so possibly stale. */
-  holds(prefix: string): readonly string[] {
-    return holdIds(this.#manager, prefix);
+  holds(prefix: string, { granted = false } = {}): readonly string[] {
+    return holdIds(this.#manager, prefix, granted);
   }
 
   /** The primaries that must step down for a task. Cached, so possibly stale. */

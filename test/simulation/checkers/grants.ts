@@ -10,7 +10,7 @@ export const grants: Checker = (ctx) => ({
     const { perform } = provider;
     mutable.perform = (step, subject, context) => {
       const { uid, name } = subject.object.metadata;
-      const held = plane.gate?.holds(`${uid}/`) ?? [];
+      const held = plane.gate?.holds(`${uid}/`, { granted: true }) ?? [];
       const down = disruptionsOf(step, subject.state, context.observed, subject.desired);
       const without = down.find(({ member }) => !held.includes(`${uid}/${member}`));
       if (without !== undefined)
