@@ -14,7 +14,6 @@ import { documentOf } from '../../support/backups.ts';
 import { adopt, blockersOf } from '../../support/external/adopt.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
 import { commandsOf } from '../../support/markdown.ts';
-import { installMongoTools } from '../../support/migration/install.ts';
 import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { createNetwork, isolated } from '../../support/namespaces.ts';
 import { BACKUPS_ONLY, expectCommandsToRun, read } from '../../support/pages.ts';
@@ -22,8 +21,8 @@ import { resticEnvironment } from '../../support/restic.ts';
 import { Stack, terminate } from '../../support/stack.ts';
 
 const URI = 'mongodb://localhost:27017/';
-// The first run of this file installs them, before it starts the second in the namespace.
-const [tools, restic] = await Promise.all([installMongoTools(), resticEnvironment()]);
+// The first run of this file installs it, before it starts the second in the namespace.
+const restic = await resticEnvironment();
 let stack: Stack;
 let set: ExternalSet;
 /** It has the backups, and outlasts an installation. */
@@ -38,7 +37,7 @@ async function install(): Promise<void> {
 /** Runs the commands of the section that starts with these words. */
 function follow(start: string, ...only: readonly string[]): Promise<void> {
   const page = read(BACKUPS_ONLY);
-  const variables = `${commandsOf(page)[0]?.text} URI=${URI} PATH="${tools}:$PATH"`;
+  const variables = `${commandsOf(page)[0]?.text} URI=${URI}`;
   const commands = commandsOf(page.split('\n## ').find((text) => text.startsWith(start)) ?? '')
     .filter(({ text }) => only.length === 0 || only.some((words) => text.startsWith(words)))
     .map((shown) => ({ ...shown, text: `${variables}; ${shown.text}` }));
@@ -72,7 +71,9 @@ isolated('the page on backups only', import.meta.filename, () => {
     home = mkdtempSync(path.join(tmpdir(), 'belay-home-'));
     const roles = ['readWriteAnyDatabase'];
     await set.command({ createUser: 'shop', pwd: 'a-password', roles }, 'admin');
-    application = await new MongoClient('mongodb://shop:a-password@localhost:27017/?replicaSet=rs0').connect();
+    application = await new MongoClient(
+      'mongodb://shop:a-password@localhost:27017/?replicaSet=rs0',
+    ).connect();
     await set.command({ insert: 'orders', documents: [{ _id: 1 }, { _id: 2 }, { _id: 3 }] }, 'shop');
   });
   afterAll(async () => {
@@ -104,11 +105,11 @@ isolated('the page on backups only', import.meta.filename, () => {
     expect(await stack.run('connect', 'orders', '--print')).toContain('mongodb://localhost:27017/');
   });
 
-  test('a collection comes back under a new name, and a database through a clone', async () => {
-    await follow('Get data back', 'belay restore');
+  test('a collection comes back under a new name, and a database in place', async () => {
+    await follow('Get data back', 'belay restore create orders --time latest --collection shop.');
     expect(await idsIn('orders_before')).toEqual([1, 2, 3]);
-    await set.command({ drop: 'orders' }, 'shop');
-    await follow('Get data back', 'mongodump', 'belay delete');
+    await follow('Get data back', "belay restore create orders --time latest --collection 'shop.*'");
+    expect(await stack.run('restore', 'list', '-o', 'json')).toContain('undoUntil');
     expect(await idsIn('orders')).toEqual([1, 2, 3]);
     await expectWorkingAgain(application, status);
   });
