@@ -2,7 +2,16 @@
 /** Restores on small disks: a snapshot without room for two copies, and a collection that is larger than the oplog. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, cpSync, globSync, mkdirSync, renameSync, rmSync, statfsSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  statfsSync,
+} from 'node:fs';
 import type { MongoClient } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { CopyGuard } from '../../../src/agent/features/snapshotRestore/collections/guard.ts';
@@ -105,7 +114,9 @@ test.skipIf(process.getuid?.() !== 0)(
 );
 
 describe.skipIf(process.getuid?.() !== 0)('a collection that is twice as large as the oplog', () => {
-  const COUNT = 64;
+  const OPLOG_MIB = 32;
+  /** Each document has 1 MiB. */
+  const COUNT = 2 * OPLOG_MIB;
   let orders: BackedUpSet;
   let client: MongoClient;
   /** The owner's hidden member, which majority writes do not wait for. It has a file system of its own. */
@@ -116,7 +127,7 @@ describe.skipIf(process.getuid?.() !== 0)('a collection that is twice as large a
   beforeAll(async () => {
     const members = [{}, { config: { hidden: true, priority: 0, votes: 0 } }];
     // Each checkpoint truncates the oplog.
-    orders = await BackedUpSet.start({ members, args: ['--oplogSize', '32', '--syncdelay', '3'] });
+    orders = await BackedUpSet.start({ members, args: ['--oplogSize', `${OPLOG_MIB}`, '--syncdelay', '3'] });
     const { set } = orders;
     hidden = set.member(1);
     disk = `${hidden.directory}/data`;
@@ -192,6 +203,12 @@ describe.skipIf(process.getuid?.() !== 0)('a collection that is twice as large a
     expect(message).toContain(text);
   }
 
+  async function copiedMiB(): Promise<number> {
+    const shop = client.db('shop');
+    const copy = await shop.listCollections({ name: /^belay.*\.0$/ }).next();
+    return shop.collection(copy?.name ?? '').countDocuments();
+  }
+
   const lockHidden = (): Promise<unknown> => orders.set.commandOn(hidden, { fsync: 1, lock: true });
   const unlockHidden = (): Promise<unknown> => orders.set.commandOn(hidden, { fsyncUnlock: 1 });
 
@@ -201,22 +218,17 @@ describe.skipIf(process.getuid?.() !== 0)('a collection that is twice as large a
     await lockHidden();
     await request('paced');
     await untilShown('paced', `for the secondary ${hidden.host} to catch up`);
-    // Without its marker file, the storage counts as not mounted.
-    const [marker = ''] = globSync(`${orders.stack.dir}/backups/.belay-storage-*`);
-    renameSync(marker, `${marker}.away`);
+    const beforeOutage = await copiedMiB();
+    expect(beforeOutage).toBeLessThan(OPLOG_MIB);
+    const storage = `${orders.stack.dir}/backups`;
+    renameSync(storage, `${storage}.away`);
     await unlockHidden();
     await untilShown('paced', 'for the oplog archive of rs0 to catch up');
-    const [copy] = await client
-      .db('shop')
-      .listCollections({ name: /^belay.*\.0$/ })
-      .toArray();
-    expect(
-      await client
-        .db('shop')
-        .collection(copy?.name ?? '')
-        .countDocuments(),
-    ).toBeLessThan(COUNT / 2);
-    renameSync(`${marker}.away`, marker);
+    expect((await copiedMiB()) - beforeOutage).toBeLessThan(OPLOG_MIB);
+    // An upload that was running may have created the directory again.
+    if (existsSync(storage)) cpSync(storage, `${storage}.away`, { recursive: true });
+    rmSync(storage, { recursive: true, force: true });
+    renameSync(`${storage}.away`, storage);
 
     const { state, message } = await untilRestore(orders.stack, 'paced');
     expect([state, message]).toEqual(['Succeeded', expect.stringMatching(overwrite)]);
