@@ -19,3 +19,11 @@ export const loopbackWarning = (urls: readonly string[]): string | null =>
   urls.every((url) => /^https:\/\/(localhost|127(\.\d+){3}|\[::1\])(:|\/|$)/.test(url))
     ? 'the control plane gives agents a loopback address, so only its own machine can join; for other hosts, run belay server with --agent-listen 0.0.0.0:7718 and --public-url'
     : null;
+
+export interface ReservedPort {
+  readonly port: number;
+  /** The member or, for an external one, its database. Both begin with the namespace. */
+  readonly by: string;
+  /** Belay does not run the member, so the host's agent does not know that the port is reserved. */
+  readonly external?: true;
+}

@@ -5,6 +5,7 @@
  * service created with the member. The agent need not exist before `createMember` or after `deleteRuntime`.
  */
 
+import type { ReservedPort } from '../base/address.ts';
 import { permanent } from '../base/error.ts';
 import type { Bytes } from '../base/units.ts';
 import type { Precondition } from '../channel/agents.ts';
@@ -55,14 +56,6 @@ export interface Listing {
   readonly error?: string;
   /** Whether absence from `items` proves that a service is not on this host. */
   covers(host: string): boolean;
-}
-
-export interface ReservedPort {
-  readonly port: number;
-  /** The member or, for an external one, its database. Both begin with the namespace. */
-  readonly by: string;
-  /** Belay does not run the member, so the host's agent does not know that the port is reserved. */
-  readonly external?: true;
 }
 
 export interface HostQuery {

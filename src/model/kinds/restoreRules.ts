@@ -76,12 +76,10 @@ function userProblems(spec: Loose, given: (field: string) => boolean): readonly 
     : 'must be whole databases when spec.users is Only';
   return [
     ...(namesProblem === null ? [] : [{ path: 'spec.namespaces', message: namesProblem }]),
-    ...['replace', 'restoreAs', 'previousData', 'keepFor', 'pauseExpiry']
-      .filter(given)
-      .map((field) => ({
-        path: `spec.${field}`,
-        message: 'has no effect when spec.users is Only; remove it',
-      })),
+    ...['replace', 'restoreAs', 'previousData', 'keepFor', 'pauseExpiry'].filter(given).map((field) => ({
+      path: `spec.${field}`,
+      message: 'has no effect when spec.users is Only; remove it',
+    })),
   ];
 }
 

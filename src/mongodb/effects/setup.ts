@@ -1,5 +1,6 @@
 /** Registers the provider with an engine and routes events to the affected clusters. */
 
+import type { ReservedPort } from '../../base/address.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Millis } from '../../base/units.ts';
@@ -12,7 +13,7 @@ import type { Subject } from '../../engine/provider.ts';
 import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
 import type { TaskView } from '../../maintenance/service/ports.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import type { Platforms, ReservedPort } from '../../platforms/platform.ts';
+import type { Platforms } from '../../platforms/platform.ts';
 import type { Secrets } from '../../security/types.ts';
 import { everyMember } from '../plan/core/state.ts';
 import type { Desired, State } from '../plan/core/types.ts';

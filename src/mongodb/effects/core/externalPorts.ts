@@ -1,9 +1,10 @@
 /** Finds the ports that members which Belay does not run have on its hosts. Such a member may be down, and still needs its port. */
+
+import type { ReservedPort } from '../../../base/address.ts';
 import { splitHostPort } from '../../../base/address.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import type { Informer } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import type { ReservedPort } from '../../../platforms/platform.ts';
 import { knownStatus } from '../../plan/status/status.ts';
 
 /** Returns values that are equal for two names of one machine, such as its IP addresses. Never rejects. */

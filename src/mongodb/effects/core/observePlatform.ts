@@ -1,4 +1,5 @@
 /** The platform's part of an observation: operations, services and hosts. */
+import type { ReservedPort } from '../../../base/address.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
@@ -6,13 +7,7 @@ import type { Agents } from '../../../channel/agents.ts';
 import type { Subject } from '../../../engine/provider.ts';
 import type { Fence } from '../../../engine/store.ts';
 import type { TaskView } from '../../../maintenance/service/ports.ts';
-import {
-  type HostQuery,
-  type Listing,
-  type Platforms,
-  platformOf,
-  type ReservedPort,
-} from '../../../platforms/platform.ts';
+import { type HostQuery, type Listing, type Platforms, platformOf } from '../../../platforms/platform.ts';
 import type { OperationFacts, ServiceFacts } from '../../../protocol/facts.ts';
 import { everyMember, memberOf } from '../../plan/core/state.ts';
 import { serviceHostname } from '../../plan/core/topology.ts';

@@ -1,6 +1,6 @@
+import type { ReservedPort } from '../../../base/address.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { Observed, ObservedHost } from '../../../mongodb/plan/core/types.ts';
-import type { ReservedPort } from '../../platform.ts';
 
 /** A host with the inputs of placement. */
 export interface Machine extends ObservedHost {

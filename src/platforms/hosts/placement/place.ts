@@ -1,4 +1,4 @@
-import { hostPort, LAST_PORT } from '../../../base/address.ts';
+import { hostPort, LAST_PORT, type ReservedPort } from '../../../base/address.ts';
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
@@ -18,7 +18,6 @@ import type { MemberState, Replacement } from '../../../mongodb/plan/core/types.
 import { firstVersion } from '../../../mongodb/plan/core/versions.ts';
 import { isOwned } from '../../../mongodb/plan/lifecycle/provisioning/ownership.ts';
 import type { Placement } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
-import type { ReservedPort } from '../../platform.ts';
 import { awaitProbes, canProvide, noBinaries } from './binaries.ts';
 import { type Machine, machinesOf, type PlacementInput } from './machine.ts';
 import { peersInDomain, spreadHosts } from './spreading.ts';

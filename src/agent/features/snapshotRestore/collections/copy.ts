@@ -1,5 +1,6 @@
 /** Copies one recovered collection into the running database under a temporary name, and reads it back. */
-import { type Db, type Document, type MongoClient, UUID } from 'mongodb';
+
+import { type Db, type Document, UUID } from 'mongodb';
 import { formatCount } from '../../../../base/units.ts';
 import {
   addDocument,
@@ -32,17 +33,8 @@ import { type Ttl, ttlsOf, withoutExpiry } from './expiry.ts';
 import type { CopyGuard } from './guard.ts';
 import type { Definition, Step } from './journal.ts';
 import { drop, find, permanentFailure } from './live.ts';
-import type { Chunks } from './routing.ts';
-import type { Original } from './selection.ts';
-
-/** The documents of a collection that one replica set has. */
-export interface Part {
-  readonly from: string;
-  readonly to: string;
-  readonly original: Original;
-  /** Absent if the replica set has all documents. */
-  readonly chunks?: Chunks;
-}
+import type { Measuring } from './room.ts';
+import type { Chunks, Part } from './routing.ts';
 
 /** A copy with the parts that it has so far. */
 export interface Staged {
@@ -55,21 +47,14 @@ export interface Staged {
   readonly notes: readonly string[];
 }
 
-export interface Copying {
+export interface Copying extends Measuring {
   readonly context: RecoveryContext;
-  readonly scratch: MongoClient;
-  readonly live: MongoClient;
-  readonly isCluster: boolean;
-  /** The new name is the old one, and may be in use. */
-  readonly replaces: boolean;
   readonly skipChecks: boolean;
   /** The copy gets its TTLs after it has been read back. */
   readonly keepsExpiry: boolean;
   readonly guard: CopyGuard | undefined;
   /** Says in the job's progress which of several collections this is. */
   readonly label: string;
-  /** Counts as progress of the job. */
-  readonly advance: () => void;
 }
 
 interface Source extends Stored {

@@ -21,10 +21,10 @@ import type { RecoveryStage } from '../../../../protocol/recovery.ts';
 import { systemClock } from '../../../../system/clock.ts';
 import { type MemberAccess, type RecoveryContext, RecoveryFailure } from '../../../jobs/context.ts';
 import { SPACE_RESERVE } from '../../../jobs/limits.ts';
-import type { Part } from './copy.ts';
 import { permanentFailure } from './live.ts';
 import type { OplogReader } from './pacing.ts';
 import { crampedDisk, destinationsOf, type Measuring, readSeeds } from './room.ts';
+import type { Part } from './routing.ts';
 import { nameOf, type SetObservation, WatchedSet } from './watchedSet.ts';
 
 /** The members are checked again after this many bytes or writes. */

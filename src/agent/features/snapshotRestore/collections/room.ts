@@ -11,7 +11,7 @@ import {
   totalSize,
 } from '../../../../protocol/copySpace.ts';
 import { sizeOfCollection } from '../../../core/database/replicaSetSpace.ts';
-import type { Copying, Part } from './copy.ts';
+import type { Part } from './routing.ts';
 
 /** A replica set that gets copies. */
 interface Destination {
@@ -20,7 +20,15 @@ interface Destination {
   readonly size: CopySize;
 }
 
-export type Measuring = Pick<Copying, 'scratch' | 'live' | 'isCluster' | 'replaces' | 'advance'>;
+export interface Measuring {
+  readonly scratch: MongoClient;
+  readonly live: MongoClient;
+  readonly isCluster: boolean;
+  /** The new name is the old one, and may be in use. */
+  readonly replaces: boolean;
+  /** Counts as progress of the job. */
+  readonly advance: () => void;
+}
 
 /** By the name of each shard. An unsharded replica set has the empty name. */
 export async function readSeeds(

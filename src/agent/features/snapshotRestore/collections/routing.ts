@@ -7,7 +7,7 @@ import type { Fields } from '../../../../collections/rawDocument.ts';
 import { databaseOf, isWholeDatabase } from '../../../../model/kinds/restoreNames.ts';
 import type { RecoverySource } from '../../../../protocol/recovery.ts';
 import { permanentFailure } from './live.ts';
-import { isSelected } from './selection.ts';
+import { isSelected, type Original } from './selection.ts';
 
 /** The documents of a sharded collection that one shard owns. */
 export interface Chunks {
@@ -18,6 +18,15 @@ export interface Chunks {
   readonly ranges: readonly ChunkRange[];
   /** The number of shards that have chunks of the collection. */
   readonly shards: number;
+}
+
+/** The documents of a collection that one replica set has. */
+export interface Part {
+  readonly from: string;
+  readonly to: string;
+  readonly original: Original;
+  /** Absent if the replica set has all documents. */
+  readonly chunks?: Chunks;
 }
 
 /** The collections and chunks that are copied from one replica set. */

@@ -11,12 +11,12 @@ import {
   type RestoreNames,
 } from '../../../../model/kinds/restoreNames.ts';
 import type { RecoveredNamespaces } from '../namespaces.ts';
-import { type Copying, copyPart, type Part, type Staged } from './copy.ts';
+import { type Copying, copyPart, type Staged } from './copy.ts';
 import { CopyGuard } from './guard.ts';
 import { type Result, type Step, stepOf } from './journal.ts';
 import { creationFailure, type Live, permanentFailure, retried } from './live.ts';
 import type { Differences } from './omissions.ts';
-import { ownedBy, type Share } from './routing.ts';
+import { ownedBy, type Part, type Share } from './routing.ts';
 import { checkNewName, checkUnused, expand, isSelected, readOriginal } from './selection.ts';
 import { redirectView } from './views.ts';
 
