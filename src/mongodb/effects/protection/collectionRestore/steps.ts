@@ -81,6 +81,7 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep | Set
         source: await recoverySource(work, source, own),
         ...replayTargetOf(source, request, views(work.state, work.reading)),
         to: names.to,
+        ...(request.skipChecks && { skipChecks: true }),
         restore: request.name,
         ...(names.from.some(isWholeDatabase) && { users: userRules(work, request, source) }),
         ...(request.replaces && { replace: { keepsExpiry: !request.pauseExpiry } }),
