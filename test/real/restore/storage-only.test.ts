@@ -1,5 +1,5 @@
 // @module-tag core
-/** The manual's recovery after everything except the bucket is lost. The tests build on each other. */
+/** A recovery by import and clone after everything except the bucket is lost. The tests build on each other. */
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -8,7 +8,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { applyS3Storage, Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
-import { commandsOf, missingLines } from '../../support/markdown.ts';
 import { MONGODB_7, MONGODB_DIR } from '../../support/mongodb.ts';
 import { read } from '../../support/pages.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
@@ -21,7 +20,6 @@ import { Stack } from '../../support/stack.ts';
 const EXAMPLE = 'examples/backup.yaml';
 const SHOP = parseAllDocuments(read(EXAMPLE)).at(-1)?.toJS();
 SHOP.spec.version = MONGODB_7;
-// The test of the page runs the same commands with the example's recovery window.
 SHOP.spec.backup = { storage: 'local', pitr: { enabled: true, oplogSpan: '3s' } };
 
 let s3: TestS3;
@@ -72,15 +70,18 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-test('the commands of the manual return the last saved write and the names of the backups', async () => {
+test('an import and a clone return the last saved write and the names of the backups', async () => {
   const file = path.join(stack.dir, 'shop.json');
   writeFileSync(file, JSON.stringify(SHOP));
-  const [, recipe = ''] = read('docs/tasks/restore.md').split('On the new installation');
-  for (const { text, output } of commandsOf(recipe)) {
-    const { code, out, err } = await stack.belay(text.replace(EXAMPLE, file).split(' ').slice(1));
-    expect(code, out + err).toBe(0);
+  const commands = [
+    ['backup list --storage local', 'not imported yet; run: belay backup import local -n default'],
+    ['backup import local --original-names', 'before-migration'],
+    [`restore clone shop shop --time latest -f ${file}`, 'mongodb/shop Ready: cloned from backup'],
+  ] as const;
+  for (const [command, output] of commands) {
+    const { code, out, err } = await stack.belay(command.split(' '));
+    expect([code, out + err]).toEqual([0, expect.stringContaining(output)]);
     expect(err).not.toContain('may be missing');
-    expect.soft(missingLines(output, out + err), out + err).toEqual([]);
   }
   expect(await contents(new Database(stack, 'shop', {}))).toEqual({
     'shop.orders': range(100),
