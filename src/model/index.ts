@@ -13,6 +13,7 @@ export type { BackupPolicy, DataSource, MaintenanceWindow } from './kinds/mongod
 export * from './kinds/mongodbStatus.ts';
 export * from './kinds/operation.ts';
 export * from './kinds/registry.ts';
+export * from './kinds/restore.ts';
 export { inheritanceOrder } from './kinds/roleRules.ts';
 export * from './kinds/security.ts';
 export { MAX_SHARDS } from './kinds/shards.ts';

@@ -2,7 +2,7 @@
 
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Document } from 'mongodb';
-import type { Restore } from '../../src/model/kinds/backup.ts';
+import type { Restore } from '../../src/model/kinds/restore.ts';
 import type { BackupStatus } from '../../src/mongodb/plan/protection/backup/types.ts';
 import { applyS3Storage, Backups, documentOf, untilStatus } from './backups.ts';
 import { Database, type Fields } from './database.ts';

@@ -1,10 +1,8 @@
 import { z } from 'zod';
-import { DAY, SECOND } from '../../base/units.ts';
 import {
   checkedText,
   type DeepReadonly,
   durationText,
-  durationWithin,
   nameText,
   objectReference,
   secretKeyReference,
@@ -13,18 +11,9 @@ import {
 } from '../schema/fields.ts';
 import { commonStatus, envelope } from '../schema/meta.ts';
 import { databaseSettingsSchema } from './databaseSettings.ts';
-import {
-  BACKUP_TYPE_TEXT,
-  BACKUP_TYPES,
-  COMPRESSIONS,
-  oplogPositionField,
-  pauseExpiryField,
-} from './mongodbParts.ts';
-import { oplogFileSchema } from './oplogFile.ts';
+import { BACKUP_TYPE_TEXT, BACKUP_TYPES, COMPRESSIONS } from './mongodbParts.ts';
 import { proofSchema } from './proof.ts';
 import { rangeEndCodeSchema } from './rangeEnd.ts';
-import { restoreCauseSchema } from './restoreCause.ts';
-import { omissionsSchema } from './restoreOmissions.ts';
 
 /** The fields of a range that a Backup and a storage's finding share. */
 const oplogRangeFields = {
@@ -480,117 +469,6 @@ const backupStatus = z.strictObject({
 /** One backup. */
 export const backupObjectSchema = envelope('Backup', backupSpec, backupStatus);
 export type Backup = DeepReadonly<z.output<typeof backupObjectSchema>>;
-
-/** Not defaults of the schema, so that the specs of stored Restores stay equal to their files. */
-export const RESTORE_DEFAULTS = { keepFor: '24h', startWithin: '30m' } as const;
-
-const restoreSpec = z.strictObject({
-  mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB whose data is replaced.'),
-  backup: nameText('orders-nightly-1')
-    .optional()
-    .describe('Name of the Backup. Required unless undo is set.'),
-  undo: nameText('orders-restore-1')
-    .optional()
-    .describe('Name of an earlier Restore. The database returns to the data that it replaced.'),
-  previousData: z
-    .enum(['Keep', 'Backup', 'Discard'])
-    .optional()
-    .describe(
-      'Keep (the default) sets the current data aside, or takes a safety backup if that is not possible. Backup always takes a safety backup. Discard allows neither rollback nor undo.',
-    ),
-  skipChecks: z
-    .boolean()
-    .optional()
-    .describe(
-      'Let PBM restore a backup or time that Belay would refuse, without corrections. The result may differ from the source.',
-    ),
-  pauseExpiry: pauseExpiryField,
-  keepFor: durationWithin({ least: 0, most: 365 * DAY, text: 'must be at most 365d' })
-    .optional()
-    .describe(
-      `How long the previous data is kept after the restore. Defaults to ${RESTORE_DEFAULTS.keepFor}.`,
-    ),
-  startWithin: durationWithin({ least: 10 * SECOND, most: 7 * DAY, text: 'must be between 10s and 7d' })
-    .optional()
-    .describe(
-      `The restore fails if it has not started after this time. Defaults to ${RESTORE_DEFAULTS.startWithin}.`,
-    ),
-  backupNamespace: z
-    .string()
-    .optional()
-    .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
-  pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
-  oplogPosition: oplogPositionField,
-  namespaces: z
-    .array(someText())
-    .default([])
-    .describe(
-      'Restore only these collections, "db.collection" or "db.*"; all if empty. A snapshot also needs replace or restoreAs.',
-    ),
-  restoreAs: someText()
-    .optional()
-    .describe(
-      'A new "db.collection" for the one collection in namespaces. For several or a database, * stands for the old name, as in "shop_before.*". The database stays online, and no data is replaced. Snapshots only.',
-    ),
-  replace: z
-    .boolean()
-    .optional()
-    .describe(
-      'Put the collections in namespaces in the place of the current ones, which are kept for an undo. The database stays online. Snapshots only.',
-    ),
-  users: z
-    .enum(['Include', 'Only'])
-    .optional()
-    .describe(
-      'Bring back the missing users and roles of each "db.*" in namespaces, with their old passwords. Include needs replace or restoreAs. Only restores no collections. Snapshots only.',
-    ),
-});
-
-const restoreStatus = z.strictObject({
-  ...commonStatus,
-  state: z
-    .enum(['Waiting', 'Running', 'Succeeded', 'Failed', 'Unknown'])
-    .optional()
-    .describe(
-      'State of the restore. Unknown means that the outcome could not be determined; verify the data.',
-    ),
-  cause: restoreCauseSchema.optional(),
-  outageMillis: z
-    .number()
-    .optional()
-    .describe('Time from the first stage that affected clients to the end of the restore.'),
-  rolledBack: z
-    .boolean()
-    .optional()
-    .describe('The restore failed, and the database has its previous data again.'),
-  undoUntil: timestampText()
-    .optional()
-    .describe('Time until which the previous data is kept. Absent if none is.'),
-  undoNote: z.string().optional().describe('The part of the message that is withdrawn with undoUntil.'),
-  safetyBackup: z
-    .string()
-    .optional()
-    .describe('Backup that holds the previous data, unless its directories were set aside.'),
-  stage: z.string().optional().describe('The current stage while it is running, as listed by belay plan.'),
-  progress: z
-    .strictObject({
-      doneBytes: z.number().describe('Bytes that have been processed.'),
-      totalBytes: z.number().describe('Bytes that the current step processes in all.'),
-    })
-    .optional()
-    .describe('Progress of the slowest member while a snapshot is being read.'),
-  oplogFile: oplogFileSchema
-    .optional()
-    .describe("Whether the restore of a snapshot skipped the oplog's file."),
-  omissions: omissionsSchema.optional().describe('What a restore of collections has left out.'),
-  pbmName: z.string().optional().describe('Name of the backup in Percona Backup for MongoDB.'),
-  startedAt: timestampText().optional().describe('Start time.'),
-  finishedAt: timestampText().optional().describe('Completion time.'),
-});
-
-/** Replacing the data of a database by a backup. */
-export const restoreSchema = envelope('Restore', restoreSpec, restoreStatus);
-export type Restore = DeepReadonly<z.output<typeof restoreSchema>>;
 
 /** The part of a Backup's status that names its files on the storage. Every type of backup uses the released field `pbmName`. */
 export interface StoredName {

@@ -6,14 +6,7 @@ import '../../base/objectTypes.ts';
 import { envelope } from '../schema/meta.ts';
 import type { Loose } from '../schema/paths.ts';
 import type { Warning } from '../schema/problems.ts';
-import {
-  type Backup,
-  type BackupStorage,
-  backupObjectSchema,
-  backupStorageSchema,
-  type Restore,
-  restoreSchema,
-} from './backup.ts';
+import { type Backup, type BackupStorage, backupObjectSchema, backupStorageSchema } from './backup.ts';
 import { backupRules, backupStorageRules } from './backupRules.ts';
 import { type RestoreDrill, restoreDrillSchema } from './drill.ts';
 import { type BelayEvent, eventSchema } from './event.ts';
@@ -25,6 +18,7 @@ import { newFcvProblems } from './mongodbFcv.ts';
 import { explainMongodbField, mongodbInputSchema, mongodbRules } from './mongodbRules.ts';
 import { type Operation, operationSchema } from './operation.ts';
 import { fixedSpec, hostRules, taskRules, userChanges } from './otherRules.ts';
+import { type Restore, restoreSchema } from './restore.ts';
 import { restoreRules } from './restoreRules.ts';
 import { topologyRules } from './topologyRules.ts';
 import { type MongoDBUser, mongodbUserSchema } from './user.ts';

@@ -8,7 +8,7 @@ import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import type { BelayObject, MongoDBSpec, Warning } from '../../model/index.ts';
-import type { Restore } from '../../model/kinds/backup.ts';
+import type { Restore } from '../../model/kinds/restore.ts';
 import { copiesCollections } from '../../model/kinds/restoreNames.ts';
 import { valueAt } from '../../model/schema/paths.ts';
 import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';

@@ -2,7 +2,7 @@
 import { HOUR, MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
-import type { Restore } from '../../../src/model/kinds/backup.ts';
+import type { Restore } from '../../../src/model/kinds/restore.ts';
 import { watchStatus } from '../checkers/status/index.ts';
 import { FaultInjector } from '../faultInjector.ts';
 import { drawRates } from '../faults.ts';

@@ -3,7 +3,7 @@ import { voters } from '../../../../simulator/src/member/config.ts';
 import type { StoredObject } from '../../../../src/engine/store.ts';
 import { entryOf } from '../../../../src/maintenance/availability/index.ts';
 import type { MaintenanceTask, Operation } from '../../../../src/model/index.ts';
-import type { Restore } from '../../../../src/model/kinds/backup.ts';
+import type { Restore } from '../../../../src/model/kinds/restore.ts';
 import { membersOf, objectsOf, type Part, routersOf, setsOf, specOf, statusOf } from '../../groundTruth.ts';
 import type { Mongod } from '../../mongod.ts';
 import type { Simulation } from '../../simulation.ts';

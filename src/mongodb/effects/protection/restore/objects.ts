@@ -7,7 +7,7 @@ import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import type { Report } from '../../../../engine/provider.ts';
 import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
 import type { DataSource } from '../../../../model/index.ts';
-import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/backup.ts';
+import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/restore.ts';
 import type { Plan } from '../../../plan/core/decisions.ts';
 import { type PlannerInput, withViews } from '../../../plan/core/planner.ts';
 import type { Observed, State } from '../../../plan/core/types.ts';

@@ -1,7 +1,7 @@
 /** Keeps track of the collections that restores have replaced, until they are returned or dropped. */
 
 import { DAY, HOUR } from '../../../../base/units.ts';
-import type { Restore } from '../../../../model/kinds/backup.ts';
+import type { Restore } from '../../../../model/kinds/restore.ts';
 import { copiesCollections, OLD_NAMES } from '../../../../model/kinds/restoreNames.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';

@@ -1,6 +1,6 @@
 /** The status of a collection restore. */
 
-import type { Restore } from '../../../../model/kinds/backup.ts';
+import type { Restore } from '../../../../model/kinds/restore.ts';
 import { progressText } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { hasPrimaries } from '../restore/members.ts';

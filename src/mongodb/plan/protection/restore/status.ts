@@ -1,7 +1,8 @@
 /** The status of a Restore, and how restores show in the status of their database. */
 
 import { withoutUndo } from '../../../../model/display/undo.ts';
-import { type Restore, storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
+import { storedNameOf, withStoredName } from '../../../../model/kinds/backup.ts';
+import type { Restore } from '../../../../model/kinds/restore.ts';
 import type { Phase } from '../../../../model/schema/meta.ts';
 import { UNRELATED } from '../../../../protocol/restoreCause.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';

@@ -1,8 +1,8 @@
 /** What the result of a restore says about its backup and the saved oplog. */
 
 import { type Millis, SECOND } from '../../../../../base/units.ts';
-import type { Restore } from '../../../../../model/kinds/backup.ts';
 import { RANGE_ENDS } from '../../../../../model/kinds/rangeEnd.ts';
+import type { Restore } from '../../../../../model/kinds/restore.ts';
 import type { RestoreCause } from '../../../../../model/kinds/restoreCause.ts';
 import { copiesCollections } from '../../../../../model/kinds/restoreNames.ts';
 import { translateReleased } from '../../../../../model/released/texts.ts';
