@@ -70,7 +70,7 @@ const RESOURCES: readonly Resource[] = [
             .string()
             .optional()
             .describe(
-              'DataMissing, DataAtRisk or Deleting, if one of them applies although the state is Healthy.',
+              'DataMissing, DataAtRisk, Deleting or BackupFailing, if one of them applies although the state is Healthy.',
             ),
         })
         .optional()

@@ -23,6 +23,7 @@ import {
   type MongoDBStatus,
   type Topology,
 } from '../src/model/index.ts';
+import { namedSource } from '../src/model/kinds/dataSource.ts';
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/schema/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/schema/shapes.ts';
 import { UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
@@ -190,7 +191,7 @@ function databaseEffect(object: StoredObject<'MongoDB'>): unknown {
     cpus: null,
     volumeBytes: null,
   };
-  const { dataSource } = spec as MongoDBSpec;
+  const dataSource = namedSource(spec as MongoDBSpec);
   const restore = dataSource && restoreRequest(metadata, cloneSpec(metadata.name, dataSource), null, null);
   const status = {
     members: [{ name: 'router', role: 'router', hostName: 'db1' }],
@@ -291,6 +292,9 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
     ...warns,
   ],
   refused: [
+    // Each needs the other; see ownData.test.ts.
+    'dataSource.storage',
+    'dataSource.optional',
     'featureCompatibilityVersion',
     'kubernetes',
     'platform',

@@ -43,6 +43,9 @@ data:
     if health == "Down" or (health == "Degraded" and isTrue("Ready")) then
       return {status = "Degraded", message = (conditions.Available or {}).message}
     end
+    if isTrue("Ready") and (status.health or {}).summary == "BackupFailing" then
+      return {status = "Degraded", message = (conditions.BackupReady or {}).message}
+    end
     if isTrue("Ready") then
       return {status = "Healthy", message = status.message or status.phase}
     end
@@ -88,6 +91,9 @@ data:
     local health = (status.health or {}).state
     if health == "Down" or (health == "Degraded" and isTrue("Ready")) then
       return {status = "Degraded", message = (conditions.Available or {}).message}
+    end
+    if isTrue("Ready") and (status.health or {}).summary == "BackupFailing" then
+      return {status = "Degraded", message = (conditions.BackupReady or {}).message}
     end
     if isTrue("Ready") then
       return {status = "Healthy", message = status.message or status.phase}
@@ -135,6 +141,9 @@ data:
     if health == "Down" or (health == "Degraded" and isTrue("Ready")) then
       return {status = "Degraded", message = (conditions.Available or {}).message}
     end
+    if isTrue("Ready") and (status.health or {}).summary == "BackupFailing" then
+      return {status = "Degraded", message = (conditions.BackupReady or {}).message}
+    end
     if isTrue("Ready") then
       return {status = "Healthy", message = status.message or status.phase}
     end
@@ -180,6 +189,9 @@ data:
     local health = (status.health or {}).state
     if health == "Down" or (health == "Degraded" and isTrue("Ready")) then
       return {status = "Degraded", message = (conditions.Available or {}).message}
+    end
+    if isTrue("Ready") and (status.health or {}).summary == "BackupFailing" then
+      return {status = "Degraded", message = (conditions.BackupReady or {}).message}
     end
     if isTrue("Ready") then
       return {status = "Healthy", message = status.message or status.phase}
@@ -227,6 +239,9 @@ data:
     if health == "Down" or (health == "Degraded" and isTrue("Ready")) then
       return {status = "Degraded", message = (conditions.Available or {}).message}
     end
+    if isTrue("Ready") and (status.health or {}).summary == "BackupFailing" then
+      return {status = "Degraded", message = (conditions.BackupReady or {}).message}
+    end
     if isTrue("Ready") then
       return {status = "Healthy", message = status.message or status.phase}
     end
@@ -272,6 +287,9 @@ data:
     local health = (status.health or {}).state
     if health == "Down" or (health == "Degraded" and isTrue("Ready")) then
       return {status = "Degraded", message = (conditions.Available or {}).message}
+    end
+    if isTrue("Ready") and (status.health or {}).summary == "BackupFailing" then
+      return {status = "Degraded", message = (conditions.BackupReady or {}).message}
     end
     if isTrue("Ready") then
       return {status = "Healthy", message = status.message or status.phase}
@@ -319,6 +337,9 @@ data:
     if health == "Down" or (health == "Degraded" and isTrue("Ready")) then
       return {status = "Degraded", message = (conditions.Available or {}).message}
     end
+    if isTrue("Ready") and (status.health or {}).summary == "BackupFailing" then
+      return {status = "Degraded", message = (conditions.BackupReady or {}).message}
+    end
     if isTrue("Ready") then
       return {status = "Healthy", message = status.message or status.phase}
     end
@@ -364,6 +385,9 @@ data:
     local health = (status.health or {}).state
     if health == "Down" or (health == "Degraded" and isTrue("Ready")) then
       return {status = "Degraded", message = (conditions.Available or {}).message}
+    end
+    if isTrue("Ready") and (status.health or {}).summary == "BackupFailing" then
+      return {status = "Degraded", message = (conditions.BackupReady or {}).message}
     end
     if isTrue("Ready") then
       return {status = "Healthy", message = status.message or status.phase}

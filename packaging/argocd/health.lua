@@ -36,6 +36,9 @@ local health = (status.health or {}).state
 if health == "Down" or (health == "Degraded" and isTrue("Ready")) then
   return {status = "Degraded", message = (conditions.Available or {}).message}
 end
+if isTrue("Ready") and (status.health or {}).summary == "BackupFailing" then
+  return {status = "Degraded", message = (conditions.BackupReady or {}).message}
+end
 if isTrue("Ready") then
   return {status = "Healthy", message = status.message or status.phase}
 end

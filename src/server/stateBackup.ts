@@ -9,9 +9,11 @@ import type { Millis } from '../base/units.ts';
 import { keyOf } from '../engine/informer.ts';
 import { listAll } from '../engine/listAll.ts';
 import { ROLLBACK_SETTING, type Store, type StoredObject } from '../engine/store.ts';
+import { namedSource } from '../model/kinds/dataSource.ts';
 import { isWatched } from '../model/kinds/watch.ts';
 import { OPERATION_FINALIZER } from '../mongodb/effects/core/names.ts';
 import { isRestoreOpen } from '../mongodb/effects/protection/restore/objects.ts';
+import { awaitsCloneRestore } from '../mongodb/plan/core/activity/restore.ts';
 import type { State } from '../mongodb/plan/core/types.ts';
 import { markRestored } from '../mongodb/plan/repair/restoredState.ts';
 import { syncFolder } from '../security/files.ts';
@@ -88,9 +90,9 @@ export async function backUpState(
 async function unfinishedRestores(store: Store): Promise<readonly StoredObject[]> {
   const unfinished: StoredObject[] = (await listAll(store, 'Restore')).filter(isUnfinished);
   for (const database of await listAll(store, 'MongoDB')) {
-    const { restore } = ((await store.loadState(database.metadata.uid))?.value ?? {}) as Partial<State>;
-    const cloning = database.spec.dataSource && (restore?.initialRestore ?? 'pending') === 'pending';
-    if (cloning || restore?.active) unfinished.push(database);
+    const state = ((await store.loadState(database.metadata.uid))?.value ?? {}) as Partial<State>;
+    if (awaitsCloneRestore(state, namedSource(database.spec)) || state.restore?.active)
+      unfinished.push(database);
   }
   return unfinished;
 }
@@ -214,7 +216,7 @@ async function pauseDatabases(
     const { uid } = database.metadata;
     const stored = await store.loadState(uid);
     if (stored === null) continue;
-    const value = markRestored(stored.value as State, Date.now(), database.spec.dataSource);
+    const value = markRestored(stored.value as State, Date.now(), namedSource(database.spec));
     for (const operation of [value.operation, ...(value.repairs ?? [])]) started.add(operation?.uid);
     await store.commit({ state: { uid, version: stored.version, value } });
   }

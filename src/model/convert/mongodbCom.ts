@@ -3,6 +3,7 @@ import type { Problem } from '../../base/error.ts';
 import { fieldNames } from '../../base/records.ts';
 import { isBackupsOnlySpec, NOT_ON_KUBERNETES } from '../kinds/backupsOnly.ts';
 import { NO_ARBITERS } from '../kinds/mongodbRules.ts';
+import { hasStorageSource } from '../kinds/storageSource.ts';
 import { resolveVersion } from '../mongodb/catalog.ts';
 import { seriesOf } from '../mongodb/series.ts';
 import { API_VERSION } from '../schema/meta.ts';
@@ -139,7 +140,7 @@ function convertMongodb(name: string, given: Spec, conversion: Conversion, store
   convertMembers(spec, conversion);
   convertHorizons(spec, conversion);
   // In pods, the operator resolves a source that names a storage.
-  const resolved = target !== 'hosts' && valueAt(spec.dataSource, ['storage']) !== undefined;
+  const resolved = target !== 'hosts' && hasStorageSource(spec);
   for (const key of fieldNames(BELAY_FIELDS))
     if (key !== 'dataSource' || !resolved) conversion.set(key, spec[key]);
   const tls = convertConfig(spec.additionalMongodConfig, 'additionalMongodConfig', conversion);

@@ -1,4 +1,5 @@
 /** The copy of another MongoDB deployment into a new database. */
+
 import { z } from 'zod';
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
@@ -9,6 +10,7 @@ import { DEFAULT_NAMESPACE } from '../schema/meta.ts';
 import { isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../schema/paths.ts';
 import type { Warning } from '../schema/problems.ts';
 import { parseBytes } from '../schema/quantity.ts';
+import { recoversOwnData } from './dataSource.ts';
 
 /** Ends the name of the Secret that `belay migrate` stores. */
 export const SOURCE_SECRET_SUFFIX = '-migration';
@@ -136,7 +138,7 @@ export const isBeforeCutover = (
 export function migrationSpecProblems(spec: Loose): readonly Problem[] {
   const { migration } = spec;
   if (!isMap(migration)) return [];
-  const problems = ['dataSource', 'adoption']
+  const problems = (recoversOwnData(spec) ? ['adoption'] : ['dataSource', 'adoption'])
     .filter((field) => spec[field] !== undefined)
     .map((field) => ({
       path: 'spec.migration',

@@ -3,13 +3,13 @@ import { DEFAULT_SERIES } from '../mongodb/series.ts';
 import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../schema/fields.ts';
 import { envelope } from '../schema/meta.ts';
 import { adoptionSchema, replicaSetNameSchema } from './adoption.ts';
+import { dataSourceFieldSchema } from './dataSource.ts';
 import { connectivitySchema } from './horizons.ts';
 import { kubernetesSchema } from './kubernetes.ts';
 import { migrationSchema } from './migration.ts';
 import {
   backupSchema,
   dataAccessSchema,
-  dataSourceSchema,
   exposureSchema,
   maintenanceSchema,
   placementSchema,
@@ -145,7 +145,9 @@ const common = {
     .describe(
       "How a new or resynced member gets its data. Snapshot: from the newest usable snapshot. Auto: the same, if that has at least 1 GiB. Logical: by MongoDB's initial sync, which is also the fallback. Defaults to Auto with spec.backup.recoveryWindow, and otherwise to Logical.",
     ),
-  dataSource: dataSourceSchema.optional().describe('Backup to initialize a new cluster from. Immutable.'),
+  dataSource: dataSourceFieldSchema
+    .optional()
+    .describe('Data to initialize a new cluster from. Immutable, unless it is optional.'),
   migration: migrationSchema
     .optional()
     .describe(

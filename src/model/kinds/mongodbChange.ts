@@ -7,6 +7,7 @@ import type { Warning } from '../schema/problems.ts';
 import { parseBytes } from '../schema/quantity.ts';
 import { adoptionChangeProblems } from './adoption.ts';
 import { isBackupsOnlySpec } from './backupsOnly.ts';
+import { recoversOwnData } from './dataSource.ts';
 import { kubernetesChangeProblems } from './kubernetes.ts';
 import { migrationChange } from './migration.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
@@ -31,7 +32,8 @@ export function changeProblems(stored: Loose, after: Loose): Found {
   const [old, next] = [mapAt(before, 'spec'), mapAt(after, 'spec')];
   if (isWatched(before) || isWatched(after))
     return { ...found, problems: [...watchChangeProblems(before, next)] };
-  checkImmutable(old, mayStartAgain(before) ? { ...next, dataSource: undefined } : next, found.problems);
+  const mayChangeSource = mayStartAgain(before) || recoversOwnData(next);
+  checkImmutable(old, mayChangeSource ? { ...next, dataSource: undefined } : next, found.problems);
   checkShards(before, old, next, found.problems);
   checkShrinking(before, old, next, found.problems);
   checkVersionChange(before, old, next, found);

@@ -21,6 +21,7 @@ import { adoptionProblems } from './adoption.ts';
 import { backupPolicyProblems } from './backupRules.ts';
 import { isBackupsOnlySpec } from './backupsOnly.ts';
 import { dataAccessProblems } from './dataAccess.ts';
+import { dataSourceProblems } from './dataSource.ts';
 import { horizonProblems } from './horizons.ts';
 import { kubernetesProblems } from './kubernetes.ts';
 import { checkMembers } from './memberRules.ts';
@@ -98,6 +99,7 @@ export function mongodbRules(document: Loose): { problems: Problem[]; warnings: 
   checkRoles(spec, found.problems);
   checkExposure(spec, found);
   found.problems.push(...horizonProblems(spec), ...adoptionProblems(spec), ...migrationSpecProblems(spec));
+  found.problems.push(...dataSourceProblems(spec));
   checkWindows(spec, found.problems);
   found.warnings.push(...windowWarnings(spec));
   checkSingles(spec, found);

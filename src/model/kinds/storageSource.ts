@@ -1,7 +1,9 @@
 /** The form of `spec.dataSource` that finds its backup in a storage. The operator resolves it to a Backup. */
 
 import { z } from 'zod';
-import { type DeepReadonly, nameText, someText, timestampText } from '../schema/fields.ts';
+import { type DeepReadonly, labelText, nameText, someText, timestampText } from '../schema/fields.ts';
+import { valueAt } from '../schema/paths.ts';
+import { recoversOwnData } from './dataSource.ts';
 import { onePoint, oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
 
 export const storageSourceSchema = z
@@ -10,6 +12,10 @@ export const storageSourceSchema = z
     database: nameText('orders')
       .optional()
       .describe('Name of the database that was backed up. Defaults to the name of this one.'),
+    fromNamespace: labelText('production')
+      .optional()
+      .describe('Namespace of that database. By default, the own namespace is preferred.'),
+    optional: z.literal(false).optional().describe('With true, the control plane finds the data.'),
     directory: someText()
       .optional()
       .describe('Directory in the storage, if several databases of that name have used it.'),
@@ -22,6 +28,9 @@ export const storageSourceSchema = z
   })
   .check(onePoint);
 export type StorageSource = DeepReadonly<z.output<typeof storageSourceSchema>>;
+
+export const hasStorageSource = (spec: unknown): boolean =>
+  valueAt(spec, ['dataSource', 'storage']) !== undefined && !recoversOwnData(spec);
 
 /** A new MongoDB with this annotation looks for earlier backups under its name, as one on Kubernetes always does. */
 export const FIND_EARLIER_DATA_ANNOTATION = 'belay.dev/find-earlier-data';

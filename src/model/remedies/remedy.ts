@@ -318,6 +318,6 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'RaiseFCV':
       return operation('RaiseFCV');
     case 'DeleteDatabase':
-      return `${kubectl(namespace, 'annotate', 'mongodb', name, 'belay.dev/delete-volumes=true', '--overwrite')} && ${kubectl(namespace, 'delete', 'mongodb', name)}`;
+      return `${kubectl(namespace, 'annotate', 'mongodb', name, 'belay.dev/delete-volumes=force', '--overwrite')} && ${kubectl(namespace, 'delete', 'mongodb', name)}`;
   }
 }

@@ -29,6 +29,7 @@ import { PatchedFleetIndex } from './core/patchedFleet.ts';
 import { ReconnectGrace } from './core/reconnectGrace.ts';
 import type { KnownReleases } from './core/releases.ts';
 import { watchSealed } from './core/sealedWatch.ts';
+import type { FindOwnData } from './core/work.ts';
 import { type MongoDBProvider, mongodbProvider } from './mongodb.ts';
 import { BackupIndex, databaseKeyOf } from './protection/backup/catalog/objects.ts';
 import { addBackupReconcilers } from './protection/backup/setup.ts';
@@ -47,6 +48,7 @@ export interface ProviderOptions {
   readonly installation: string;
   readonly localAccess?: LocalAccess;
   readonly resolveHost?: ResolveHost;
+  readonly findOwnData?: FindOwnData;
   readonly releases?: KnownReleases;
   /** Grants maintenance locks. */
   readonly gate?: Gate & TaskView;

@@ -52,6 +52,7 @@ import { planBackups } from './protection/backup/plan.ts';
 import { planOmittedTtls } from './protection/collectionRestore/omittedTtls.ts';
 import { planCollectionRestores } from './protection/collectionRestore/progress.ts';
 import { planProofs } from './protection/proof/progress.ts';
+import { planOwnData } from './protection/recovery/ownData.ts';
 import { planRehearsals } from './protection/rehearsal/progress.ts';
 import { planDataDirectories, planExpiry } from './protection/restore/dataSteps.ts';
 import { planActiveRestore, planClone, planQueuedRestore } from './protection/restore/planner.ts';
@@ -101,6 +102,7 @@ const RESTORE_AND_SUSPEND: readonly Planner[] = [
  * database's. Repairs need the credentials, and may be what lets the later phases proceed.
  */
 const CHECK_AND_REPAIR: readonly Planner[] = [
+  planOwnData,
   planCredentials,
   planTerms,
   planRepairs,

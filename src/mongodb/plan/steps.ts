@@ -25,6 +25,7 @@ import { BACKUP_STEPS } from './protection/backup/steps.ts';
 import { OMITTED_TTL_STEPS } from './protection/collectionRestore/omittedTtls.ts';
 import { COLLECTION_RESTORE_STEPS } from './protection/collectionRestore/progress.ts';
 import { PROOF_STEPS } from './protection/proof/progress.ts';
+import { OWN_DATA_STEPS } from './protection/recovery/ownData.ts';
 import { REHEARSAL_STEPS } from './protection/rehearsal/progress.ts';
 import { RESTORE_STEPS } from './protection/restore/steps.ts';
 import { REPAIR_STEPS } from './repair/steps.ts';
@@ -47,6 +48,7 @@ export const STEPS: StepTable<Step> = {
   ...RESTORE_STEPS,
   ...COLLECTION_RESTORE_STEPS,
   ...OMITTED_TTL_STEPS,
+  ...OWN_DATA_STEPS,
   ...PROOF_STEPS,
   ...REHEARSAL_STEPS,
   ...REMOVAL_STEPS,

@@ -34,6 +34,7 @@ import { updatePatch } from './patches/update.ts';
 import { updateBackups } from './protection/backup/update.ts';
 import { trackCollectionRestores } from './protection/collectionRestore/progress.ts';
 import { trackProofs } from './protection/proof/progress.ts';
+import { trackOwnData } from './protection/recovery/ownData.ts';
 import { trackRehearsals } from './protection/rehearsal/progress.ts';
 import { trackRestores } from './protection/restore/progress.ts';
 import { trackStops } from './protection/restore/separation.ts';
@@ -67,6 +68,7 @@ const UPDATES: readonly StateUpdate[] = [
   clearLostRuntimes,
   recordStrayVolumes,
   updatePods,
+  trackOwnData,
   trackKills,
   settleUnansweredRestart,
   updateStages,

@@ -10,6 +10,14 @@ import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { finishedStatus, jobOutcome, storageNames, storageOutcome } from '../plan/backups.ts';
 import { hashOf } from '../plan/certificates.ts';
+import {
+  changesDatabase,
+  cutoverObstacle,
+  hasLostDatabase,
+  mayBeEarly,
+  remainingLimit,
+  whyObsolete,
+} from '../plan/jobs.ts';
 import { idOf, isDeleting, type KubeObject, RESOURCES } from '../plan/objects.ts';
 import { DEFAULT_PROJECT } from '../plan/recoveryResources.ts';
 import type { Resource, ResourceStatus } from '../plan/shapes.ts';
@@ -174,6 +182,7 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
   const saved = submitted === undefined ? undefined : savedRef(resource);
   if (kind !== 'Backup' && status['finishedAt'] !== undefined)
     return kind === 'Restore' && saved !== undefined ? followKeptData(scope, saved) : jobOutcome(status);
+  if (changesDatabase(resource)) await checkPreconditions(scope);
   const project = await open(scope, saved ?? projectRefOf(publishedDatabase(scope, databaseOf(resource))));
   const stored = await readJob(project, resource).catch((error: unknown) => {
     if (kind !== 'Backup' || status['phase'] !== 'Succeeded') throw error;
@@ -191,7 +200,8 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
       Date.parse(metadata.creationTimestamp) - MINUTE
     )
       return failed('NameConflict', `An earlier backup is named ${metadata.name}; choose another name`);
-    const created = await submit(scope, project);
+    // The remaining limit differs at each attempt, and the spec of a stored job cannot change.
+    const created = (changesDatabase(resource) && stored) || (await submit(scope, project));
     // A cancellation has no object in the control plane to read its result from later.
     await scope.saveStatus({
       submittedGeneration: metadata.generation,
@@ -200,6 +210,40 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
     return mirror(scope, statusIn(created));
   }
   return mirror(scope, statusIn(stored));
+}
+
+/** A job that was reported as failed must not change the database later. */
+function finalFailure(scope: Scope, message: string): Halt {
+  Object.assign(scope.status, { state: 'Failed', finishedAt: new Date().toISOString() });
+  return new Halt(failed('Failed', `${message} (not retried; create another ${scope.resource.kind})`));
+}
+
+/** Halts while a job must wait, and ends one that must no longer start. */
+async function checkPreconditions(scope: Scope): Promise<void> {
+  const { resource } = scope;
+  const database = scope.get('MongoDB', databaseOf(resource));
+  const isSubmitted = resource.status?.['submittedGeneration'] !== undefined;
+  const reason = whyObsolete(resource, database, Date.now());
+  if (reason !== undefined && (await withdraw(scope, hasLostDatabase(resource, database))))
+    throw finalFailure(scope, `${reason}; nothing was changed`);
+  if (isSubmitted || database === undefined) return;
+  if (!isDeleting(database) && resource.status?.['databaseUid'] === undefined)
+    await scope.saveStatus({ databaseUid: database.metadata.uid });
+  const obstacle = cutoverObstacle(resource, database);
+  if (obstacle !== undefined) throw new Halt(pending('Waiting', obstacle));
+}
+
+/** Returns whether the job is known not to begin. One that waits in the control plane is deleted there if `deletesWaiting`. */
+async function withdraw(scope: Scope, deletesWaiting: boolean): Promise<boolean> {
+  const { resource } = scope;
+  const ref = savedRef(resource);
+  if (ref === undefined) return true;
+  const project = await reconnect(scope, resource, ref);
+  const stored = await getJob(project, resource);
+  if (stored === undefined) return resource.status?.['submittedGeneration'] === undefined;
+  if (!deletesWaiting || (textAt(stored.status, 'state') ?? 'Waiting') !== 'Waiting') return false;
+  await scope.asLeader(project).belay(`DELETE ${jobPath(resource)}`, { ...named(resource), query: {} });
+  return true;
 }
 
 /** Undefined if the project does not have the job. Fails while a control plane that lost its store lacks the project too. */
@@ -270,6 +314,7 @@ async function submit(scope: Scope, project: Project): Promise<{ readonly status
     const spec = {
       ...defaultsOf(scope),
       ...resource.spec,
+      ...remainingLimit(resource, Date.now()),
       ...(undone && { undo: remoteName(undone) }),
       ...(resumed && { restore: remoteName(resumed) }),
       mongodbResourceRef: undefined,
@@ -280,9 +325,14 @@ async function submit(scope: Scope, project: Project): Promise<{ readonly status
       .belay(`PUT ${jobPath(resource)}`, { ...named(resource), body: { spec } });
   } catch (error) {
     if (resource.kind === 'Backup' || !hasStatus(error, 400, 404)) throw error;
-    // A job that was reported as failed must not change the database later.
-    Object.assign(scope.status, { state: 'Failed', finishedAt: new Date().toISOString() });
-    throw new Halt(failed('Failed', `${error.message} (not retried; create another ${resource.kind})`));
+    const database = scope.get('MongoDB', databaseOf(resource));
+    const storage = scope.get(
+      'BackupStorage',
+      `${scope.namespace}/${textAt(database?.spec, 'backup', 'storage')}`,
+    );
+    if (mayBeEarly(resource, { database, backup, storage }))
+      throw new Halt(pending('Waiting', error.message));
+    throw finalFailure(scope, error.message);
   }
 }
 

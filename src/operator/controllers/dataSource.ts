@@ -2,13 +2,14 @@
 
 import type { Input } from '../../api/client.ts';
 import type { OpsManager } from '../../api/opsManager.ts';
+import { recoversOwnData } from '../../model/kinds/dataSource.ts';
+import { hasStorageSource } from '../../model/kinds/storageSource.ts';
 import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { hostnamesOf } from '../plan/automationConfig.ts';
 import type { Database } from '../plan/database.ts';
 import { idOf, isDeleting } from '../plan/objects.ts';
-import { hasStorageSource } from '../plan/recoveryResources.ts';
 import type { AutomationConfig } from '../plan/shapes.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { publishStorage } from './backups.ts';
@@ -22,11 +23,12 @@ export async function resolveDataSource(
   config: AutomationConfig,
 ): Promise<Database> {
   scope.status['dataSource'] = undefined;
+  const isNew = hostnamesOf(config).length === 0;
+  if (isNew && recoversOwnData(database.spec)) awaitEarlierPods(scope);
   if (!hasStorageSource(database.spec)) return database;
-  const dataSource =
-    hostnamesOf(config).length > 0
-      ? config.belay?.spec?.dataSource
-      : await choose(scope, project, { database: database.name, ...mapAt(database.spec, 'dataSource') });
+  const wanted = { database: database.name, ...mapAt(database.spec, 'dataSource') };
+  const published = recoversOwnData(config.belay?.spec) ? undefined : config.belay?.spec?.dataSource;
+  const dataSource = isNew ? await choose(scope, project, wanted) : published;
   scope.status['dataSource'] = dataSource;
   const differs = ['backup', 'pointInTime', 'oplogPosition'].some(
     (field) => ![undefined, textAt(dataSource, field)].includes(textAt(database.spec, 'dataSource', field)),
@@ -38,18 +40,23 @@ export async function resolveDataSource(
   return { ...database, spec: { ...database.spec, dataSource } };
 }
 
-async function choose(scope: Scope, project: Project, wanted: Loose): Promise<unknown> {
-  const id = idOf(scope.resource);
-  const emptyVolumes = scope.related('PersistentVolumeClaim', id).every(isDeleting);
-  // They may still save oplog.
-  if (emptyVolumes && scope.related('Pod', id).length > 0)
+const lacksClaims = (scope: Scope): boolean =>
+  scope.related('PersistentVolumeClaim', idOf(scope.resource)).every(isDeleting);
+
+/** They may still save oplog. */
+function awaitEarlierPods(scope: Scope): void {
+  if (lacksClaims(scope) && scope.related('Pod', idOf(scope.resource)).length > 0)
     throw new Halt(pending('Waiting', 'Waiting for the pods of the deleted MongoDB to end'));
+}
+
+async function choose(scope: Scope, project: Project, wanted: Loose): Promise<unknown> {
+  awaitEarlierPods(scope);
   await publishStorage(scope, project, String(wanted['storage']));
   try {
     const body = wanted as Input<OpsManager['POST belay/dataSource']>['body'];
     const chosen = await scope
       .asLeader(project)
-      .belay('POST belay/dataSource', { query: { emptyVolumes }, body });
+      .belay('POST belay/dataSource', { query: { emptyVolumes: lacksClaims(scope) }, body });
     return chosen.dataSource ?? undefined;
   } catch (error) {
     if (hasStatus(error, 409)) throw new Halt(pending('StorageNotReady', error.message));

@@ -1,4 +1,5 @@
 /** Queues reconciles when a resource or anything that it read changes, and writes their outcome to the status. */
+
 import type { Clock } from '../../base/clock.ts';
 import { equalValues } from '../../base/equal.ts';
 import { BelayError } from '../../base/error.ts';
@@ -17,9 +18,10 @@ import type { Resource } from '../plan/shapes.ts';
 import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
 import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
 import { connect, projectRefOf } from './connect.ts';
+import { finalizeMongoDB } from './deletion.ts';
 import { withDiagnosis } from './diagnosis.ts';
 import { reconcileDrill } from './drills.ts';
-import { finalizeMongoDB, reconcileMongoDB } from './mongodb.ts';
+import { reconcileMongoDB } from './mongodb.ts';
 import { reconcileOperation } from './operations.ts';
 import { belongsToAnother, whyPassive } from './ownership.ts';
 import { type Context, Reader } from './reader.ts';

@@ -1,58 +1,44 @@
 /** Reconciles a MongoDB: gathers the inputs of the planner and carries out its actions. */
 
 import { randomBytes } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { type Millis, SECOND } from '../../base/units.ts';
 import type { MongoDB } from '../../model/index.ts';
 import { allowsShardRemoval } from '../../model/kinds/shards.ts';
 import { listAt, mapAt } from '../../model/schema/paths.ts';
 import { ApiError } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { architectureOf, staticProblems } from '../plan/architecture.ts';
-import {
-  existingShards,
-  hostnamesOf,
-  otherDeployment,
-  roleId,
-  withoutDeployment,
-} from '../plan/automationConfig.ts';
+import { existingShards, hostnamesOf, otherDeployment, roleId } from '../plan/automationConfig.ts';
 import { buildsInUse, versionReport, withPublishedVersion } from '../plan/binaries.ts';
 import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
 import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
 import { deferredX509Warnings, isX509Deferred } from '../plan/internalCluster.ts';
-import { merge } from '../plan/merge.ts';
 import { configuredSettings } from '../plan/mergeOpsManager.ts';
 import { type Action, nextConfig, type Observed, planWorkloads } from '../plan/next.ts';
-import { controllerOf, idOf, isProtected, type KubeObject } from '../plan/objects.ts';
+import { controllerOf, idOf, type KubeObject } from '../plan/objects.ts';
 import { creationError, missingPods } from '../plan/pods.ts';
 import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
 import { servicesOf } from '../plan/services.ts';
 import type { Pod, Resource } from '../plan/shapes.ts';
 import { pemSecret, statefulSetOf } from '../plan/statefulSet.ts';
-import { failed, Halt, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
+import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { withDeclaredUsers } from '../plan/users.ts';
 import { check, type Server, serverOf } from '../plan/validate.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
-import { giveBack, prepareAdoption } from './adoption.ts';
+import { prepareAdoption } from './adoption.ts';
 import { ensureAgentKey } from './agentKey.ts';
-import { connect, reconnect } from './connect.ts';
+import { connect } from './connect.ts';
 import { resolveDataSource } from './dataSource.ts';
+import { DELETION_HELD } from './deletion.ts';
 import { copyDiagnosis } from './diagnosis.ts';
 import { provideScratch } from './drills.ts';
 import { readMigrationSource } from './migration.ts';
 import { decodeSecret, type Reader } from './reader.ts';
-import { deleteRecord, readWithRecord } from './recoveryRecord.ts';
+import { readWithRecord } from './recoveryRecord.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
 import { cachedTerminating, currentTerminating } from './risks.ts';
 import { refuse, type Scope } from './scope.ts';
 import { staticBuild } from './staticImages.ts';
-
-const DELETE_VOLUMES_ANNOTATION = 'belay.dev/delete-volumes';
-const DELETION_HELD =
-  'The deletion waits until spec.deletionProtection is false. Kubernetes cannot cancel it; to keep the data, keep the claims and apply the MongoDB again afterwards';
-/** Longer than the control plane's own limit. */
-const LAST_UPLOAD_LIMIT: Millis = 45 * SECOND;
 
 /** Excludes objects that others control, such as those of a deleted MongoDB of the same name. */
 export function owned(
@@ -283,40 +269,4 @@ function achieved({ model, spec }: Database, { goal, config }: Observed): Record
   if (model.type !== 'ShardedCluster') return { ...versions, members: hostnamesOf(config).length };
   const { shardCount, mongodsPerShardCount, configServerCount, mongosCount } = model;
   return { ...versions, shardCount, mongodsPerShardCount, configServerCount, mongosCount };
-}
-
-/** Frees the project. Garbage collection removes the StatefulSets, Services and Secrets afterwards. */
-export async function finalizeMongoDB(scope: Scope): Promise<void> {
-  const { resource } = scope;
-  if (isProtected(resource)) throw new Halt(pending('Deleting', DELETION_HELD));
-  const claims = scope.related('PersistentVolumeClaim', idOf(resource));
-  // The copy of an aborted adoption is outdated, and would keep the next one from starting.
-  const deleteVolumes =
-    (await giveBack(scope)) || resource.metadata.annotations?.[DELETE_VOLUMES_ANNOTATION] === 'true';
-  const deleteData = deleteVolumes || (resource.spec?.['persistent'] === false && claims.length === 0);
-  await scope.cleanUp(async () => {
-    const project = await reconnect(scope, resource);
-    let stored = await project.read();
-    if (hostnamesOf(stored.config).length === 0 || otherDeployment(stored.config, resource) !== undefined)
-      return;
-    const writer = scope.asLeader(project);
-    // The resource may have lost its protection since the last reconcile.
-    if (stored.config.belay?.spec?.deletionProtection) {
-      await writer.publish(
-        merge(stored.config, { belay: { restored: null, spec: { deletionProtection: null } } }),
-        stored,
-      );
-      stored = await project.read();
-    }
-    await writer.publish(withoutDeployment(stored.config, project.isBelay, deleteData), stored);
-    if (project.isBelay && mapAt(resource.spec, 'backup')['recoveryWindow']) await untilStopped(project);
-  });
-  if (deleteData) await deleteRecord(scope);
-  if (deleteVolumes) for (const claim of claims) await scope.writer.delete(claim);
-}
-
-/** The pods must outlast the upload of their last writes. */
-async function untilStopped(project: Project): Promise<void> {
-  const deadline = Date.now() + LAST_UPLOAD_LIMIT;
-  while (Date.now() < deadline && !(await project.goal()).belay?.databaseReady) await sleep(SECOND);
 }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { finishedStatus } from './backups.ts';
+import { object } from '../../../test/support/operator.ts';
+import { finishedStatus, unarchivedWrites } from './backups.ts';
 
 const finished = { state: 'Succeeded', message: 'restored; it can be undone until tomorrow; 1 user returns' };
 
@@ -16,3 +17,21 @@ test.each(['Unknown', 'Running'])('it keeps its result when a recovered control 
     undoUntil: 'later',
   }),
 );
+
+test.each<[string, object | undefined, string, boolean]>([
+  ['a confirmed upload', { databaseReady: true }, 'Healthy', false],
+  [
+    'a failed upload',
+    { databaseReady: true, problems: [{ code: 'LastUploadFailed', since: '', message: '' }] },
+    'Healthy',
+    true,
+  ],
+  ['members that have not stopped', { databaseReady: false }, 'Healthy', true],
+  ['members that were down', { databaseReady: true }, 'Down', true],
+  ['a silent control plane', undefined, 'Healthy', true],
+])('after %s, the last writes of a deleted MongoDB are judged', (_, belay, state, isUnarchived) => {
+  const deleted = object('MongoDB', 'orders', {
+    status: { runningGeneration: 1, health: { state, problems: [] } },
+  });
+  expect(unarchivedWrites(deleted, belay && ({ belay } as never)) !== undefined).toBe(isUnarchived);
+});

@@ -3,7 +3,10 @@
 import { withoutUndo } from '../../model/display/undo.ts';
 import { translateReleased } from '../../model/released/texts.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
+import type { Goal } from './automationConfig.ts';
+import { healthIn } from './health.ts';
 import type { KubeObject } from './objects.ts';
+import { reportedIn } from './reported.ts';
 import type { ResourceStatus } from './shapes.ts';
 import { failed, type Outcome, pending, ready } from './status.ts';
 
@@ -44,4 +47,19 @@ export function storageOutcome(status: ResourceStatus): Outcome {
   if (condition?.status === 'True') return ready('Ready');
   const message = condition?.message || 'Waiting for the first access check';
   return (status.phase === 'Failed' ? failed : pending)(condition?.reason ?? 'Waiting', message);
+}
+
+const UNARCHIVED = ['LastUploadFailed', 'ArchiveWithoutBase'];
+
+/** Why the storage may lack the last writes of a deleted MongoDB. `stopped` is the last status of its project, if that answered. */
+export function unarchivedWrites({ status }: KubeObject, stopped: Goal | undefined): string | undefined {
+  // No application has had access to a database that has never been Running.
+  if (status?.['runningGeneration'] === undefined && listAt(status, 'backup', 'restorable').length === 0)
+    return undefined;
+  const end = textAt(listAt(stopped?.belay?.backup ?? status?.['backup'], 'restorable').at(-1), 'to');
+  const writes = end === undefined ? 'the writes' : `the writes after ${end}`;
+  if (!stopped?.belay?.databaseReady || healthIn(status)?.state === 'Down')
+    return `the members have not confirmed that ${writes} are archived`;
+  const { problems } = reportedIn({ problems: stopped.belay.problems });
+  return problems.some(({ code }) => UNARCHIVED.includes(code)) ? `${writes} may not be archived` : undefined;
 }

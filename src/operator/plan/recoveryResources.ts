@@ -4,9 +4,9 @@ import type { Problem } from '../../base/error.ts';
 import { problemsFromIssues } from '../../model/index.ts';
 import { restoreDrillSchema } from '../../model/kinds/drill.ts';
 import { cancelSchema, KUBERNETES_OPERATIONS, operationSpecSchema } from '../../model/kinds/operation.ts';
-import { storageSourceSchema } from '../../model/kinds/storageSource.ts';
+import { hasStorageSource, storageSourceSchema } from '../../model/kinds/storageSource.ts';
 import { nameText } from '../../model/schema/fields.ts';
-import { isMap, type Loose, mapAt } from '../../model/schema/paths.ts';
+import { type Loose, mapAt } from '../../model/schema/paths.ts';
 
 const TYPES = [...KUBERNETES_OPERATIONS, 'Cancel'] as const;
 
@@ -46,9 +46,6 @@ export const storageProjectSchema = z.object({
 });
 
 export const withoutStorageProject = ({ opsManager: _, credentials: __, ...spec }: Loose): Loose => spec;
-
-export const hasStorageSource = (spec: Loose | undefined): boolean =>
-  isMap(spec?.['dataSource']) && 'storage' in mapAt(spec, 'dataSource');
 
 function problemsOf(schema: z.ZodType, value: unknown, at: string): readonly Problem[] {
   return problemsFromIssues(schema.safeParse(value).error?.issues ?? [], value, { namesAt: () => [] }).map(

@@ -11,9 +11,10 @@ import {
   validateChange,
 } from '../../model/index.ts';
 import { adoptionChangeProblems } from '../../model/kinds/adoption.ts';
+import { recoversOwnData } from '../../model/kinds/dataSource.ts';
 import { migrationChange } from '../../model/kinds/migration.ts';
 import { allowsShardRemoval, REMOVAL_NOT_ALLOWED } from '../../model/kinds/shards.ts';
-import { mapAt } from '../../model/schema/paths.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { type Database, describeDatabase, hostnameOf } from './database.ts';
 import { type KubeObject, range } from './objects.ts';
 import type { Resource } from './shapes.ts';
@@ -137,10 +138,12 @@ function fixedFieldProblems(before: Database, after: Database): readonly Problem
           : 'spec.port',
       message: `cannot be changed once created (currently ${before.port})`,
     });
-  if (after.spec.dataSource !== undefined && !equalValues(before.spec.dataSource, after.spec.dataSource))
+  const isFixed = after.spec.dataSource !== undefined && !recoversOwnData(after.spec);
+  const backup = textAt(before.resource.status, 'dataSource', 'backup');
+  if (isFixed && !equalValues(before.spec.dataSource, after.spec.dataSource))
     problems.push({
       path: 'spec.dataSource',
-      message: 'cannot be added or changed once created; to replace the data, create a Restore',
+      message: `cannot be added or changed once created; to replace the data, create a Restore${backup === undefined ? '' : ` with backup: ${backup}, and the time that you want`}`,
     });
   return problems;
 }

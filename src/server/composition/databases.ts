@@ -9,6 +9,7 @@ import { forgetHost } from '../auth/hostKeys.ts';
 import { hostResolver } from '../core/resolveHost.ts';
 import { LOCAL_ACCESS } from '../features/backups/storageAccess.ts';
 import { Watcher } from '../features/external/watcher.ts';
+import { ownDataFinder } from '../features/recovery/ownData.ts';
 import type { Core } from './core.ts';
 import type { ControlPlaneOptions, Shutdown } from './options.ts';
 
@@ -56,6 +57,7 @@ export async function openDatabases(
     platforms,
     localAccess: LOCAL_ACCESS,
     resolveHost: hostResolver(core.clock),
+    findOwnData: ownDataFinder(core),
     gate: maintenance,
     reconcileWatched: (database) => watcher.reconcile(database),
     ...(options.maintenancePriority !== undefined && { maintenancePriority: options.maintenancePriority }),

@@ -8,6 +8,7 @@ import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../engine/store.ts';
 import type { BelayObject, MongoDBSpec, Warning } from '../../model/index.ts';
+import { namedSource } from '../../model/kinds/dataSource.ts';
 import type { Restore } from '../../model/kinds/restore.ts';
 import { copiesCollections } from '../../model/kinds/restoreNames.ts';
 import { valueAt } from '../../model/schema/paths.ts';
@@ -15,6 +16,7 @@ import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts'
 import { databaseKeyOf, storageKeyOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { Storages } from '../../mongodb/effects/protection/backup/storage/storages.ts';
 import { backupKeyOf, cloneSpec, restoreRequest } from '../../mongodb/effects/protection/restore/objects.ts';
+import { awaitsClone } from '../../mongodb/plan/core/activity/restore.ts';
 import { initialState } from '../../mongodb/plan/core/state.ts';
 import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog/restorePoints.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
@@ -70,7 +72,10 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
   if (cluster.metadata.deletionTimestamp !== null) return refused('is being deleted');
   const scene = await sceneOf(deps, cluster);
   const { desired, state } = scene;
-  if (desired.clone && state.restore?.initialRestore !== 'proven' && holdOf(scene) === undefined)
+  const awaitsData = desired.clone
+    ? state.restore?.initialRestore !== 'proven'
+    : state.searchesOwnData || awaitsClone(state);
+  if (awaitsData && holdOf(scene) === undefined)
     return refused('is still restoring its spec.dataSource; wait until it is Ready');
   const request = await requestOf(deps, key, spec);
   const collections = collectionRequest(state, request, spec);
@@ -82,9 +87,10 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
 }
 
 async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): Promise<readonly Problem[]> {
-  if (spec.dataSource === undefined) return [];
+  const source = namedSource(spec);
+  if (source === undefined) return [];
   const desired = desiredOfNew(spec, key);
-  const restore = cloneSpec(key.name, spec.dataSource);
+  const restore = cloneSpec(key.name, source);
   if (spec.platform === 'hosts' && (await needsPods(deps, backupKeyOf(key.namespace, restore))))
     return [
       {
@@ -162,10 +168,12 @@ export async function restoreSettingsWarnings(
     const cluster = await deps.store.get(databaseKeyOf({ metadata: key, spec }));
     return cluster === null ? [] : warnings(await sceneOf(deps, cluster), spec, 'spec.backup');
   }
-  if (kind !== 'MongoDB' || spec.dataSource === undefined) return [];
+  if (kind !== 'MongoDB') return [];
+  const source = namedSource(spec);
+  if (source === undefined) return [];
   const desired = desiredOfNew(spec, key);
   const state = withRestore(initialState(desired), { initialRestore: 'pending' });
-  const restore = cloneSpec(key.name, spec.dataSource);
+  const restore = cloneSpec(key.name, source);
   return warnings({ desired, state, all: [] }, restore, 'spec.dataSource.backup');
 }
 

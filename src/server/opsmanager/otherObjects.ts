@@ -1,8 +1,10 @@
 /** The objects of a project's database that were created through Belay's own API, and so have no Kubernetes resource. */
+
 import type { OtherObject } from '../../api/automationStatus.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { textAt } from '../../model/schema/paths.ts';
 import { REQUESTED_BY_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import { isCloneRestore } from '../../mongodb/plan/protection/restore/source.ts';
 import type { ApiDeps } from '../deps.ts';
 import { managerOf } from '../objects/managed.ts';
 
@@ -23,6 +25,8 @@ export function otherObjects(
   const { namespace, name, creationTimestamp } = database.metadata;
   const isOther = (object: Listed): boolean => {
     const { kind, metadata, spec } = object;
+    if (kind === 'Restore' && isCloneRestore(object) && !metadata.annotations[REQUESTED_BY_ANNOTATION])
+      return false;
     return (
       spec.mongodbResourceRef.name === name &&
       (spec.mongodbResourceRef.namespace ?? metadata.namespace) === namespace &&

@@ -11,9 +11,11 @@ import { SECOND } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
+import { namedSource } from '../../model/kinds/dataSource.ts';
 import { clusterSecrets, databaseCaSecrets, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { isRestoreOpen } from '../../mongodb/effects/protection/restore/objects.ts';
+import { awaitsCloneRestore } from '../../mongodb/plan/core/activity/restore.ts';
 import type { State } from '../../mongodb/plan/core/types.ts';
 import { keptBy } from '../../mongodb/plan/protection/restore/state.ts';
 import { markRestored } from '../../mongodb/plan/repair/restoredState.ts';
@@ -46,7 +48,7 @@ function isSettled(
   { metadata, spec }: StoredObject<'MongoDB'>,
   state: State,
 ): boolean {
-  const cloning = spec.dataSource && (state.restore?.initialRestore ?? 'pending') === 'pending';
+  const cloning = awaitsCloneRestore(state, namedSource(spec));
   const busy = cloning || state.restore?.active || state.operation || state.repairs?.length;
   const current = goal.restored === undefined && status.appliedVersion === goal.version;
   return current && !busy && state.credentialsReady && metadata.deletionTimestamp === null;
@@ -146,7 +148,9 @@ export async function importRecord(
     if (!(name in record.secrets)) await secrets.delete(name);
   for (const [name, value] of Object.entries(record.secrets)) await secrets.put(name, secret(value));
   const version = (await store.loadState(uid))?.version ?? 0;
-  await store.commit({ state: { uid, version, value: markRestored(state, now, database.spec.dataSource) } });
+  await store.commit({
+    state: { uid, version, value: markRestored(state, now, namedSource(database.spec)) },
+  });
   for (const user of await ownObjects(store, project, 'MongoDBUser'))
     if (!related.some(({ metadata }) => metadata.uid === user.metadata.uid)) await forget(store, user);
   // The status is left out, because it shows the health at the time of the record.

@@ -7,6 +7,7 @@ import { POSITION_EXAMPLE, pointOf } from '../../base/oplogPosition.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
+import { namedSource } from '../../model/kinds/dataSource.ts';
 import { positionText, timestampText } from '../../model/schema/fields.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import {
@@ -136,7 +137,7 @@ export async function resolveDataSource(
   const database = await databaseOf(deps.store, project);
   audit.changed = false;
   if (database?.metadata.deletionTimestamp === null && call.query['emptyVolumes'] !== 'true')
-    return { dataSource: database.spec.dataSource ?? null };
+    return { dataSource: namedSource(database.spec) ?? null };
   const entries = await contentsOf(deps, await storageNamed(call, wanted.storage), RESTORED_FOR, '');
   const chosen = selectInStorage(entries.map(candidateOf), wanted, project.namespace);
   if (!chosen.ok) throw invalidRequest([{ path: 'spec.dataSource', message: chosen.error }]);

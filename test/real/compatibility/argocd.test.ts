@@ -48,11 +48,17 @@ test('a ClusterMongoDBRole is Healthy', () =>
 
 test('a MongoDB shows faults, risks and suspension', () => {
   const health = (state: string): Loose => ({ health: { state, message: `is ${state}`, problems: [] } });
+  const withProblem = (code: string): Loose => ({
+    ...health('Healthy'),
+    problems: [{ code, since: '', message: '' }],
+  });
   const changing = pending('RollingUpdate', 'replacing a pod');
   const risk = { type: 'DataAtRisk', status: 'True', message: 'a claim is Terminating' };
   return expectHealth([
     [after('MongoDB', ready('Running'), health('Healthy')), 'Healthy'],
     [after('MongoDB', ready('Running'), health('Degraded')), 'Degraded', 'is Degraded'],
+    [after('MongoDB', ready('Running'), withProblem('LastBackupFailed')), 'Degraded'],
+    [after('MongoDB', ready('Running'), withProblem('WaitingForBase')), 'Healthy'],
     [after('MongoDB', changing, health('Down')), 'Degraded', 'is Down'],
     [after('MongoDB', changing, health('Degraded')), 'Progressing'],
     [after('MongoDB', changing, health('Interrupted')), 'Progressing'],

@@ -10,6 +10,7 @@ import { kubectl, until } from './kubectl.ts';
 import { follow, resource, snapshotStorage } from './recovery.ts';
 
 export const RECOVERY = { dataSource: { storage: 'main' } };
+export const OWN_DATA = { dataSource: { storage: 'main', optional: true } };
 
 const BACKUP = {
   storage: 'main',
@@ -23,15 +24,19 @@ const GRACE = { database: { podTemplate: { spec: { terminationGracePeriodSeconds
 export class Site {
   readonly release: Installation;
   readonly team: Installation;
+  /** Another namespace of the release, which is never deleted. */
+  readonly staging: Installation | undefined;
   #s3: TestS3 | undefined;
   readonly #databases: Database[] = [];
 
-  constructor(prefix: string, { ownNamespace = false } = {}) {
+  constructor(prefix: string, { ownNamespace = false, staging = false } = {}) {
     this.release = new Installation(`${prefix}-${randomBytes(2).toString('hex')}`);
     this.team = ownNamespace ? new Installation(`${this.release.namespace}-team`) : this.release;
+    this.staging = staging ? new Installation(`${this.release.namespace}-staging`) : undefined;
     let failed = false;
     beforeAll(async () => {
       this.#s3 = await startS3({ address: '10.244.0.1' });
+      if (this.staging) await kubectl(['create', 'namespace', this.staging.namespace]);
       await this.install();
       await Promise.all(this.#databases.map((database) => database.start()));
     });
@@ -44,9 +49,14 @@ export class Site {
     });
     afterAll(async () => {
       await Promise.all(this.#databases.map((database) => database.stopWriter()));
-      for (const installation of new Set([this.release, this.team])) await installation.remove();
+      for (const installation of new Set([this.release, this.team, this.staging]))
+        await installation?.remove();
       await this.#s3?.close();
     });
+  }
+
+  get s3(): TestS3 {
+    return this.#s3 as TestS3;
   }
 
   database(name: string, spec: object = { members: 1 }): Database {
@@ -56,12 +66,12 @@ export class Site {
   }
 
   async install(): Promise<void> {
-    const namespaces = [this.team.namespace];
-    await kubectl(['create', 'namespace', ...namespaces]);
+    await kubectl(['create', 'namespace', this.team.namespace]);
+    const namespaces = [this.team, this.staging].flatMap((each) => each?.namespace ?? []);
     const watched =
       this.team === this.release ? {} : { watchNamespaces: namespaces, projectNamespaces: namespaces };
     await this.release.upgrade(SMALL, GRACE, watched);
-    await this.team.apply(...snapshotStorage(this.#s3 as TestS3));
+    await this.team.apply(...snapshotStorage(this.s3));
   }
 
   /** Deletes the databases' namespace, and applies everything but the databases again. */

@@ -429,7 +429,7 @@ spec:
                 paused: {description: Pause reconciliation. Belay makes no changes to the cluster while this is true., x-kubernetes-preserve-unknown-fields: true}
                 suspend: {description: Stop all members and keep their volumes and credentials., x-kubernetes-preserve-unknown-fields: true}
                 initialSync: {description: "How a new or resynced member gets its data. Snapshot: from the newest usable snapshot. Auto: the same, if that has at least 1 GiB. Logical: by MongoDB's initial sync, which is also the fallback. Defaults to Auto with spec.backup.recoveryWindow, and otherwise to Logical.", x-kubernetes-preserve-unknown-fields: true}
-                dataSource: {description: Backup to initialize a new cluster from. Immutable., x-kubernetes-preserve-unknown-fields: true}
+                dataSource: {description: "Data to initialize a new cluster from. Immutable, unless it is optional.", x-kubernetes-preserve-unknown-fields: true}
                 dataAccess: {description: Data access for assistants through mongodb-mcp-server., x-kubernetes-preserve-unknown-fields: true}
                 adoption: {description: Running replica set to take over instead of creating one. Can be removed once finished., x-kubernetes-preserve-unknown-fields: true}
                 migration: {description: "MongoDB deployment to copy into a new database. Remove it after the cutover, to stop looking for late writes.", x-kubernetes-preserve-unknown-fields: true}
@@ -453,7 +453,7 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                   properties:
                     state: {description: "Down: writes fail or stall. Interrupted: the same, as planned. Unknown: too few members report. Degraded: writes work despite a fault. Inactive: not created or cut over yet, suspended or being deleted.", type: string}
-                    summary: {description: "DataMissing, DataAtRisk or Deleting, if one of them applies although the state is Healthy.", type: string}
+                    summary: {description: "DataMissing, DataAtRisk, Deleting or BackupFailing, if one of them applies although the state is Healthy.", type: string}
                 problemSummary: {description: "The codes of the most urgent problems, for the column PROBLEMS.", type: string}
                 problems:
                   description: Everything that is wrong with the database.

@@ -70,7 +70,13 @@ const ONE_MEMBER = `  maintenance:
 
 const onHosts = ({ members }: Settings): string => (members === 1 ? ONE_MEMBER : SPREAD);
 
-const inPods = (name: string): string => `  opsManager:
+const inPods = (
+  name: string,
+  storage: string,
+): string => `  dataSource:  # without its volumes, the database recovers its latest data
+    storage: ${scalar(storage)}
+    optional: true
+  opsManager:
     configMapRef: {name: belay-project}
   credentials: belay-credentials
   security:
@@ -104,7 +110,7 @@ spec:
     drill:
       cron: "0 4 * * sun"  # a weekly test restore, in UTC
       timeLimit: auto
-${target.kubernetes ? inPods(target.name) : onHosts(settings)}`;
+${target.kubernetes ? inPods(target.name, settings.storage) : onHosts(settings)}`;
 
 export const userDocument = (target: Target): string =>
   `${head(apiVersionOf(target), 'MongoDBUser', `${target.name}-app`, target)}

@@ -88,7 +88,11 @@ export class Credentials {
   }
 
   /** Gives a new database the CA that a recovery has prepared for it. Call it before `ensure`. Null if it is no recovery. */
-  async inherit(uid: string, { namespace, name, clone }: Desired): Promise<Recovered | null> {
+  async inherit(
+    uid: string,
+    { namespace, name }: Desired,
+    clone: Desired['clone'],
+  ): Promise<Recovered | null> {
     const prepared = clone && (await this.#secrets.get(recoverySecrets(namespace, name) + clone.backup));
     if (!prepared) return null;
     const { ca, addresses }: Inheritance = JSON.parse(prepared.reveal());

@@ -51,13 +51,13 @@ export async function memberSpec(work: Work, name: string, version: string): Pro
 }
 
 /** The ICU that a member's build should have. Undefined for an empty database whose version no host has yet. */
-function wantedIcu({ agents, informer, state, desired, object, reading }: Work): number | undefined {
+function wantedIcu({ agents, informer, state, desired, reading }: Work): number | undefined {
   const own = state.members
     .filter(hasData)
     .map((member) => icuOf(reading, member))
     .find(Boolean);
   if (own !== undefined || state.phase !== 'creating') return own ?? UNKNOWN_ICU;
-  const backupKey = sourceBackupKey(desired.namespace, object.spec.dataSource);
+  const backupKey = sourceBackupKey(desired.namespace, desired.clone ?? state.restore?.dataSource);
   return (
     state.adoption?.icu ??
     (backupKey && backupIcu(informer.get(backupKey))) ??

@@ -5,6 +5,7 @@ import { BelayError, permanent } from '../../../base/error.ts';
 import type { Agents, MemberRef, Precondition } from '../../../channel/agents.ts';
 import type { Informer } from '../../../engine/informer.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
+import type { DataSource } from '../../../model/index.ts';
 import type { Platforms } from '../../../platforms/platform.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import { type Feature, upgradeAdvice } from '../../../protocol/features.ts';
@@ -23,7 +24,11 @@ import type { Effect } from './effect.ts';
 import type { ResolveHost } from './externalPorts.ts';
 import type { PlatformDeps } from './observePlatform.ts';
 
+/** Imports the backup that leads to a database's last saved write. Null if the storage has none; throws if that is not certain. */
+export type FindOwnData = (work: Work, storage: string) => Promise<DataSource | null>;
+
 export interface EffectDeps {
+  readonly findOwnData?: FindOwnData;
   readonly agents: Agents;
   readonly platforms: Platforms;
   readonly portsKept?: PlatformDeps['portsKept'];

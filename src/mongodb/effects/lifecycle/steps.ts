@@ -21,7 +21,11 @@ export const LIFECYCLE_EFFECTS: EffectTable<
 > = {
   ensureCredentials: async (work) => {
     const { credentials, state, desired } = work;
-    const recovered = await credentials.inherit(state.uid, desired);
+    const recovered = await credentials.inherit(
+      state.uid,
+      desired,
+      desired.clone ?? state.restore?.dataSource,
+    );
     await credentials.ensure(state.uid);
     if (state.adoption !== undefined) await prepareAdoption(work);
     const predecessor = await findPredecessor(work);

@@ -2,6 +2,7 @@
 
 import type { Outcome } from '../../../base/result.ts';
 import type { Millis } from '../../../base/units.ts';
+import type { DataSource } from '../../../model/index.ts';
 import type { BlockCode } from '../../../model/kinds/problemTable.ts';
 import type { Remedy } from '../../../model/remedies/remedy.ts';
 import type { TtlProgress } from '../../../protocol/recovery.ts';
@@ -22,7 +23,7 @@ import type { BackupStep, RecoveryPoint, StorageSearch } from '../protection/bac
 import type { CollectionRestoreStep, SetTtlsStep } from '../protection/collectionRestore/types.ts';
 import type { ProofStep } from '../protection/proof/types.ts';
 import type { RehearsalStep } from '../protection/rehearsal/types.ts';
-import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore/types.ts';
+import type { ActiveRestore, DataStep, OwnDataStep, RestoreStep } from '../protection/restore/types.ts';
 import type { RepairStep } from '../repair/types.ts';
 import type { SeedingStep } from '../seeding/types.ts';
 import type { Predecessor, Recovered } from './clientState.ts';
@@ -46,6 +47,7 @@ export type Step =
   | RestoreStep
   | CollectionRestoreStep
   | SetTtlsStep
+  | OwnDataStep
   | ProofStep
   | RehearsalStep
   | RepairStep
@@ -239,6 +241,8 @@ export interface StepResult {
     ActiveRestore,
     'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'warnings' | 'damage'
   >;
+  /** findOwnData: absent if the storage has none. */
+  readonly dataSource?: DataSource;
   /** findEarlierData */
   readonly recoveryPoints?: readonly RecoveryPoint[];
   readonly storageSearch?: StorageSearch;

@@ -39,7 +39,9 @@ export function initialState(desired: Desired): State {
     balancer: null,
     operation: null,
     ended: [],
-    ...((desired.kubernetes || desired.findsEarlierData) && !desired.adoption && { earlierData: {} }),
+    ...((desired.kubernetes || desired.findsEarlierData || desired.ownData) &&
+      !desired.adoption && { earlierData: {} }),
+    ...(desired.ownData && { searchesOwnData: true }),
     ...(desired.adoption && { adoption: NEW_ADOPTION }),
     ...(desired.adoption?.keyFileSecretRef && { keyfile: ADOPTION_KEYFILE }),
     ...(desired.migration && { migration: {}, restore: { expiry: MIGRATION_EXPIRY } }),

@@ -14,6 +14,7 @@ const NAMES: ReadonlyMap<string, string> = new Map(
     claimPbm: 'take over PBM',
     deleteRuntime: 'remove process',
     ensureCredentials: 'generate credentials',
+    findOwnData: 'search the storage',
     forget: 'finish deletion',
     giveLogins: 'send passwords',
     import: 'provision',

@@ -15,6 +15,7 @@ import {
   type ShardedClusterSpec,
   WEEKDAYS,
 } from '../../../model/index.ts';
+import { namedSource } from '../../../model/kinds/dataSource.ts';
 import { parallelShardsOf } from '../../../model/kinds/parallelShards.ts';
 import { memberX509Obstacle } from '../../../model/kinds/security.ts';
 import { hasCurrentRevision } from '../../../model/kinds/specRevision.ts';
@@ -64,7 +65,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     ...(spec.type === 'ReplicaSet' && spec.adoption && { adoption: spec.adoption }),
     ...(spec.migration && { migration: spec.migration }),
     generation: metadata.generation,
-    ...(spec.dataSource === undefined ? {} : { clone: { backup: spec.dataSource.backup } }),
+    ...dataSourceOf(spec),
     ...(metadata.annotations?.[FIND_EARLIER_DATA_ANNOTATION] === 'true' && { findsEarlierData: true }),
     type: spec.type,
     platform: spec.platform,
@@ -236,4 +237,11 @@ function cpus(text: string | undefined): number | null {
   if (text === undefined) return null;
   const parsed = parseCpuMillis(text);
   return parsed.ok ? parsed.value / 1000 : null;
+}
+
+function dataSourceOf(spec: Parameters<typeof namedSource>[0]): Pick<Desired, 'clone' | 'ownData'> {
+  const clone = namedSource(spec);
+  if (clone !== undefined) return { clone };
+  const { storage, pauseExpiry } = spec.dataSource ?? {};
+  return storage === undefined ? {} : { ownData: { storage, pauseExpiry } };
 }

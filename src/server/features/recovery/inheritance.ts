@@ -1,9 +1,11 @@
-/** Puts back what a record has besides the database's spec. Nothing that exists is replaced, so a recovery can be repeated. */
+/** Puts back what a record has besides the database's spec. Nothing that is in use is replaced, so a recovery can be repeated. */
 
 import { asBelayError } from '../../../base/error.ts';
 import { secret } from '../../../base/secret.ts';
+import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
+import { passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import type { Inheritance } from '../../../mongodb/effects/core/credentials.ts';
 import { NAMED_SECRETS, recoverySecrets } from '../../../mongodb/effects/core/names.ts';
 import { addressesIn } from '../../../mongodb/plan/protection/recovery/applications.ts';
@@ -32,6 +34,21 @@ export async function restoreSecrets(
   for (const [key, value] of missing)
     if (!differing.includes(`${nameOf(key)}/tls.crt`)) await secrets.put(pathOf(key), secret(value));
   return [...new Set(differing.map(nameOf))];
+}
+
+/** A MongoDBUser that is applied with its database gets a new password at once, while the applications have the recorded one. */
+export async function restoreGeneratedPasswords(
+  { store, secrets }: Pick<ApiDeps, 'store' | 'secrets'>,
+  { namespace, name }: Database,
+  record: Pick<DatabaseRecord, 'secrets'>,
+): Promise<void> {
+  for (const user of await listAll(store, 'MongoDBUser', { namespace })) {
+    const path = passwordSecret(user);
+    const isGenerated =
+      user.spec.passwordSecretKeyRef === undefined && user.spec.mongodbResourceRef.name === name;
+    const recorded = path && record.secrets[path.slice(`${NAMED_SECRETS}${namespace}/`.length)];
+    if (isGenerated && path && recorded) await secrets.put(path, secret(recorded));
+  }
 }
 
 /** The database takes the CA, and with `keepsPorts` the addresses, when it is created from this backup. */

@@ -36,6 +36,8 @@ interface LostDatabase {
   readonly name: string;
   /** By default, the one that leads to the last saved write. */
   readonly backup?: string | undefined;
+  /** The hosts that should reach the storage. By default, any that is not dedicated to a member. */
+  readonly hosts?: readonly string[];
 }
 
 /** Changes nothing. Null if the storage has nothing of the database. Throws if the storage cannot be read. */
@@ -45,6 +47,7 @@ export async function findRecoverySource(
   lost: LostDatabase,
 ): Promise<Result<RecoverySource | null, RecoveryRefusal>> {
   const { namespace, name } = storage.metadata;
+  const { hosts = [] } = lost;
   const storages = new Storages(deps.store, new UserSecrets(deps.secrets), deps.agents);
   const list = async (
     folder: string,
@@ -52,7 +55,7 @@ export async function findRecoverySource(
   ): Promise<readonly StoredBackups[]> => {
     const target = await storages.resolve(namespace, name, folder);
     const { found } = succeeded(
-      await storages.run({ kind: 'list', storage: target, ...options }, [], LIST_LIMIT),
+      await storages.run({ kind: 'list', storage: target, ...options }, hosts, LIST_LIMIT),
     );
     return found.map((each) => ({ ...each, prefix: each.prefix ? `${folder}/${each.prefix}` : folder }));
   };
@@ -75,7 +78,7 @@ export async function findRecoverySource(
   const records = new Map<string, StoredRecord>();
   for (const directory of toCheck) {
     checked.push(...(await list(directory, { snapshots })));
-    const place = { storages, storage: await storages.resolve(namespace, name, directory), hosts: [] };
+    const place = { storages, storage: await storages.resolve(namespace, name, directory), hosts };
     if (password !== undefined) records.set(directory, await readRecord({ ...place, password }));
   }
 
@@ -98,10 +101,11 @@ export async function findRecoverySource(
 export async function importSource(
   { store }: Pick<ApiDeps, 'store'>,
   { backup, backups }: RecoverySource,
+  { keepsNames = false } = {},
 ): Promise<string> {
   const existing = await listAll(store, 'Backup', { namespace: backup.listed.namespace });
   const taken = existing.map(({ metadata }) => metadata.name);
-  const renamed = withOriginalNames(backups, taken);
+  const renamed = keepsNames ? backups : withOriginalNames(backups, taken);
   for (const each of renamed) await importBackup(store, each);
   return candidateOf(renamed[backups.indexOf(backup.listed)] ?? backup.listed).name;
 }

@@ -11,11 +11,12 @@ import { DAY, type Millis } from '../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import { isKind, type StoredObject } from '../../../../engine/store.ts';
 import { type DataSource, EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
+import { namedSource, recoversOwnData } from '../../../../model/kinds/dataSource.ts';
 import type { Secrets } from '../../../../security/types.ts';
 import type { DesiredUser } from '../../../plan/changes/users/types.ts';
 import { isBackupsOnly, ownerManages, systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import type { Desired, State } from '../../../plan/core/types.ts';
-import { cloneRestoreName } from '../../../plan/protection/restore/source.ts';
+import { cloneRestoreName, isCloneRestore } from '../../../plan/protection/restore/source.ts';
 import { userConnectionString } from '../../core/connection.ts';
 import { newPassword } from '../../core/credentials.ts';
 import { FINGERPRINT_KEY, namedSecret, namedSecretPrefix } from '../../core/names.ts';
@@ -123,15 +124,23 @@ export class UserIndex extends ObjectIndex<'MongoDBUser'> {
     );
   }
 
+  /** In pods, one MongoDB can recover several times. */
+  #lastRecovery({ metadata }: StoredObject): StoredObject<'Restore'> | undefined {
+    return this.#informer
+      .all('Restore')
+      .filter((restore) => isCloneRestore(restore) && pathOf(databaseKeyOf(restore)) === pathOf(metadata))
+      .filter((restore) => restore.metadata.creationTimestamp >= metadata.creationTimestamp)
+      .toSorted((a, b) => a.metadata.creationTimestamp.localeCompare(b.metadata.creationTimestamp))
+      .at(-1);
+  }
+
   /** The clone's Restore outlasts the removal of `spec.dataSource`. */
   #dataSourceOf(cluster: StoredObject): DataSource | undefined {
-    if (isKind(cluster, 'MongoDB') && cluster.spec.dataSource) return cluster.spec.dataSource;
+    const named = isKind(cluster, 'MongoDB') ? namedSource(cluster.spec) : undefined;
+    if (named !== undefined) return named;
     const { metadata } = cluster;
-    const restore = this.#informer.get({
-      kind: 'Restore',
-      namespace: metadata.namespace,
-      name: cloneRestoreName(metadata),
-    });
+    const key = { kind: 'Restore', namespace: metadata.namespace, name: cloneRestoreName(metadata) } as const;
+    const restore = recoversOwnData(cluster.spec) ? this.#lastRecovery(cluster) : this.#informer.get(key);
     const { backup, backupNamespace: namespace, pointInTime, oplogPosition } = restore?.spec ?? {};
     return backup === undefined ? undefined : { backup, namespace, pointInTime, oplogPosition };
   }

@@ -9,6 +9,7 @@ import type { Fence, Store, StoredObject } from '../../../../engine/store.ts';
 import type { TaskView } from '../../../../maintenance/service/ports.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { storageLocation, usesRclone } from '../../../../protocol/storage.ts';
+import { awaitsClone } from '../../../plan/core/activity/restore.ts';
 import type { Desired, State } from '../../../plan/core/types.ts';
 import { timeOf } from '../../../plan/protection/backup/catalog/restorePoints.ts';
 import type {
@@ -18,6 +19,7 @@ import type {
   ObservedStorage,
 } from '../../../plan/protection/backup/types.ts';
 import { replicaSetKey } from '../../../plan/spec/nameClash.ts';
+import { sourceBackupKey } from '../../core/collation.ts';
 import { CANCEL_ANNOTATION, VALIDATED_ANNOTATION } from '../../core/names.ts';
 import type { ReconnectGrace } from '../../core/reconnectGrace.ts';
 import {
@@ -91,6 +93,7 @@ export async function observeBackups(
       storages,
       removedMembers: removedMembersOf(agents, state),
       replacedAt: replacedAt(informer, restoreObjects, state),
+      ...(awaitsClone(state) && (await sourceRevisionOf(deps, { desired, state }))),
       caPem: [...new Set(cas)].sort().join('\n'),
       ...observeDirectories(deps, { desired, state }, own),
       unsupportedHosts: hosts.filter((host) => lacks(host, 'backups')).map(({ name }) => name),
@@ -101,6 +104,27 @@ export async function observeBackups(
         ) ?? null,
     },
   };
+}
+
+async function sourceRevisionOf(
+  { informer, storages }: BackupDeps,
+  { desired, state }: Pick<Cluster, 'desired' | 'state'>,
+): Promise<Pick<ObservedBackups, 'sourceRevision'>> {
+  const key = sourceBackupKey(desired.namespace, desired.clone ?? state.restore?.dataSource);
+  const backup = key && informer.get(key);
+  const storage = backup && informer.get(storageKeyOf(backup));
+  if (!backup || !storage) return {};
+  const { phase, findings = [] } = storage.status ?? {};
+  const isRejected = findings.some(
+    ({ uid, problem }) => uid === backup.metadata.uid && problem !== undefined,
+  );
+  const parts = [
+    await storages.revision(storage),
+    await storages.passwordRevision(storage),
+    phase,
+    isRejected,
+  ];
+  return { sourceRevision: [...parts, backup.status?.problem?.reason].join('/') };
 }
 
 /** The working storages that have none of the database's backups any more, but still some of its oplog. */

@@ -1,10 +1,12 @@
-import { BelayError, check } from '../../../../base/error.ts';
+import { asBelayError, BelayError, check } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
+import { namedSource } from '../../../../model/kinds/dataSource.ts';
 import { parseDirectory } from '../../../../protocol/backupDirectory.ts';
 import type { StepOf } from '../../../plan/core/decisions.ts';
 import { safetySource, safetyType } from '../../../plan/protection/restore/kept.ts';
+import { cloneRestoreName } from '../../../plan/protection/restore/source.ts';
 import { safetyBackupOf } from '../../../plan/protection/restore/state.ts';
-import type { ActiveRestore, RestoreStep } from '../../../plan/protection/restore/types.ts';
+import type { ActiveRestore, OwnDataStep, RestoreStep } from '../../../plan/protection/restore/types.ts';
 import { setBalancer } from '../../changes/balancer/steps.ts';
 import { command, commandAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
@@ -18,11 +20,12 @@ import { cloneSpec, isRestoreOpen } from './objects.ts';
 import { checkResult, restoreSettings } from './settingsEffects.ts';
 import { inputOf, NOT_RESTORABLE, setWriteBlock, stage } from './stage.ts';
 
-export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
+export const RESTORE_EFFECTS: EffectTable<RestoreStep | OwnDataStep> = {
   ...DATA_EFFECTS,
   ...METHOD_STAGE_EFFECTS,
   findEarlierTerm,
   raiseTerm,
+  findOwnData,
   queueClone,
   beginRestore,
   freezeWrites: setWriteBlock(true),
@@ -42,13 +45,31 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   ),
 };
 
+async function findOwnData(work: Work): Promise<Effect> {
+  const { ownData } = work.desired;
+  check(ownData !== undefined && work.findOwnData !== undefined, 'restore', 'no storage can be searched');
+  const { storage, pauseExpiry } = ownData;
+  try {
+    const found = await work.findOwnData(work, storage);
+    return done(found === null ? {} : { dataSource: { ...found, ...(pauseExpiry && { pauseExpiry }) } });
+  } catch (error) {
+    // No failure is final, because the storage can change without Belay noticing.
+    const { code, message } = asBelayError(error);
+    return failed(code, message);
+  }
+}
+
 /** Named after the backup prefix: a repeated step finds the same Restore, and pods that start empty again get a new one. */
-async function queueClone({ object, state, store, informer }: Work): Promise<Effect> {
+async function queueClone(
+  { object, state, store, informer }: Work,
+  { attempt }: StepOf<'queueClone'>,
+): Promise<Effect> {
   const { namespace, name } = object.metadata;
   const suffix = state.backupPrefix.slice(`${namespace}/${name}-`.length).slice(-8);
-  const dataSource = object.spec.dataSource ?? state.restore?.dataSource;
+  const dataSource = namedSource(object.spec) ?? state.restore?.dataSource;
   check(dataSource !== undefined, 'restore', 'a clone needs spec.dataSource');
-  const key = { kind: 'Restore', namespace, name: `${name}-clone-${suffix}` };
+  const retry = attempt === undefined || attempt.number === 1 ? '' : `-${attempt.number}`;
+  const key = { kind: 'Restore', namespace, name: `${cloneRestoreName({ name, uid: suffix })}${retry}` };
   const notBefore = Date.parse(object.metadata.creationTimestamp);
   const restore = { ...key, spec: cloneSpec(name, dataSource), notBefore };
   informer.upsert((await store.get(key)) ?? (await store.create(restore)));

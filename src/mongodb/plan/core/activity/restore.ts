@@ -1,5 +1,6 @@
 /** What the other features know about a restore. */
 
+import type { DataSource } from '../../../../model/index.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { MemberState, State } from '../types.ts';
 import { awaitsCutover } from './migration.ts';
@@ -10,6 +11,10 @@ type RestoreStage = NonNullable<RestoreState['active']>['stage'];
 /** The database is a clone that does not have its source's data yet. */
 export const awaitsClone = ({ restore }: State): boolean =>
   restore?.initialRestore === 'pending' || restore?.initialRestore === 'queued';
+
+/** The restore of `spec.dataSource` is due, but has no Restore object yet. `named` is the Backup that the field names. */
+export const awaitsCloneRestore = ({ restore }: Partial<State>, named: DataSource | undefined): boolean =>
+  (restore?.initialRestore ?? (named && 'pending')) === 'pending';
 
 /** The name of the restore that excludes all other work on the database, or null. */
 export const exclusiveRestore = ({ restore }: State): string | null =>

@@ -1,7 +1,7 @@
 /** The spec as the planner uses it. */
 
 import type { Bytes, Millis } from '../../../../base/units.ts';
-import type { MongoDBSpec, TlsMode } from '../../../../model/index.ts';
+import type { DataSource, MongoDBSpec, TlsMode } from '../../../../model/index.ts';
 import type { AdoptionSpec } from '../../../../model/kinds/adoption.ts';
 import type { KubernetesSpec } from '../../../../model/kinds/kubernetes.ts';
 import type { MigrationSpec } from '../../../../model/kinds/migration.ts';
@@ -100,8 +100,10 @@ export interface Desired extends DesiredExposure {
   readonly suspend: boolean;
   /** No steps run. */
   readonly paused: boolean;
-  /** Present if the spec has a `dataSource`. */
-  readonly clone?: { readonly backup: string };
+  /** Present if `spec.dataSource` names a Backup. */
+  readonly clone?: DataSource;
+  /** Present if `spec.dataSource` names the storage from which a database without data recovers. */
+  readonly ownData?: { readonly storage: string; readonly pauseExpiry?: boolean | undefined };
   /** The database runs in a container, whose volume may have replaced a lost one. */
   readonly findsEarlierData?: true;
   readonly deleting: null | {

@@ -262,6 +262,8 @@ export interface State extends ExposureState {
   readonly resumingSince?: Millis;
   /** The Kubernetes resource was deleted, and no member has run on its data since. */
   readonly retained?: true;
+  /** The storage has not been searched for the database's own data yet, so no member is created. */
+  readonly searchesOwnData?: true;
   /** The generation that had a `dataSource`, and found the data still on its volumes. */
   readonly sourceIgnoredIn?: number;
   readonly secretsDeleted: boolean;

@@ -45,10 +45,13 @@ function failureOf({ state, desired }: PlannerInput): MigrationJobFailure | unde
     return { code: retry.code, message: retry.message, fix: 'apply the Secret', resumable: true };
   if (failure?.code !== 'SourceLoginFailed' || desired.migration === undefined) return failure;
   // The agent gets the connection string without the name of its Secret.
-  const { name } = desired.migration.secretRef;
+  // In pods, the control plane has a copy of the user's Secret, under another name.
+  const secret = desired.kubernetes
+    ? 'the Secret of spec.migration'
+    : `Secret ${desired.migration.secretRef.name}`;
   return {
     ...failure,
-    fix: `correct the user, the password or authSource in the connection string in Secret ${name}`,
+    fix: `correct the user, the password or authSource in the connection string in ${secret}`,
   };
 }
 
@@ -151,7 +154,9 @@ export function migrationWarnings(input: PlannerInput): readonly ProblemDraft[] 
   const { state, desired } = input;
   if (desired.migration === undefined || desired.deleting !== null) return [];
   if (state.migration === undefined)
-    return [problem('NotEnforced', 'spec.migration is ignored, because the volumes have data; remove it')];
+    return [
+      problem('NotEnforced', 'spec.migration is ignored, because the database already had data; remove it'),
+    ];
   return awaitsCutover(state)
     ? [...stalledWarning(input), ...windowWarning(input)]
     : lateWriteWarnings(input);

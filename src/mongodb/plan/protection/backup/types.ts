@@ -99,6 +99,8 @@ export interface ObservedBackups {
   readonly removedMembers?: readonly MemberArchives[];
   /** When the last Restore ended that replaced all data by a backup from another directory; 0 if none is known. */
   readonly replacedAt?: Millis;
+  /** While a clone awaits its data: changes with the storage of its source, with that storage's Secrets, and with its checks' results. */
+  readonly sourceRevision?: string;
   /** The CAs of all storages that the database reads or writes. */
   readonly caPem: string;
   /** As in `BackupGoal`. */

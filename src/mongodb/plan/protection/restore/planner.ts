@@ -112,10 +112,30 @@ export function holdOf(input: Pick<PlannerInput, 'state' | 'observed'>): Restore
   };
 }
 
+/** The restore has failed, and its storage or a Secret has changed since. No application has had access, so it replaces no writes. */
+function deservesRetry(input: PlannerInput): boolean {
+  const {
+    initialRestore,
+    hold,
+    active,
+    cloneAttempt,
+    dataSource = input.desired.clone,
+  } = input.state.restore ?? {};
+  const revision = input.observed.backup?.sourceRevision;
+  const hasFailed = initialRestore === 'queued' && hold?.reason === 'RestoreFailed';
+  const isIdle = active === undefined && queuedRestores(input).length === 0;
+  const hasChanged = revision !== undefined && revision !== (cloneAttempt?.sourceRevision ?? revision);
+  return hasFailed && isIdle && hasChanged && dataSource !== undefined;
+}
+
 export const planClone: Planner = (input) => {
   const { restore, phase } = input.state;
-  if (restore?.initialRestore !== 'pending' || phase !== 'running') return null;
-  const queue = act('Restoring', [{ kind: 'queueClone' }], 'restore spec.dataSource');
+  const isDue = restore?.initialRestore === 'pending' ? phase === 'running' : deservesRetry(input);
+  if (!isDue) return null;
+  const sourceRevision = input.observed.backup?.sourceRevision;
+  const number = restore?.initialRestore === 'pending' ? 1 : (restore?.cloneAttempt?.number ?? 0) + 1;
+  const attempt = sourceRevision !== undefined && { attempt: { number, sourceRevision } };
+  const queue = act('Restoring', [{ kind: 'queueClone', ...attempt }], 'restore spec.dataSource');
   return verdict([backingOff(input, 'queueClone', 'cluster') ?? queue]);
 };
 

@@ -111,6 +111,12 @@ export function sourceOf(
 export const cloneRestoreName = ({ name, uid = '' }: { name: string; uid?: string | undefined }): string =>
   `${name}-clone-${uid.slice(0, 8)}`;
 
+/** Whether Belay has created this Restore for the `spec.dataSource` of its database. */
+export const isCloneRestore = (restore: {
+  readonly metadata: { readonly name: string };
+  readonly spec: { readonly mongodbResourceRef: { readonly name: string } };
+}): boolean => restore.metadata.name.startsWith(cloneRestoreName(restore.spec.mongodbResourceRef));
+
 export const formatTime = (time: Millis): string => new Date(time).toISOString().replace('.000Z', 'Z');
 
 export function describeSource(

@@ -83,7 +83,8 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
   queueClone: {
     ...BACKGROUND_STEP,
     target: clusterTarget,
-    onSuccess: (state) => withRestore(state, { initialRestore: 'queued' }),
+    onSuccess: (state, { attempt }) =>
+      withRestore(state, { initialRestore: 'queued', ...(attempt && { cloneAttempt: attempt }) }),
     predict: (model) => ({ ...model, state: previewRestored(model.state) }),
   },
   beginRestore: {

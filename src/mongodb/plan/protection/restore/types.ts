@@ -343,7 +343,7 @@ export interface RestoreState {
   readonly keepAllUntil?: Millis;
   readonly active?: ActiveRestore | undefined;
   readonly interrupted?: InterruptedRestore | undefined;
-  /** For a clone that must run again. The spec that ends the pause after a state restore may lack it. */
+  /** The source that the search for the database's own data has found, or that of a clone that must run again after a state restore. */
   readonly dataSource?: DataSource | undefined;
   /** Results that the Restore objects do not show yet. */
   readonly ended?: readonly EndedRestore[];
@@ -354,6 +354,18 @@ export interface RestoreState {
   readonly restoredAt?: Millis;
   /** For `spec.dataSource`: `queued` once its Restore exists, `proven` once a full restore has succeeded. */
   readonly initialRestore?: 'pending' | 'queued' | 'proven';
+  /** The latest Restore of `spec.dataSource`. */
+  readonly cloneAttempt?: CloneAttempt;
+}
+
+export interface OwnDataStep {
+  readonly kind: 'findOwnData';
+}
+
+interface CloneAttempt {
+  readonly number: number;
+  /** As in `ObservedBackups`, when it was queued. */
+  readonly sourceRevision: string;
 }
 
 /** The other stages only wait. */
@@ -409,7 +421,7 @@ export type TermStep =
 
 export type RestoreStep =
   | TermStep
-  | { readonly kind: 'queueClone' }
+  | { readonly kind: 'queueClone'; readonly attempt?: CloneAttempt }
   | { readonly kind: 'beginRestore'; readonly request: AcceptedRestore }
   | DataStep
   | StageStep;

@@ -194,6 +194,27 @@ function storageRecovery(input: PlannerInput, withoutBackup: boolean): readonly 
   ];
 }
 
+/** For a database without a backup of its own. */
+function otherSources({ state, desired }: PlannerInput): readonly Remedy[] {
+  const source = awaitsClone(state) ? (desired.clone ?? state.restore?.dataSource) : undefined;
+  if (source === undefined)
+    return [manual('restore a backup of another database, or one imported from its storage')];
+  const { backup, namespace = desired.namespace, pointInTime, oplogPosition, pauseExpiry } = source;
+  const correct = manual(
+    'correct the cause, or clone an earlier time or another backup; after a change of the storage or its Secrets, Belay restores spec.dataSource again',
+  );
+  // The remedy's command has no options for these.
+  if (namespace !== desired.namespace || pauseExpiry) return [correct];
+  const restore: Remedy = {
+    action: 'RestoreBackup',
+    backup,
+    ...(pointInTime && { time: pointInTime }),
+    ...(oplogPosition && { position: oplogPosition }),
+    description: 'after any other correction, restore spec.dataSource again',
+  };
+  return [correct, restore];
+}
+
 export function dataRecovery(input: PlannerInput): readonly Remedy[] {
   const { active, ended = [], hold } = input.state.restore ?? {};
   // A restore with an outcome only cleans up, which may need the next restore.
@@ -202,15 +223,10 @@ export function dataRecovery(input: PlannerInput): readonly Remedy[] {
   if (open !== undefined) return [manual(`wait for restore ${open.name}`)];
   const point = restorePoint(input);
   const mounts = storageRecovery(input, point === undefined);
-  const { clone } = input.desired;
-  const otherSource =
-    clone && awaitsClone(input.state)
-      ? `correct the cause and restore backup ${clone.backup} of spec.dataSource again, or clone an earlier time or another backup`
-      : 'restore a backup of another database, or one imported from its storage';
   if (point === undefined)
     return [
       ...mounts,
-      manual(otherSource),
+      ...otherSources(input),
       {
         action: 'DeleteDatabase',
         keepBackups: true,

@@ -2,6 +2,7 @@
 
 import type { Informer } from '../../../../../engine/informer.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../../../engine/store.ts';
+import { namedSource } from '../../../../../model/kinds/dataSource.ts';
 import { type Named, ObjectIndex, pathOf } from '../../../core/objectIndex.ts';
 
 export type BackupObject = StoredObject<'Backup'>;
@@ -35,7 +36,7 @@ export function sourceKeyOf({ kind, metadata, spec }: Reader): ObjectKey<'Backup
       ? null
       : { kind: 'Backup', namespace: backupNamespace ?? metadata.namespace, name: backup };
   }
-  const { dataSource } = spec;
+  const dataSource = namedSource(spec);
   return dataSource === undefined
     ? null
     : { kind: 'Backup', namespace: dataSource.namespace ?? metadata.namespace, name: dataSource.backup };

@@ -79,13 +79,26 @@ describe('several histories of one name', () => {
       'a copy in another namespace replaces nothing',
       [lost, backup('b', later('test/orders-5e6f7a8b', 6, 'continued'), 7)],
       {},
+      /^lost$/,
+    ],
+    [
+      'a copy is refreshed from its source',
+      [lost, backup('b', 'prod/orders-5e6f7a8b', 1)],
+      { fromNamespace: 'prod' },
+      /^b$/,
+    ],
+    ['a namespace without backups is refused', [lost], { fromNamespace: 'prod' }, /no backup of prod.orders/],
+    [
+      'an own empty start is no reason to ignore other data',
+      [empty, backup('b', 'prod/orders-5e6f7a8b', 1)],
+      {},
       /set directory/,
     ],
     [
       "the database's own namespace comes before newer data in another",
       [backup('b', 'test/orders-5e6f7a8b', 7), lost],
       {},
-      /set directory to shop.* or test/,
+      /^lost$/,
     ],
   ])('%s', (_, all, fields, expected) => {
     expect(chosen(all, fields)).toMatch(expected);

@@ -27,6 +27,8 @@ interface History<T> {
 
 const isUnrestored = (directory: string): boolean => parseDirectory(directory).kind === 'unrestored';
 
+const isIn = (namespace: string, directory = ''): boolean => directory.startsWith(`${namespace}/`);
+
 export const describeHistory = ({ directory, time }: Omit<History<unknown>, 'backups'>): string =>
   `${directory} (${isUnrestored(directory) ? 'begun without the earlier data, ' : ''}as of ${formatMoment(time)})`;
 
@@ -50,7 +52,7 @@ export function latestHistories<T extends Candidate>(
       time: Math.max(...backups.map(reachOf)),
     }),
   );
-  const own = histories.filter(({ directory }) => directory.startsWith(`${namespace}/`));
+  const own = histories.filter(({ directory }) => isIn(namespace, directory));
   return histories
     .filter((history) => !own.some((later) => replaces(later, history)))
     .sort(
@@ -61,12 +63,19 @@ export function latestHistories<T extends Candidate>(
     );
 }
 
+/** A clone in another namespace does not compete with the namespace's own data, unless that began empty. */
+function hasOwnData(all: readonly Candidate[], database: string, namespace: string): boolean {
+  const own = all.filter(({ status }) => status.source?.name === database && isIn(namespace, status.prefix));
+  return own.some(({ status }) => !isUnrestored(status.prefix ?? ''));
+}
+
 /** Without a backup or a time, this is the latest state that can be restored. It never guesses between two databases. */
 export function selectInStorage<T extends Candidate>(
-  all: readonly T[],
+  listed: readonly T[],
   {
     storage,
     database,
+    fromNamespace,
     directory,
     backup,
     pointInTime,
@@ -74,14 +83,18 @@ export function selectInStorage<T extends Candidate>(
   }: StorageSource & { readonly database: string },
   namespace: string,
 ): Result<{ readonly backup: T } & RestoreTarget, string> {
+  const prefersOwn = (backup ?? directory) === undefined && hasOwnData(listed, database, namespace);
+  const home = fromNamespace ?? (prefersOwn ? namespace : undefined);
+  const all = listed.filter(({ status }) => home === undefined || isIn(home, status.prefix));
   const inside = all.filter(({ status }) => directory === undefined || status.prefix === directory);
   const matching = inside.filter(({ name, status }) =>
     backup === undefined ? status.source?.name === database : name === backup,
   );
   const [first] = matching;
   if (first === undefined) {
-    const what = backup === undefined ? `of ${database}` : `named ${backup}`;
-    const found = distinct(all.map(({ status }) => `${status.source?.name} in ${status.prefix}`));
+    const owner = fromNamespace === undefined ? database : `${fromNamespace}/${database}`;
+    const what = backup === undefined ? `of ${owner}` : `named ${backup}`;
+    const found = distinct(listed.map(({ status }) => `${status.source?.name} in ${status.prefix}`));
     return err(
       `BackupStorage ${storage} has no backup ${what}${directory === undefined ? '' : ` in ${directory}`}; ${found.length === 0 ? 'it is empty, so check its bucket and prefix' : `it has backups of ${found.slice(0, 10).join(', ')}`}`,
     );
@@ -90,7 +103,7 @@ export function selectInStorage<T extends Candidate>(
   const latest = backup === undefined && point === undefined;
   const histories = latestHistories(
     all.filter(({ status }) => status.source?.name === database),
-    namespace,
+    home ?? namespace,
   );
   const choices = histories.map(describeHistory).join(' or ');
   if (backup === undefined && directory === undefined && histories.length > 1)

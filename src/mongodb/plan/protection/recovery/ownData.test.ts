@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest';
+import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { desired, host, observed } from '../../../../../test/support/plan/fixtures.ts';
+import type { Outcome } from '../../../../base/result.ts';
+import { awaitsCutover } from '../../core/activity/migration.ts';
+import type { StepResult } from '../../core/decisions.ts';
+import { initialState } from '../../core/state.ts';
+import type { Desired, State } from '../../core/types.ts';
+import { plan } from '../../plan.ts';
+import { applyOutcome, startStep } from '../../steps.ts';
+import { advance } from '../../updateState.ts';
+import { withRestore } from '../restore/state.ts';
+
+const OWN = { ownData: { storage: 'main' } };
+const SOURCE = { backup: 'nightly', oplogPosition: '1700000000:4' };
+const SEARCH = { kind: 'findOwnData' } as const;
+const world = observed({ hosts: [host('db1'), host('db2'), host('db3')] });
+
+const planOf = (state: State, want: Desired = desired(OWN)) =>
+  plan(world, want, advance(state, want, world, 0), 0);
+const searched = (outcome: Outcome<StepResult>, want = desired(OWN)): State =>
+  applyOutcome(startStep(initialState(want), SEARCH, 'id', 0), SEARCH, 'id', outcome, 0);
+const FAILED = { kind: 'failed', code: 'Unreachable', message: 'no route', retry: 'later' } as const;
+
+test('the search comes before everything else, and an empty storage lets the creation begin', () => {
+  expect(planOf(initialState(desired(OWN))).act?.steps).toEqual([SEARCH]);
+  const state = searched({ kind: 'done', result: {} });
+  expect(state.restore).toBeUndefined();
+  expect(planOf(state).act?.steps).toMatchObject([{ kind: 'ensureCredentials' }]);
+});
+
+test('nothing is created while the search fails, until the field is removed', () => {
+  const state = searched(FAILED);
+  expect(planOf(state)).toMatchObject({
+    act: null,
+    blocks: [{ by: 'DataSourceUnavailable', detail: expect.stringContaining('no route') }],
+  });
+  expect(planOf(state, desired()).act?.steps).toMatchObject([{ kind: 'ensureCredentials' }]);
+});
+
+test('earlier data takes precedence over a migration, which runs only without it', () => {
+  const want = desired({ ...OWN, migration: { secretRef: { name: 'source' } } });
+  const state = searched({ kind: 'done', result: { dataSource: SOURCE } }, want);
+  expect(state.restore).toEqual({ initialRestore: 'pending', dataSource: SOURCE });
+  expect(awaitsCutover(state)).toBe(false);
+  expect(awaitsCutover(searched({ kind: 'done', result: {} }, want))).toBe(true);
+});
+
+test('adding the field to a running database changes nothing', () => {
+  const db = new BackupFixture();
+  db.desired = { ...db.desired, ...OWN };
+  expect(db.plan().blocks).toEqual([]);
+  expect(db.steps()).not.toContainEqual(SEARCH);
+  expect(db.state.restore?.initialRestore).toBeUndefined();
+});
+
+test('a failed restore of the source is repeated once after each change of its storage', () => {
+  const db = new BackupFixture();
+  const { backup } = db.scene().observed;
+  db.state = withRestore(db.state, {
+    initialRestore: 'queued',
+    dataSource: SOURCE,
+    cloneAttempt: { number: 1, sourceRevision: 'wrong' },
+    hold: { reason: 'RestoreFailed', message: 'wrong password', namespaces: [] },
+  });
+  const attemptsWith = (sourceRevision: string) => {
+    db.observed = { backup: { ...backup!, sourceRevision } };
+    return db.perform().flatMap((step) => (step.kind === 'queueClone' ? step.attempt?.number : []));
+  };
+  expect(['wrong', 'corrected', 'corrected'].map(attemptsWith)).toEqual([[], [2], []]);
+});

@@ -1,0 +1,78 @@
+// @module-tag archive
+/** On hosts, the same documents create a database, and recover it on a new installation. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { windowPolicy } from '../../support/archive.ts';
+import { documentOf } from '../../support/backups.ts';
+import { MONGODB_7 } from '../../support/mongodb.ts';
+import { resticEnvironment } from '../../support/restic.ts';
+import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
+import { Stack } from '../../support/stack.ts';
+
+const SPEC = {
+  type: 'ReplicaSet',
+  members: 1,
+  version: MONGODB_7,
+  dataSource: { storage: 'disk', optional: true },
+  ...windowPolicy(),
+};
+const USER = {
+  username: 'app',
+  db: 'admin',
+  mongodbResourceRef: { name: 'shop' },
+  roles: [{ name: 'root', db: 'admin' }],
+};
+
+async function install(directory: string, password?: string): Promise<Stack> {
+  const stack = await Stack.start({ env: await resticEnvironment() });
+  onTestFinished(() => stack.stop());
+  await applyPassword(stack, password);
+  await stack.apply(
+    documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: directory, ...ENCRYPTION }),
+  );
+  await stack.apply(documentOf('MongoDB', 'shop', SPEC));
+  await stack.apply(documentOf('MongoDBUser', 'app', USER));
+  return stack;
+}
+
+async function untilRestorable(stack: Stack): Promise<void> {
+  const time = Date.now();
+  const ranges = async () => (await stack.status('shop')).backup?.restorable ?? [];
+  await stack.until(
+    async () => (await ranges()).some(({ to }) => Date.parse(to) > time),
+    'a restorable range',
+  );
+}
+
+test('a running application continues with its data, its password and its CA', {
+  timeout: 900_000,
+}, async () => {
+  const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-own-data-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const lost = await install(directory);
+  await lost.run('wait', 'mongodbusers', 'app', '--for', 'Ready', '--timeout', '5m');
+  const client = await lost.connect('shop', 'app');
+  onTestFinished(() => client.close());
+  const orders = client.db('shop').collection('orders');
+  await untilRestorable(lost);
+  await orders.insertOne({ item: 'rope' });
+  await untilRestorable(lost);
+  await lost.stop();
+
+  const stack = await install(directory, 'a mistyped password');
+  await stack.until(
+    async () => (await stack.status('shop'))['blocks']?.[0]?.reason === 'DataSourceUnavailable',
+    'the block',
+  );
+  expect((await stack.status('shop'))['members']).not.toContainEqual(
+    expect.objectContaining({ state: 'PRIMARY' }),
+  );
+  await applyPassword(stack);
+  await expect
+    .poll(() => orders.insertOne({ item: 'chalk' }), { timeout: 480_000 })
+    .toMatchObject({ acknowledged: true });
+  expect(await orders.distinct('item')).toEqual(['chalk', 'rope']);
+  await untilRestorable(stack);
+});
