@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { Document, isMap, parse, stringify, visit } from 'yaml';
 import { z } from 'zod';
 import { operatorMongodbSpec, operatorUserSpec } from '../src/model/convert/mongodbComSchema.ts';
-import { backupObjectSchema, backupStorageSchema } from '../src/model/kinds/backup.ts';
+import { backupObjectSchema, backupStorageSchema } from '../src/model/index.ts';
 import { healthSchema } from '../src/model/kinds/health.ts';
 import { restoreSchema } from '../src/model/kinds/restore.ts';
 import { roleSchema } from '../src/model/kinds/role.ts';

@@ -5,6 +5,7 @@ export type { SecretDocument } from './convert/kubernetes.ts';
 export { convertMongodbCom, MONGODB_COM } from './convert/mongodbCom.ts';
 export * from './input/yaml.ts';
 export * from './kinds/backup.ts';
+export { type BackupStorage, backupStorageSchema } from './kinds/backupStorage.ts';
 export * from './kinds/event.ts';
 export * from './kinds/host.ts';
 export * from './kinds/maintenance.ts';

@@ -16,7 +16,7 @@ import { Installer } from '../../src/install/installer.ts';
 import { rcloneExecutable, rcloneInstaller, useRclone } from '../../src/install/rclone.ts';
 import { cacheDirectory } from '../../src/install/settings.ts';
 import type { Source } from '../../src/install/source.ts';
-import { backupStorageSchema } from '../../src/model/kinds/backup.ts';
+import { backupStorageSchema } from '../../src/model/kinds/backupStorage.ts';
 import { folderOf } from '../../src/mongodb/effects/protection/backup/storage/storages.ts';
 import type { RcloneStorage } from '../../src/protocol/storage.ts';
 import { endingWithParent } from '../../src/system/environment.ts';

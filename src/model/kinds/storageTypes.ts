@@ -1,5 +1,5 @@
 /** What differs between the types of BackupStorage. */
-import type { BackupStorage } from './backup.ts';
+import type { BackupStorage } from './backupStorage.ts';
 
 type Spec = BackupStorage['spec'];
 

@@ -30,7 +30,6 @@ import { expectationsOf, withExpected } from './durations.ts';
 import { waitsForLocks } from './planLocks.ts';
 import { lastRehearsal, planRehearsal } from './rehearsal.ts';
 import { planRestore } from './restore.ts';
-import { usedNameWarnings } from './usedNames.ts';
 
 /** Previews applying a document. */
 export async function planDocument(
@@ -77,10 +76,7 @@ async function planSteps(
   current: StoredObject | null,
   generation: number,
 ): Promise<PlannedSteps & Partial<Pick<PlanAnswer, 'warnings'>>> {
-  if (isKind(object, 'Restore') && current === null) {
-    const plan: PlannedSteps & Partial<Pick<PlanAnswer, 'warnings'>> = await planRestore(deps, object);
-    return { ...plan, warnings: [...(await usedNameWarnings(deps, object)), ...(plan.warnings ?? [])] };
-  }
+  if (isKind(object, 'Restore') && current === null) return planRestore(deps, object);
   if (isKind(object, 'Rehearsal') && current === null) return planRehearsal(deps, object);
   if (isKind(object, 'MongoDB') && !isWatched(object)) {
     const rehearsal =

@@ -23,11 +23,13 @@ import { externalObstacle } from '../../../mongodb/plan/protection/restore/queue
 import type { AcceptedRestore } from '../../../mongodb/plan/protection/restore/types.ts';
 import { disruptionsOf } from '../../../mongodb/plan/steps.ts';
 import { supports } from '../../../protocol/features.ts';
+import { AgentMonitor } from '../../core/agentMonitor.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
 import { requestOf } from '../../objects/restores.ts';
 import { sceneOf } from '../../objects/scene.ts';
-import { measureCollections } from './collectionFiles.ts';
+import { topologyOf } from '../queries/service.ts';
+import { measureCollections, usedNameWarnings } from './collectionFiles.ts';
 import { waitsForLocks } from './planLocks.ts';
 
 const MEASURE_LIMIT: Millis = 10 * SECOND;
@@ -71,8 +73,11 @@ export async function planRestore(
   if (copy !== null) {
     const detail = waitReason(scene, copy);
     const waits = detail === null ? [] : [{ on: 'RestoreQueued', detail }];
-    const [measured, replayBytes] = await Promise.all([
-      measureCollections(deps, scene.all, copy.namespaces),
+    const monitor = new AgentMonitor(deps.agents);
+    const { members } = await topologyOf(deps, databaseKeyOf(object));
+    const [measured, usedNames, replayBytes] = await Promise.all([
+      measureCollections(monitor, members, copy.namespaces),
+      usedNameWarnings(monitor, members, spec),
       measureOplog(deps, cluster, { source: sourceOf(copy), time: copy.time }).catch(() => undefined),
     ]);
     const sizes = { ...measured, replayBytes };
@@ -82,7 +87,7 @@ export async function planRestore(
     return {
       ...previewLoss(scene, copy),
       steps: previewCollection(scene, copy, sizes),
-      warnings: warnings.map((message) => ({ path: 'spec.namespaces', message })),
+      warnings: [...usedNames, ...warnings.map((message) => ({ path: 'spec.namespaces', message }))],
       refusals: [],
       waits,
       converges: true,

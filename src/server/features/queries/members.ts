@@ -64,8 +64,9 @@ export async function askMembers<T>(
 export function askReplicaSets<T>(
   members: readonly MemberStatus[],
   ask: (ref: MemberRef) => Promise<T>,
+  isAsked = holdsData,
 ): Promise<Answers<T>> {
-  const withAgents = members.filter((member) => holdsData(member) && !member.external);
+  const withAgents = members.filter((member) => isAsked(member) && !member.external);
   const sets = [...Map.groupBy(withAgents, ({ replicaSet }) => replicaSet).values()];
   return askMembers(
     sets.map((set) => set.find(({ health }) => health === 'healthy') ?? set[0]!),

@@ -59,6 +59,9 @@ interface Obstacle {
   readonly isSkippable: boolean;
 }
 
+const membersIn = (sets: readonly SetObservation[]): readonly MemberSpace[] =>
+  sets.flatMap(({ space }) => space.members);
+
 const stoppedFor = (cramped: string): string => `the copy was stopped, because ${cramped}; ${MORE_SPACE}`;
 
 const spaceObstacle = (cramped: string): Obstacle => ({
@@ -150,7 +153,7 @@ export class CopyGuard {
 
   async #findObstacle(): Promise<Obstacle | undefined> {
     const observed = await this.#observe();
-    const members = observed.flatMap(({ space }) => space.members);
+    const members = membersIn(observed);
     if (!this.#options.isCommitted) requireSpace(members, SPACE_RESERVE);
     const cramped = crampedDisk(members, this.#written);
     const obstacles = cramped === null ? [] : [spaceObstacle(cramped)];
@@ -193,11 +196,7 @@ export class CopyGuard {
     const ended = build.then(() => true);
     while (!(await Promise.race([ended, pause(clock, POLL_INTERVAL)]))) {
       context.signal.throwIfAborted();
-      const observed = await this.#observe();
-      requireSpace(
-        observed.flatMap(({ space }) => space.members),
-        COPY_RESERVE,
-      );
+      requireSpace(membersIn(await this.#observe()), COPY_RESERVE);
     }
   }
 }

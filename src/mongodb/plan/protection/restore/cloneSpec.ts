@@ -1,5 +1,5 @@
 import { equalValues } from '../../../../base/equal.ts';
-import type { Backup, BackupStorage } from '../../../../model/kinds/backup.ts';
+import type { Backup, BackupStorage } from '../../../../model/index.ts';
 import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
 import { DELETED_SOURCE_ANNOTATION } from '../../../../model/kinds/deletion.ts';
 import { isHarmlessOption } from '../../../../model/mongodb/harmlessOptions.ts';
