@@ -75,6 +75,7 @@ describe.skipIf(ownCluster() === undefined)('resources in any order', { timeout:
     await team.apply(secretOf('snapshots', { password: 'a mistyped password' }));
     await orders.apply(RECOVERY);
     expect(await advised(team, 'orders', 'RestoreBackup')).toContain('oplogPosition');
+    expect((await team.phase('backupstorage/main', 'Failed')).status?.message).toContain('password');
     await team.apply(...snapshotStorage(site.s3));
     await orders.expectAcknowledgedWrites();
     await orders.delete();

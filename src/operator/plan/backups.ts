@@ -44,6 +44,10 @@ export function finishedStatus(status: Loose, remote: Loose | undefined): Loose 
 
 export function storageOutcome(status: ResourceStatus): Outcome {
   const condition = status.conditions?.find((item) => item.type === 'Ready');
+  const rejections = listAt(status, 'findings').flatMap((finding) => textAt(finding, 'problem') ?? []);
+  // A wrong password passes the access check.
+  if (condition?.status === 'True' && rejections.length > 0 && rejections.length === status['backups'])
+    return failed('BackupsUnusable', `None of its backups can be restored: ${rejections[0]}`);
   if (condition?.status === 'True') return ready('Ready');
   const message = condition?.message || 'Waiting for the first access check';
   return (status.phase === 'Failed' ? failed : pending)(condition?.reason ?? 'Waiting', message);

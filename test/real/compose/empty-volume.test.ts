@@ -20,6 +20,7 @@ describe.skipIf(noEngine)('an empty volume', () => {
     example = new Example(engine);
     await example.run('./prepare.sh');
     example.edit('belay.yaml', '"8.0"', `"${MONGODB_7}"`);
+    example.edit('belay.yaml', /^( +)backup:/m, '$1dataSource: {storage: backups, optional: true}\n$&');
     // As the example's comments say.
     example.edit('belay.yaml', / {2}type: Filesystem\n.*\n/, '');
     example.edit('belay.yaml', /# (?=type: S3|bucket|endpointUrl|credentialsSecretRef)/g, '');

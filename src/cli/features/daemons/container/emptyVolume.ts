@@ -1,10 +1,12 @@
 /** Fills an empty volume from the storage. The database is created with its `spec.dataSource`, so it never serves without the data. */
+
 import { belay } from '../../../../base/commandLine.ts';
 import { asBelayError, type BelayError, permanent, usage } from '../../../../base/error.ts';
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { listAll } from '../../../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../../../engine/store.ts';
 import { type DataSource, DEFAULT_PORT, type SourceDocument } from '../../../../model/index.ts';
+import { recoversOwnData } from '../../../../model/kinds/dataSource.ts';
 import { FIND_EARLIER_DATA_ANNOTATION } from '../../../../model/kinds/storageSource.ts';
 import { mapAt, textAt, valueAt } from '../../../../model/schema/paths.ts';
 import type { RecoveryRefusal } from '../../../../mongodb/plan/protection/backup/catalog/recoverySource.ts';
@@ -66,6 +68,13 @@ interface DatabaseStart extends Progress {
   readonly address: string;
   /** The BackupStorage that the file names for it. A trial's own document has none. */
   readonly storage: string | undefined;
+}
+
+/** A container recovers without the field. It searches before it creates the database, so that `--start-from` can still change. */
+export function withoutOwnData(document: SourceDocument): SourceDocument {
+  const { dataSource: _, ...spec } = mapAt(document.value, 'spec');
+  const isRedundant = recoversOwnData(valueAt(document.value, ['spec']));
+  return isRedundant ? { ...document, value: { ...mapAt(document.value), spec } } : document;
 }
 
 /** Returns the documents to apply. Waits while the storage cannot be read, and throws if its latest data cannot be restored. */

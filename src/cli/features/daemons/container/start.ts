@@ -18,7 +18,7 @@ import { type Local, lockDataDirectory, openLocal, type UpOptions } from '../up.
 import { buildsIn, keepBuilds, membersIn, reviewBuilds } from './builds.ts';
 import { connectionLines } from './connectionStrings.ts';
 import { checkDeclaration, servedDatabase } from './declaration.ts';
-import { untilRestorable, withEarlierData } from './emptyVolume.ts';
+import { untilRestorable, withEarlierData, withoutOwnData } from './emptyVolume.ts';
 import { type Health, HealthCheck, unhealthy, warningsOf, withFullVolume } from './health.ts';
 import { serveHealth } from './healthSocket.ts';
 import {
@@ -188,7 +188,7 @@ async function applyAtStart(container: Container, local: Local): Promise<readonl
     signal,
     adapt: (documents) => {
       storage = textAt(ofKind(documents, 'MongoDB')[0]?.value, 'spec', 'backup', 'storage');
-      return trial ? documents.map(forTrial) : documents;
+      return documents.map(withoutOwnData).map((document) => (trial ? forTrial(document) : document));
     },
     check: (documents) => checkDeclaration({ context, store, dataDir }, documents),
     beforeDatabases: (documents) => {
