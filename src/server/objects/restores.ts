@@ -29,8 +29,9 @@ import { contentNotes } from '../../mongodb/plan/protection/restore/contents.ts'
 import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
 import { plannedSettingsNotes, type SettingsInput } from '../../mongodb/plan/protection/restore/settings.ts';
 import { PREPARING } from '../../mongodb/plan/protection/restore/snapshots/preparation.ts';
-import { withRestore } from '../../mongodb/plan/protection/restore/state.ts';
+import { keptFor, withRestore } from '../../mongodb/plan/protection/restore/state.ts';
 import type { RestoreProblem, RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
+import { undoRefusal } from '../../mongodb/plan/protection/restore/undoRefusal.ts';
 import type { ApiDeps } from '../deps.ts';
 import { desiredOfNew, sceneOf } from './scene.ts';
 
@@ -79,11 +80,26 @@ async function inPlaceProblems(deps: ApiDeps, key: ObjectKey, spec: Spec): Promi
     return refused('is still restoring its spec.dataSource; wait until it is Ready');
   const request = await requestOf(deps, key, spec);
   const collections = collectionRequest(state, request, spec);
+  if (spec.undo !== undefined && collections === null && keptFor(state, spec.undo) === undefined) {
+    const message = await explainedUndo(deps, target, spec.undo);
+    if (message !== undefined) return [{ path: 'spec.undo', message }];
+  }
   const accepted = collections === null ? acceptRestore(scene, request) : undefined;
   const found = collections === null ? [] : collectionProblems(scene, collections);
   const refusals = accepted?.ok === false ? accepted.error : found;
   const problems = refusals.length === 0 ? await passwordProblems(deps, request) : refusals;
   return problems.map(({ field, message }) => ({ path: `spec.${field}`, message }));
+}
+
+async function explainedUndo(
+  { store }: ApiDeps,
+  database: ObjectKey,
+  undo: string,
+): Promise<string | undefined> {
+  const restores = (await listAll(store, 'Restore', { namespace: database.namespace }))
+    .filter(({ spec }) => spec.mongodbResourceRef.name === database.name)
+    .map(({ metadata, spec, status }) => ({ name: metadata.name, spec, status }));
+  return undoRefusal(database, undo, restores);
 }
 
 async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): Promise<readonly Problem[]> {

@@ -12,6 +12,7 @@ import { methodRestoreObstacle, restoreMethodOf } from './methods.ts';
 import { keptFor } from './state.ts';
 import { expiryProblem } from './ttlExpiry.ts';
 import type { AcceptedRestore, RestoreProblem, RestoreRequest } from './types.ts';
+import { noPreviousData } from './undoRefusal.ts';
 
 export function acceptRestore(
   input: PlannerInput,
@@ -60,10 +61,7 @@ function resolveUndo(input: PlannerInput, request: RestoreRequest): RestoreReque
   const active = input.state.restore?.active;
   if (active?.name === undo && active.outcome === undefined)
     return refused(`restore ${undo} is still running`);
-  if (kept === undefined)
-    return refused(
-      `${input.desired.name} has no data from before restore ${undo}: it was not kept, has expired or is in use again`,
-    );
+  if (kept === undefined) return refused(noPreviousData(input.desired.name, undo));
   if (kept.backup !== undefined)
     return { ...request, source: safetySource(input, kept.backup), namespaces: kept.namespaces };
   const lost = kept.directories && setWithoutCopy(input, kept.directories);
