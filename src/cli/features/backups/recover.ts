@@ -2,10 +2,10 @@
 
 import type { Recovery } from '../../../api/recovery.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { usage } from '../../../base/error.ts';
+import { ignoring, permanent, usage } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import type { SourceDocument } from '../../../model/index.ts';
-import { mapAt, textAt } from '../../../model/schema/paths.ts';
+import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { applicationChanges } from '../../../mongodb/plan/protection/recovery/applications.ts';
 import { getObject } from '../../core/connection/client.ts';
 import { type Context, inform, printResult, warn } from '../../core/context.ts';
@@ -39,14 +39,49 @@ export function withReadOnlyStorage(document: SourceDocument): SourceDocument {
   return { ...document, value: { ...mapAt(document.value), spec } };
 }
 
+/** Moves a document of the lost database's namespace, with its reference to the database, to the new namespace. */
+function movedDocument(document: SourceDocument, from: string, to: string): SourceDocument {
+  const moved = (fields: Loose): Loose =>
+    fields['namespace'] === from ? { ...fields, namespace: to } : fields;
+  const value = mapAt(document.value);
+  const reference = mapAt(value, 'spec', 'mongodbResourceRef');
+  const spec = reference['namespace'] === from && {
+    spec: { ...mapAt(value, 'spec'), mongodbResourceRef: moved(reference) },
+  };
+  return { ...document, value: { ...value, metadata: moved(mapAt(value, 'metadata')), ...spec } };
+}
+
+/** Otherwise the files would change another namespace, and the recovery would then not find its storage. */
+function refuseForeignStorage(given: readonly SourceDocument[], storage: string, namespace: string): void {
+  const namespaces = given
+    .filter((document) => isOfKind(document, 'BackupStorage') && nameOf(document) === storage)
+    .map(({ value }) => textAt(value, 'metadata', 'namespace') ?? namespace);
+  const [other] = namespaces;
+  if (other === undefined || namespaces.includes(namespace)) return;
+  throw usage(
+    `the files declare BackupStorage ${storage} in namespace ${other}, and not in ${namespace}`,
+    `to recover in ${other}, pass -n ${other}; to recover its database in ${namespace}, add --from-namespace ${other}`,
+  );
+}
+
 export async function recover(context: Context, options: RecoverOptions, name: string): Promise<void> {
   const { client, namespace, terminal } = context;
   const { backup, fromNamespace, members, trial, setIsLost, print } = options;
-  const given = options.filename ? await readDocuments(context, options.filename) : [];
+  const read = options.filename ? await readDocuments(context, options.filename) : [];
+  const given = fromNamespace ? read.map((each) => movedDocument(each, fromNamespace, namespace)) : read;
   const declared = given.find((document) => isOfKind(document, 'MongoDB') && nameOf(document) === name);
   const storage = options.storage ?? onlyStorage(given, declared);
   const needed = given.filter((document) => isNeeded(document, name, print));
-  await applyAll(context, trial ? needed.map(withReadOnlyStorage) : needed);
+  refuseForeignStorage(given, storage, namespace);
+  const existing = await getObject(client, 'mongodb', namespace, name).catch(ignoring('NotFound'));
+  if (existing && trial)
+    throw permanent(
+      'AlreadyExists',
+      `MongoDB ${namespace}/${name} exists`,
+      `run the trial in another namespace, with -n NAMESPACE --from-namespace ${fromNamespace ?? namespace}`,
+    );
+  // The control plane refuses an existing database, whose Secrets and users must then stay as they are.
+  if (!existing) await applyAll(context, trial ? needed.map(withReadOnlyStorage) : needed);
   if (trial && !(await getObject(client, 'backupstorages', namespace, storage)).spec.readOnly)
     warn(context, `BackupStorage ${storage} lacks spec.readOnly, so its checks write test files`);
 

@@ -1,0 +1,49 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type CliRig, makeCli, ORDERS_YAML, type Ran } from '../../../../test/support/cli/rig.ts';
+
+let cli: CliRig;
+const FILE = [
+  { kind: 'BackupStorage', name: 'local', spec: { type: 'Filesystem', path: '/var/tmp/backups' } },
+  {
+    kind: 'MongoDBUser',
+    name: 'app',
+    spec: {
+      username: 'app',
+      mongodbResourceRef: { name: 'orders', namespace: 'default' },
+      roles: [{ name: 'read', db: 'shop' }],
+    },
+  },
+]
+  .map(({ kind, name, spec }) =>
+    JSON.stringify({ apiVersion: 'belay.dev/v1', kind, metadata: { name, namespace: 'default' }, spec }),
+  )
+  .join('\n---\n');
+const recover = (...flags: string[]): Promise<Ran> =>
+  cli.belay(['restore', 'recover', 'orders', '-f', '-', ...flags], { stdin: FILE });
+const applied = async (kind: 'BackupStorage' | 'MongoDBUser') => (await cli.api.store.list({ kind })).items;
+
+beforeEach(async () => {
+  cli = await makeCli();
+  await cli.belay(['apply', '-f', '-'], { stdin: ORDERS_YAML });
+  await cli.api.control.engine.close();
+});
+afterEach(() => cli.close());
+
+test.each([
+  [[], 'MongoDB default/orders exists'],
+  [['--trial'], '-n NAMESPACE --from-namespace default'],
+  [['--trial', '-n', 'trial'], 'add --from-namespace default'],
+])('a recovery with %j is refused before it applies its files', async (flags, text) => {
+  expect((await recover(...flags)).err).toContain(text);
+  expect([...(await applied('BackupStorage')), ...(await applied('MongoDBUser'))]).toEqual([]);
+});
+
+test('--from-namespace applies the documents of that namespace in the new one', async () => {
+  await recover('--trial', '-n', 'trial', '--from-namespace', 'default');
+  expect(await applied('BackupStorage')).toMatchObject([
+    { metadata: { namespace: 'trial' }, spec: { readOnly: true } },
+  ]);
+  expect(await applied('MongoDBUser')).toMatchObject([
+    { metadata: { namespace: 'trial' }, spec: { mongodbResourceRef: { namespace: 'trial' } } },
+  ]);
+});
