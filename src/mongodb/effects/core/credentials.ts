@@ -61,6 +61,7 @@ export interface MemberCertificate {
 export interface Inheritance {
   readonly ca?: string | undefined;
   readonly addresses: readonly string[];
+  readonly avoided?: readonly string[];
 }
 
 /** One instance per control plane. It caches no secrets. */
@@ -95,9 +96,9 @@ export class Credentials {
   ): Promise<Recovered | null> {
     const prepared = clone && (await this.#secrets.get(recoverySecrets(namespace, name) + clone.backup));
     if (!prepared) return null;
-    const { ca, addresses }: Inheritance = JSON.parse(prepared.reveal());
+    const { ca, ...places }: Inheritance = JSON.parse(prepared.reveal());
     if (ca !== undefined) await this.#secrets.ensure(databaseCaSecret(uid), () => ca);
-    return { addresses, keepsCa: ca !== undefined };
+    return { ...places, keepsCa: ca !== undefined };
   }
 
   /** The password in this sealed secret, generated on first use. */

@@ -14,6 +14,8 @@ export interface Predecessor {
 export interface Recovered {
   /** The `host:port` that they use. The members take these where they can. */
   readonly addresses: readonly string[];
+  /** For a trial, the addresses of the lost database. No member takes their ports, so that its clients cannot write to the trial. */
+  readonly avoided?: readonly string[];
   readonly keepsCa: boolean;
 }
 

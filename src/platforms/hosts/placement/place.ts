@@ -293,10 +293,16 @@ function spread(
   return best ?? (candidates[0] as Machine);
 }
 
+const portOf = (address: string): number => Number(address.split(':').at(-1));
+
+/** The ports that a trial leaves free. They count on every host, because another name may lead to it. */
+const avoidedPorts = ({ state }: PlacementInput): readonly ReservedPort[] =>
+  (state.clients?.recovered?.avoided ?? []).map((by) => ({ port: portOf(by), by, external: true }));
+
 /** The ports of this host on which the clients of a recovered database expect it. */
 const earlierPorts = ({ state }: PlacementInput, { address }: Machine): readonly number[] =>
   (state.clients?.recovered?.addresses ?? []).flatMap((earlier) => {
-    const port = Number(earlier.split(':').at(-1));
+    const port = portOf(earlier);
     return hostPort(address, port) === earlier ? port : [];
   });
 
@@ -314,6 +320,7 @@ function choosePort(
   const taken = new Map(host.portsTaken.map((p) => [p.port, p]));
   if (input.desired.port === null) {
     const from = host.firstPort ?? FIRST_PORT;
+    for (const avoided of avoidedPorts(input)) taken.set(avoided.port, avoided);
     const earlier = earlierPorts(input, host).filter((port) => !taken.has(port) && !own.includes(port));
     const free =
       (servesClients(member) ? earlier[0] : null) ?? firstClearOfExternal(from, taken, [...own, ...earlier]);

@@ -22,3 +22,15 @@ test.each<[number[], number | null, string]>([
     expected,
   );
 });
+
+test.each([
+  [['db1:27017'], '27018 27019'],
+  [['old:27018', 'old:27019'], '27020 27021'],
+  [['db1:28000'], '27017 27018'],
+])('a trial of the database at %j gets %s', (avoided, expected) => {
+  const want = desired({ port: null }, 2);
+  const state = { ...initialState(want), clients: { recovered: { addresses: [], avoided, keepsCa: true } } };
+  const hosts = [host('db1')];
+  const placed = placeAll({ observed: observed({ hosts }), desired: want, state, now: 0 }, state.members);
+  expect(placed.ok && [...placed.value.values()].map((p) => p.port).join(' ')).toBe(expected);
+});
