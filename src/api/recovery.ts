@@ -15,7 +15,8 @@ const REQUEST = z.strictObject({
   members: wholeNumber(1, 50)
     .optional()
     .describe('Members of each replica set, instead of the recorded number.'),
-  trial: flag.optional().describe('Create it without backups, and without asking for its earlier ports.'),
+  trial: flag.optional().describe('Create it without backups, and on other ports than it had.'),
+  pauseExpiry: flag.optional().describe('Keep TTL indexes from deleting the restored documents.'),
   setIsLost: flag.optional().describe('Confirms the loss of a replica set that Belay only backed up.'),
   dryRun: flag.optional().describe('Only return the document.'),
 });

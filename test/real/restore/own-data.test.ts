@@ -15,6 +15,7 @@ const SPEC = {
   type: 'ReplicaSet',
   members: 1,
   version: MONGODB_7,
+  maintenance: { interruption: 'Allowed' },
   dataSource: { storage: 'disk', optional: true },
   ...windowPolicy(),
 };

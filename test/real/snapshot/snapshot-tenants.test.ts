@@ -102,9 +102,12 @@ test('restore find prints the command for a dropped database, and the console ge
   await page.getByRole('radio', { name: 'Several collections' }).check();
   await page.getByRole('radio', { name: 'Just before a mistake' }).check();
   await page.getByRole('button', { name: 'Find drops and bursts' }).click();
-  const row = page.getByRole('row', { name: /dropDatabase crm \d/ });
+  // The drops of the copies in the previous test form a run with it.
+  const row = page.getByRole('row', { name: /dropDatabase crm (and )?\d/ });
   await row.getByRole('button', { name: 'Select the moment before' }).click({ timeout: stack.patience });
-  expect(await page.getByLabel('Names', { exact: true }).inputValue()).toBe('crm.*');
+  const names = page.getByLabel('Names', { exact: true });
+  expect((await names.inputValue()).split('\n')[0]).toBe('crm.*');
+  await names.fill('crm.*');
   await page.getByLabel('Restore as').fill('crm.*');
   expect(await inspect(page, 'restore-tenant')).toEqual([]);
   await page.getByRole('button', { name: 'Review the plan…' }).click();

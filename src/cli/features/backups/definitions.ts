@@ -209,6 +209,7 @@ export function restoreCommands(program: CliCommand): void {
     .option('--backup <name>', 'backup to restore with its oplog (default: the latest data)')
     .option('--from-namespace <name>', 'namespace that the database had (default: the current one)')
     .option('--members <number>', 'members of each replica set (default: as recorded)', parseCount)
+    .addOption(pauseExpiry())
     .option('--set-is-lost', 'confirm the loss of a replica set that Belay only backed up')
     .option('--print', 'print the MongoDB instead of creating it, to edit it for -f')
     .examples(

@@ -25,6 +25,7 @@ interface RecoverOptions extends WaitOptions {
   readonly fromNamespace?: string;
   readonly members?: number;
   readonly trial?: boolean;
+  readonly pauseExpiry?: boolean;
   readonly setIsLost?: boolean;
   readonly print?: boolean;
 }
@@ -66,7 +67,7 @@ function refuseForeignStorage(given: readonly SourceDocument[], storage: string,
 
 export async function recover(context: Context, options: RecoverOptions, name: string): Promise<void> {
   const { client, namespace, terminal } = context;
-  const { backup, fromNamespace, members, trial, setIsLost, print } = options;
+  const { backup, fromNamespace, members, trial, pauseExpiry, setIsLost, print } = options;
   const read = options.filename ? await readDocuments(context, options.filename) : [];
   const given = fromNamespace ? read.map((each) => movedDocument(each, fromNamespace, namespace)) : read;
   const declared = given.find((document) => isOfKind(document, 'MongoDB') && nameOf(document) === name);
@@ -89,7 +90,17 @@ export async function recover(context: Context, options: RecoverOptions, name: s
   const document = declared && mapAt(declared.value);
   const recovery = await client.call('POST namespaces/{ns}/backupstorages/{name}/recover', {
     params: { ns: namespace, name: storage },
-    body: { database: name, document, backup, fromNamespace, members, trial, setIsLost, dryRun: print },
+    body: {
+      database: name,
+      document,
+      backup,
+      fromNamespace,
+      members,
+      trial,
+      pauseExpiry,
+      setIsLost,
+      dryRun: print,
+    },
     signal: AbortSignal.timeout(SEARCH_TIMEOUT),
   });
   if (declared) inform(context, `the spec is that of ${declared.file}, and not the recorded one`);

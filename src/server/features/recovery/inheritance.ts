@@ -51,16 +51,18 @@ export async function restoreGeneratedPasswords(
   }
 }
 
-/** The database takes the CA, and with `keepsPorts` the addresses, when it is created from this backup. */
+/** The database takes the CA when it is created from this backup. A trial needs other ports, or applications would write to it. */
 export function prepareInheritance(
   { secrets }: Pick<ApiDeps, 'secrets'>,
   { namespace, name }: Database,
-  { backup, keepsPorts }: { readonly backup: string; readonly keepsPorts: boolean },
+  { backup, ports }: { readonly backup: string; readonly ports: 'same' | 'other' | 'any' },
   { ca, connection }: DatabaseRecord,
 ): Promise<void> {
+  const earlier = addressesIn(connection.connectionString);
   const inheritance: Inheritance = {
     ca,
-    addresses: keepsPorts ? addressesIn(connection.connectionString) : [],
+    addresses: ports === 'same' ? earlier : [],
+    ...(ports === 'other' && { avoided: earlier }),
   };
   return secrets.put(recoverySecrets(namespace, name) + backup, secret(JSON.stringify(inheritance)));
 }

@@ -23,7 +23,7 @@ export const ownDataFinder =
     if (kubernetes === undefined && typeof record !== 'string') {
       await restoreSecrets(deps, namespace, record);
       await restoreGeneratedPasswords(deps, { namespace, name }, record);
-      await prepareInheritance(deps, { namespace, name }, { backup, keepsPorts: true }, record);
+      await prepareInheritance(deps, { namespace, name }, { backup, ports: 'same' }, record);
     }
     return { backup, ...latestTargetOf(source.backup) };
   };

@@ -49,13 +49,15 @@ export async function recover(
 
   const backup = await importSource(deps, source);
   const changedSecrets = record ? await restoreSecrets(deps, database.namespace, record) : [];
-  const spec = { ...mapAt(document, 'spec'), dataSource: { backup, ...latestTargetOf(source.backup) } };
+  const dataSource = { backup, ...latestTargetOf(source.backup), pauseExpiry: request.pauseExpiry };
+  const spec = { ...mapAt(document, 'spec'), dataSource };
   const create = (object: Loose, dryRun = false): ReturnType<typeof applyDocument> =>
     applyDocument(deps, object, database.namespace, { by, dryRun, absent: 'create' });
   // The database is created last, because a repeated request is refused once it exists.
   await create({ ...document, spec }, true);
   const restored = record && (await restoreUsers(deps, database, record, create));
-  if (record) await prepareInheritance(deps, database, { backup, keepsPorts: !request.trial }, record);
+  const ports = request.trial ? 'other' : 'same';
+  if (record) await prepareInheritance(deps, database, { backup, ports }, record);
   const { warnings } = await create({ ...document, spec });
   const admissionNotes = warnings.map(({ path, message }) => `${path}: ${message}`);
   return {

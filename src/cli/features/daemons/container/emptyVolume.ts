@@ -124,7 +124,7 @@ async function recover(start: DatabaseStart, startFrom: string): Promise<DataSou
   );
   for (const user of users) context.terminal.out(`mongodbusers/${user} recovered`);
   for (const note of notes) warn(note);
-  await prepareInheritance(controlPlane, key, { backup: dataSource.backup, keepsPorts: false }, record);
+  await prepareInheritance(controlPlane, key, { backup: dataSource.backup, ports: 'any' }, record);
   const earlier = record.connection.connectionString;
   if (!addressesIn(earlier).includes(`${start.address}:${DEFAULT_PORT}`))
     warn(`in the applications, change the address in ${earlier} to ${start.address}:${DEFAULT_PORT}`);

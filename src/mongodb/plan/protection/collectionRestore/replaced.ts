@@ -1,6 +1,6 @@
 /** Keeps track of the collections that restores have replaced, until they are returned or dropped. */
 
-import { DAY, HOUR } from '../../../../base/units.ts';
+import { DAY, HOUR, SECOND } from '../../../../base/units.ts';
 import type { Restore } from '../../../../model/kinds/restore.ts';
 import { copiesCollections, OLD_NAMES } from '../../../../model/kinds/restoreNames.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -66,7 +66,7 @@ export function withResult(
 ): readonly ReplacedCollections[] {
   const succeeded = state === 'Succeeded';
   const keptFor = previousData === 'Discard' ? 0 : keepForMillis;
-  const until = at + (succeeded ? keptFor : Math.max(keptFor, KEPT_AFTER_FAILURE));
+  const until = at - (at % SECOND) + (succeeded ? keptFor : Math.max(keptFor, KEPT_AFTER_FAILURE));
   const earlier = all.flatMap((each): readonly ReplacedCollections[] => {
     if (each.uid !== replaced?.by) return [each];
     if (replaced.action === 'drop') return succeeded ? [] : [{ ...each, dropAt: at + DROP_RETRY }];
