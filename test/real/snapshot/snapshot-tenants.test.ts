@@ -103,7 +103,7 @@ test('restore find prints the command for a dropped database, and the console ge
   await page.getByRole('radio', { name: 'Just before a mistake' }).check();
   await page.getByRole('button', { name: 'Find drops and bursts' }).click();
   // The drops of the copies in the previous test form a run with it.
-  const row = page.getByRole('row', { name: /dropDatabase crm (and )?\d/ });
+  const row = page.getByRole('row').filter({ hasText: /dropDatabase\s*crm(?!_)/ });
   await row.getByRole('button', { name: 'Select the moment before' }).click({ timeout: stack.patience });
   const names = page.getByLabel('Names', { exact: true });
   expect((await names.inputValue()).split('\n')[0]).toBe('crm.*');
