@@ -92,7 +92,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   const migrationSource = await readMigrationSource(scope, database, stored.config);
   const roles = readRoles(scope, database);
   const backup = await resolveBackup(scope, project, database, stored.config);
-  const sourced = await resolveDataSource(scope, project, database, stored.config);
+  const sourced = await resolveDataSource(scope, project, database, stored.config, backup);
   await provideScratch(scope, project, resource);
   const generated = {
     password: randomBytes(48).toString('base64'),

@@ -1,8 +1,10 @@
 /** Resolves the certificates, roles and backup storages that a MongoDB refers to. */
 
+import { dataSourceProblems, recoversOwnData } from '../../model/kinds/dataSource.ts';
 import type { Loose } from '../../model/schema/paths.ts';
-import { messageOf } from '../http.ts';
+import { hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
+import { hostnamesOf } from '../plan/automationConfig.ts';
 import { storageNames } from '../plan/backups.ts';
 import {
   type Certificates,
@@ -15,7 +17,7 @@ import type { Database } from '../plan/database.ts';
 import { usesX509Members } from '../plan/internalCluster.ts';
 import type { StringMap } from '../plan/objects.ts';
 import type { AutomationConfig } from '../plan/shapes.ts';
-import { Halt, pending } from '../plan/status.ts';
+import { failed, Halt, pending } from '../plan/status.ts';
 import { check } from '../plan/validate.ts';
 import { publishStorage } from './backups.ts';
 import { refuse, type Scope } from './scope.ts';
@@ -82,19 +84,37 @@ export function readRoles(scope: Scope, { spec, model }: Database): readonly Loo
   return [...model.security.roles, ...referenced];
 }
 
-/** The backup policy to publish. While a storage is unusable the previous policy stays, and other changes go ahead. */
+/** An optional data source can only be published together with a backup policy for its storage. */
+export const outrunsBackup = ({ spec }: Database, backup: unknown): boolean =>
+  recoversOwnData(spec) && dataSourceProblems({ ...spec, backup }).length > 0;
+
+function dataSourceUnavailable({ name }: Database, error: unknown): unknown {
+  const reason = 'DataSourceUnavailable';
+  const message = `${name} does not start until it can search its storage for earlier data: ${messageOf(error)}`;
+  if (error instanceof Halt) return new Halt({ ...error.outcome, reason, message });
+  return hasStatus(error, 400) ? new Halt(failed(reason, message)) : error;
+}
+
+/**
+ * The backup policy to publish. While a storage is unusable the previous policy stays, and other changes go ahead.
+ * A new database that must search the storage waits instead.
+ */
 export async function resolveBackup(
   scope: Scope,
   project: Project,
-  { model, resource }: Database,
+  database: Database,
   config: AutomationConfig,
 ): Promise<unknown> {
+  const { model, resource } = database;
   if (model.backup === undefined) return undefined;
   try {
     for (const name of storageNames(resource)) await publishStorage(scope, project, name);
     return model.backup;
   } catch (error) {
+    const previous = config.belay?.spec?.backup;
+    if (hostnamesOf(config).length === 0 && outrunsBackup(database, previous))
+      throw dataSourceUnavailable(database, error);
     scope.warnings.push(`spec.backup: is not applied: ${messageOf(error)}`);
-    return config.belay?.spec?.backup;
+    return previous;
   }
 }
