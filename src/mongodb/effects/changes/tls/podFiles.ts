@@ -48,7 +48,7 @@ export async function readPodChains(
     const { certificateKeyFile: path, clusterFile } = (group && processOf(group, member)) ?? {};
     if (path === undefined) return [];
     const host = member.host ?? '';
-    let cause = 'its agent is not connected';
+    let cause: string | undefined;
     try {
       const files = [path, desired.kubernetes?.caFile ?? '', ...(clusterFile ? [clusterFile] : [])];
       const [pem, ca, own] = await Promise.all(files.map((file) => agents?.certificateFile?.(host, file)));
@@ -58,8 +58,11 @@ export async function readPodChains(
       if (agents?.host(host)?.connected) cause = asBelayError(error).message;
       else if (holdsSupplied(member)) return [];
     }
-    const message = `waiting for the certificate files of pod ${member.name}: ${cause}`;
-    return [{ member, secret: path, chain: err({ reason: 'SecretMissing', message }) }];
+    const message = `waiting for the certificate files of pod ${member.name}: ${cause ?? 'its agent is not connected'}`;
+    const problem = { reason: 'SecretMissing', message } as const;
+    return [
+      { member, secret: path, chain: err(cause === undefined ? { ...problem, unread: true } : problem) },
+    ];
   };
   return (await Promise.all(members.map(read))).flat();
 }

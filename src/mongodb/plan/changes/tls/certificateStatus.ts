@@ -58,7 +58,7 @@ const FLAW_CODES = { InvalidCertificate: 'CertificateInvalid', SecretMissing: 'C
 
 function suppliedReports(input: Input): readonly Report[] {
   const { observed, state, now } = input;
-  const [flaw] = Object.values(observed.certificates?.problems ?? {});
+  const flaw = Object.values(observed.certificates?.problems ?? {}).find(({ unread }) => !unread);
   const flaws = (more = ''): readonly ProblemDraft[] =>
     flaw === undefined ? [] : [problem(FLAW_CODES[flaw.reason], flaw.message + more)];
   const [first] = state.members

@@ -29,6 +29,8 @@ export interface CertificateProblem {
   readonly message: string;
   /** It depends on another Secret, which may be the next to be updated. */
   readonly mismatch?: true;
+  /** No agent could be asked for the pod's files, so nothing is known to be wrong with them. */
+  readonly unread?: true;
 }
 
 /** The validated certificates that the spec asks for, by member. A member without an offer keeps its certificate. */
