@@ -9,6 +9,7 @@ import type { Desired, State } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
 import { applyOutcome, startStep } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
+import { catalogProblems } from '../backup/catalog/problems.ts';
 import { withRestore } from '../restore/state.ts';
 
 const OWN = { ownData: { storage: 'main' } };
@@ -36,6 +37,15 @@ test('nothing is created while the search fails, until the field is removed', ()
     blocks: [{ by: 'DataSourceUnavailable', detail: expect.stringContaining('no route') }],
   });
   expect(planOf(state, desired()).act?.steps).toMatchObject([{ kind: 'ensureCredentials' }]);
+});
+
+test('no backup is advised before the search has ended', () => {
+  const db = new BackupFixture();
+  const codes = () => catalogProblems(db.scene(), false).map(({ code }) => code);
+  expect(codes()).toContain('NoBackup');
+  db.desired = { ...db.desired, ...OWN };
+  db.state = { ...db.state, searchesOwnData: true };
+  expect(codes()).not.toContain('NoBackup');
 });
 
 test('earlier data takes precedence over a migration, which runs only without it', () => {

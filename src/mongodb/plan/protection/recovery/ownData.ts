@@ -37,7 +37,9 @@ export const planOwnData: Planner = (input) => {
     blocked(
       'DataSourceUnavailable',
       `${desired.name} has no data, and cannot recover it from ${storage}: ${failure.message}`,
-      manual('correct the storage or its Secrets; the search is repeated'),
+      manual(
+        'correct the storage or its Secrets; the search is repeated, and the database starts empty if the storage then has no backups of it',
+      ),
       editSpec(
         'to start empty, remove spec.dataSource; the backups stay, and the status then offers to restore them',
         'spec.dataSource',

@@ -72,7 +72,7 @@ function noBackup(input: PlannerInput): readonly ProblemDraft[] {
   const { desired, state } = input;
   if (desired.deleting !== null || goodBackups(input).length > 0) return [];
   // The advice to take a backup would come before the restore of the data.
-  if (isDataMissing(state) || awaitsClone(state) || awaitsCutover(state)) return [];
+  if (isDataMissing(state) || state.searchesOwnData || awaitsClone(state) || awaitsCutover(state)) return [];
   const isScheduled = desired.backup?.pitr || desired.backup?.schedules.length;
   const message = `${desired.name} has no usable backup${isScheduled ? '' : ', and none is scheduled'}`;
   const remedy = {
