@@ -28,7 +28,13 @@ const binaries = object({
 });
 export type Binaries = z.output<typeof binaries>;
 
-const otherObject = object({ kind: text, name: text, summary: text, state: text });
+const otherObject = object({
+  kind: text,
+  name: text,
+  summary: text,
+  state: text,
+  dataSource: flag.exactOptional(),
+});
 export type OtherObject = z.output<typeof otherObject>;
 
 const { shape } = mongodbStatusSchema;

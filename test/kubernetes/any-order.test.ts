@@ -78,6 +78,9 @@ describe.skipIf(ownCluster() === undefined)('resources in any order', { timeout:
     expect((await team.phase('backupstorage/main', 'Failed')).status?.message).toContain('password');
     await team.apply(...snapshotStorage(site.s3));
     await orders.expectAcknowledgedWrites();
+    expect(await team.kubectl('get', 'events', '--field-selector=reason=DataSource')).toContain(
+      'is Succeeded',
+    );
     await orders.delete();
   });
 

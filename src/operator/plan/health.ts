@@ -98,16 +98,20 @@ export function otherObjectEvents(
   before: ResourceStatus | undefined,
   status: ResourceStatus | undefined,
 ): readonly (Reported & { readonly type: 'Normal' })[] {
-  const describe = ({ otherObjects = [] }: ResourceStatus = {}): readonly string[] =>
-    otherObjects.map(({ kind, name, summary, state }) => `${kind} ${name} (${summary}) is ${state}`);
-  const known = describe(before);
+  const describe = ({ otherObjects = [] }: ResourceStatus = {}): readonly Reported[] =>
+    otherObjects.map(({ kind, name, summary, state, dataSource }) => {
+      const text = `${kind} ${name} (${summary}) is ${state}`;
+      return dataSource
+        ? { reason: 'DataSource', message: `${text}; it restores spec.dataSource` }
+        : {
+            reason: 'ChangedOutsideKubernetes',
+            message: `${text}; it was created with Belay's CLI, console or API`,
+          };
+    });
+  const known = describe(before).map(({ message }) => message);
   return describe(status)
-    .filter((text) => !known.includes(text))
-    .map((text) => ({
-      type: 'Normal',
-      reason: 'ChangedOutsideKubernetes',
-      message: `${text}; it was created with Belay's CLI, console or API`,
-    }));
+    .filter(({ message }) => !known.includes(message))
+    .map((event) => ({ type: 'Normal', ...event }));
 }
 
 /** Longer messages are cut. */

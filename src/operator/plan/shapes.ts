@@ -52,7 +52,7 @@ interface StatusFields
   architecture: Texts<'mode'>;
   defaults: { revision: number; specHash: string };
   internalClusterDeferred: boolean;
-  otherObjects: Texts<'kind' | 'name' | 'summary' | 'state'>[];
+  otherObjects: (Texts<'kind' | 'name' | 'summary' | 'state'> & { dataSource?: boolean })[];
   replaced: Texts<'claimUid' | 'podUid'>;
   risks: Risk[];
 }

@@ -1,6 +1,8 @@
 /** The objects of a project's database that were created through Belay's own API, and so have no Kubernetes resource. */
 
 import type { OtherObject } from '../../api/automationStatus.ts';
+import { pointOf } from '../../base/oplogPosition.ts';
+import { formatMoment } from '../../base/units.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { textAt } from '../../model/schema/paths.ts';
 import { REQUESTED_BY_ANNOTATION } from '../../mongodb/effects/core/names.ts';
@@ -15,8 +17,15 @@ type Listed = StoredObject<keyof typeof LISTED>;
 function summaryOf(object: StoredObject): string {
   if (isKind(object, 'MongoDBUser')) return `${object.spec.username}@${object.spec.db}`;
   if (!isKind(object, 'Restore')) return textAt(object.spec, 'type') ?? '';
-  return object.spec.undo === undefined ? `backup ${object.spec.backup}` : `undo of ${object.spec.undo}`;
+  if (object.spec.undo !== undefined) return `undo of ${object.spec.undo}`;
+  const point = restoresDataSource(object) ? pointOf(object.spec) : undefined;
+  return `backup ${object.spec.backup}${point ? `, to ${formatMoment(point.time)}` : ''}`;
 }
+
+const restoresDataSource = (object: StoredObject): boolean =>
+  isKind(object, 'Restore') &&
+  isCloneRestore(object) &&
+  !object.metadata.annotations[REQUESTED_BY_ANNOTATION];
 
 export function otherObjects(
   informer: ApiDeps['informer'],
@@ -25,8 +34,6 @@ export function otherObjects(
   const { namespace, name, creationTimestamp } = database.metadata;
   const isOther = (object: Listed): boolean => {
     const { kind, metadata, spec } = object;
-    if (kind === 'Restore' && isCloneRestore(object) && !metadata.annotations[REQUESTED_BY_ANNOTATION])
-      return false;
     return (
       spec.mongodbResourceRef.name === name &&
       (spec.mongodbResourceRef.namespace ?? metadata.namespace) === namespace &&
@@ -47,6 +54,7 @@ export function otherObjects(
         name: object.metadata.name,
         summary: summaryOf(object),
         state: textAt(object.status, 'state') ?? textAt(object.status, 'phase') ?? 'Pending',
+        ...(restoresDataSource(object) && { dataSource: true }),
       })),
   );
 }

@@ -120,9 +120,14 @@ test('a database is rewound in place, the time after that is restorable, and an 
     ...['restore', 'create', 'orders', '--time', to],
     ...['--collection', 'shop.*', '--replace', '--name', name],
   ];
+  // Belay may drop a replaced collection while it is being read.
+  const tenantNow = (): Promise<RecordedState> =>
+    recordState(client).then(tenant, (error) =>
+      error.codeName === 'NamespaceNotFound' ? tenantNow() : Promise.reject(error),
+    );
   const replacedNames = (): Promise<unknown[]> => shop.listCollections({ name: /belay/ }).toArray();
   await shop.collection('series').insertOne({ n: 1, at: new Date() });
-  const damaged = tenant(await recordState(client));
+  const damaged = await tenantNow();
   expect((await stack.belay(rewind(time, 'unconfirmed'))).err).toMatch(
     /replaces the contents of shop\.\*.*--yes/s,
   );
@@ -131,11 +136,11 @@ test('a database is rewound in place, the time after that is restorable, and an 
   expect(tenant(state)).toEqual(tenant(before));
 
   await stack.run('restore', 'undo', 'first', '--name', 'undone', '--yes');
-  expect(tenant(await recordState(client))).toEqual(damaged);
+  expect(await tenantNow()).toEqual(damaged);
   expect((await stack.belay(['restore', 'undo', 'first', '--yes'])).err).toContain('no data from before');
   await untilSaved(db, base, later);
   await stack.run(...rewind(later, 'second'), '--previous-data', 'discard', '--yes');
-  expect(tenant(await recordState(client))).toEqual(tenant(before));
+  expect(await tenantNow()).toEqual(tenant(before));
   expect(await untilRestore(stack, 'first')).not.toHaveProperty('undoUntil');
   expect(await replacedNames()).not.toEqual([]);
   await stack.run('delete', 'restore', 'undone');
