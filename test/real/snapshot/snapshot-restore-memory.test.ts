@@ -140,10 +140,12 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
     // Fills the member's cache, which deleting its data frees.
     leave(1024 * MIB);
     await nextBackup(db, Date.parse(time));
-    await client
-      .db('shop')
-      .collection('items')
-      .updateMany({}, { $set: { other: 1 } });
+    // The size of an idle mongod differs between builds.
+    const filler = client.db('shop').collection('filler');
+    await stack.until(async () => {
+      await filler.insertOne({ text: 'x'.repeat(15 * MIB) });
+      return (await db.command({ serverStatus: 1 }))['mem'].resident > 550;
+    }, 'the member to use 550 MiB');
     await plan(JOB_MEMORY.small - 40 * MIB).toMatch(
       /of memory available and needs about .*raise the memory limit.*--previous-data discard/,
     );
