@@ -80,7 +80,7 @@ const problems = (...codes: readonly string[]) => codes.map((code) => ({ code, s
 
 test.each([
   [{ health: healthy, problems: problems('NoBackup', 'BackupsStarting') }, undefined, undefined],
-  [{ health: healthy, problems: problems('ArchiveUploadFailing') }, undefined, 'ArchiveUploadFailing'],
+  [{ health: healthy, problems: problems('ArchiveUploadFailing') }, 'BackupFailing', 'ArchiveUploadFailing'],
   [
     { health: healthy, conditions: [DATA_MISSING], problems: problems('StartedEmpty') },
     'DataMissing',

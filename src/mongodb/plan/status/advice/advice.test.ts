@@ -132,7 +132,7 @@ test('a clone that failed is advised to restore its source again', () => {
   const fixture = new BackupFixture();
   fixture.desired = { ...fixture.desired, clone: { backup: 'nightly' } };
   fixture.state = withRestore(fixture.state, { initialRestore: 'queued' });
-  expect(fixture.plan().blocks[0]?.fix).toContain('restore backup nightly of spec.dataSource again');
+  expect(fixture.plan().blocks[0]?.fix).toContain('belay restore create orders --backup nightly');
   expect(statusOf(fixture).problems?.map(({ code }) => code)).not.toContain('NoBackup');
 });
 
