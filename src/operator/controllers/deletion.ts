@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { kubectl } from '../../model/remedies/kubectl.ts';
 import { mapAt } from '../../model/schema/paths.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { type Goal, hostnamesOf, otherDeployment, withoutDeployment } from '../plan/automationConfig.ts';
@@ -36,15 +37,12 @@ export async function finalizeMongoDB(scope: Scope): Promise<void> {
   const keepsClaims = unarchived !== undefined && annotation !== 'force' && !claims.every(isDeleting);
   const deleteVolumes = isUnwanted && !keepsClaims;
   const deleteData = deleteVolumes || isEphemeral;
-  if (unarchived !== undefined) {
-    const names = claims.map(({ metadata }) => metadata.name).join(' ');
-    if (!keepsClaims) await scope.event('Warning', 'WritesLost', `The volumes go, although ${unarchived}`);
-    else if (isUnwanted)
-      await scope.event(
-        'Warning',
-        'ClaimsKept',
-        `The claims were kept, because ${unarchived}. Apply the MongoDB again to archive them, or give them up with: kubectl -n ${scope.namespace} delete pvc ${names}`,
-      );
+  if (unarchived !== undefined && !keepsClaims)
+    await scope.event('Warning', 'WritesLost', `The volumes go, although ${unarchived}`);
+  if (keepsClaims && isUnwanted) {
+    const command = kubectl(scope.namespace, 'delete', 'pvc', ...claims.map(({ metadata }) => metadata.name));
+    const remedy = `Apply the MongoDB again to archive them, or give them up with: ${command}`;
+    await scope.event('Warning', 'ClaimsKept', `The claims were kept, because ${unarchived}. ${remedy}`);
   }
   if (deleteData || !archives) await scope.cleanUp(() => removeDeployment(scope, deleteData, archives));
   if (deleteData) await deleteRecord(scope);
