@@ -4,7 +4,7 @@ import type { Suite, TestFile } from './files.ts';
 import type { FileResult } from './record.ts';
 
 /** As few as keep a run of CI under 40 minutes on two cores; a test checks that against the costs. */
-export const SHARES = 64;
+export const SHARES = 72;
 /** They need QEMU or buildah, and build a Debian system first. */
 const OUTSIDE_CI: readonly Suite[] = ['systemd', 'image'];
 
