@@ -137,13 +137,13 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
   });
 
   test('with less, it is refused, and the way that the message names works', async () => {
-    // Fills the member's cache, which deleting its data frees.
     leave(1024 * MIB);
     await nextBackup(db, Date.parse(time));
-    // The size of an idle mongod differs between builds.
-    const filler = client.db('shop').collection('filler');
+    // Each open cursor holds a sorted result in memory, which the member's restart frees.
+    const items = client.db('shop').collection('items');
+    const sorted = [{ $limit: 40_000 }, { $sort: { text: 1, _id: 1 } }];
     await stack.until(async () => {
-      await filler.insertOne({ text: 'x'.repeat(15 * MIB) });
+      await items.aggregate(sorted, { batchSize: 1 }).next();
       return (await db.command({ serverStatus: 1 }))['mem'].resident > 550;
     }, 'the member to use 550 MiB');
     await plan(JOB_MEMORY.small - 40 * MIB).toMatch(
