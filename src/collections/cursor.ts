@@ -36,33 +36,52 @@ interface CursorOptions {
   readonly timeout?: Millis | undefined;
 }
 
+export interface RawCursor {
+  /** Empty at the end. */
+  readonly next: () => Promise<Buffer[]>;
+  /** The server has closed the cursor, so `next` returns no further documents. */
+  readonly isExhausted: () => boolean;
+  readonly close: () => Promise<void>;
+}
+
 /**
- * Requests the next batch while the caller handles the current one. Leaving the loop closes the cursor. The driver keeps an index
- * of every document in a batch, which for the server's default of 16 MiB takes up to 1 GiB. So both size and number are limited.
+ * The driver keeps an index of every document in a batch, which for the server's default of 16 MiB takes up to 1 GiB. So both size
+ * and number are limited.
  */
-export async function* rawBatches(
+export function rawCursor(
   db: Db,
   command: Document,
   { batchBytes = BATCH_BYTES, timeout = COMMAND_TIMEOUT }: CursorOptions = {},
-): AsyncGenerator<Buffer[]> {
+): RawCursor {
   // Unlike `find`, this sends the read concern as it is.
   const cursor = db.runCursorCommand(command, { raw: true });
-  const nextBatch = async (): Promise<Buffer[]> =>
-    (await bounded(systemClock, cursor.hasNext(), timeout)) ? takeBatch(cursor, batchIn) : [];
-  let pending = nextBatch();
+  const next = async (): Promise<Buffer[]> => {
+    if (!(await bounded(systemClock, cursor.hasNext(), timeout))) return [];
+    const batch = await takeBatch(cursor, batchIn);
+    const fitting = Math.floor((batchBytes * batch.length) / sizeOf(batch));
+    cursor.setBatchSize(Math.max(1, Math.min(BATCH_DOCUMENTS, fitting)));
+    return batch;
+  };
+  return { next, isExhausted: () => cursor.id?.isZero() === true, close: () => cursor.close() };
+}
+
+/** Requests the next batch while the caller handles the current one. Leaving the loop closes the cursor. */
+export async function* batchesOf(cursor: RawCursor): AsyncGenerator<Buffer[]> {
+  let pending = cursor.next();
   try {
     for (let batch = await pending; batch.length > 0; batch = await pending) {
-      const fitting = Math.floor((batchBytes * batch.length) / sizeOf(batch));
-      cursor.setBatchSize(Math.max(1, Math.min(BATCH_DOCUMENTS, fitting)));
-      pending = nextBatch();
+      pending = cursor.next();
       pending.catch(() => {});
       yield batch;
     }
   } finally {
     // The server also closes an abandoned cursor, so the caller does not wait for this.
-    void pending.finally(() => cursor.close()).catch(() => {});
+    void pending.finally(cursor.close).catch(() => {});
   }
 }
+
+export const rawBatches = (db: Db, command: Document, options?: CursorOptions): AsyncGenerator<Buffer[]> =>
+  batchesOf(rawCursor(db, command, options));
 
 /** Each document has its own bytes, so keeping one does not keep its batch. */
 export async function* eachDocument(

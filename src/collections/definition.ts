@@ -23,6 +23,7 @@ const IGNORED_OPTIONS = [
   'autoIndexId',
   'flags',
   'recordIdsReplicated',
+  'recordPreImages',
   'timeseriesBucketsMayHaveMixedSchemaData',
 ];
 const DEFAULT_OPTIONS: Readonly<Record<string, unknown>> = {
@@ -65,6 +66,8 @@ export interface Difference {
   readonly kind: 'missing' | 'extra' | 'document' | 'order' | 'options' | 'index' | 'view';
   /** An `_id` as Extended JSON, or the name of an option or index. Absent for a whole collection. */
   readonly subject?: string;
+  /** The options that differ in an index that both sides have. */
+  readonly fields?: readonly string[];
 }
 
 export function definitionDifferences(
@@ -80,6 +83,9 @@ export function definitionDifferences(
   const indexes = differingIndexes(wanted.indexes, found.indexes);
   return [
     ...options.map((subject) => ({ namespace, kind: 'options' as const, subject })),
-    ...indexes.map((subject) => ({ namespace, kind: 'index' as const, subject })),
+    ...indexes.map((subject) => {
+      const [a, b] = [wanted.indexes.get(subject), found.indexes.get(subject)];
+      return { namespace, kind: 'index' as const, subject, ...(a && b && { fields: differingFields(a, b) }) };
+    }),
   ];
 }

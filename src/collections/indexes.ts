@@ -23,6 +23,21 @@ const OLD_INDEX_OPTIONS =
   storageEngine wildcardProjection weights default_language language_override textIndexVersion 2dsphereIndexVersion
   coarsestIndexedLevel finestIndexedLevel bits min max bucketSize`.split(/\s+/);
 
+/** The options that have an effect only with this type of key. Old servers stored them with any index. */
+const OPTIONS_BY_KEY_TYPE: Readonly<Record<string, readonly string[]>> = {
+  text: ['weights', 'default_language', 'language_override', 'textIndexVersion'],
+  '2dsphere': ['2dsphereIndexVersion', 'coarsestIndexedLevel', 'finestIndexedLevel'],
+  '2d': ['bits', 'min', 'max'],
+  geoHaystack: ['bucketSize'],
+};
+
+function optionsOfOtherKeyTypes(index: Fields): string[] {
+  const types = [...nestedFields(index, 'key').values()];
+  return Object.entries(OPTIONS_BY_KEY_TYPE).flatMap(([type, options]) =>
+    types.includes(type) ? [] : options,
+  );
+}
+
 export const indexesByName = (specs: readonly RawDocument[]): Map<string, Fields> =>
   new Map(
     specs
@@ -38,7 +53,8 @@ export const withoutSimpleCollation = (spec: RawDocument): RawDocument =>
 export function portableIndex(listed: Fields): Fields {
   const isOld = Number(listed.get('v') ?? 1) < 2;
   const options = [...listed].filter(([name]) => !isOld || OLD_INDEX_OPTIONS.includes(name));
-  const index = withPortableCollation(without(new Map(options), 'ns', 'originalSpec', ...WRITE_OPTIONS));
+  const ignored = ['ns', 'originalSpec', ...WRITE_OPTIONS, ...optionsOfOtherKeyTypes(listed)];
+  const index = withPortableCollation(without(new Map(options), ...ignored));
   for (const flag of INDEX_FLAGS) {
     if (hasFlag(index, flag)) index.set(flag, true);
     else index.delete(flag);

@@ -1,6 +1,7 @@
 /** The collections and indexes that a server has now. */
+
 import type { CollectionInfo, Db, MongoClient } from 'mongodb';
-import { NAMESPACE_NOT_FOUND, unless } from '../driver/command.ts';
+import { NAMESPACE_NOT_FOUND, unless, WHOLE_DEFINITIONS } from '../driver/command.ts';
 import type { Stored } from './collectionKind.ts';
 import { rawDocuments } from './cursor.ts';
 import { indexesByName, withoutSimpleCollation } from './indexes.ts';
@@ -30,7 +31,7 @@ export async function* applicationCatalog(
   client: MongoClient,
 ): AsyncGenerator<CollectionInfo & { readonly db: string }> {
   for (const db of await applicationDatabases(client)) {
-    const listing = client.db(db).listCollections({}, { nameOnly: false, ...BOUNDED });
+    const listing = client.db(db).listCollections({}, { ...WHOLE_DEFINITIONS, ...BOUNDED });
     for (const listed of await listing.toArray()) yield { ...listed, db };
   }
 }

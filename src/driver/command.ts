@@ -36,3 +36,6 @@ export const unless = <T>(codes: readonly number[], answer: Promise<T>): Promise
 export function ignoreRefusal(failure: unknown): undefined {
   if (codeOf(failure) === null) throw failure;
 }
+
+/** The options of `listCollections` for whole definitions. A validator can have a regular expression that JavaScript refuses. */
+export const WHOLE_DEFINITIONS = { nameOnly: false, bsonRegExp: true } as const;

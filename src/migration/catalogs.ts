@@ -7,7 +7,7 @@ import { type Difference, definitionDifferences } from '../collections/definitio
 import { splitNamespace } from '../collections/namespace.ts';
 import { ignoreRefusal } from '../driver/command.ts';
 import { beforeCutover, isCapped } from './catalog/changes.ts';
-import { selectedDatabases } from './catalog/databases.ts';
+import { isSelected, selectedDatabases } from './catalog/databases.ts';
 import { type Catalog, type CatalogPart, dataSizeOf, partsOf, readCatalogParts } from './catalog/read.ts';
 import { Collection, type Described, describe } from './collection.ts';
 import type { Context, Side } from './context.ts';
@@ -15,6 +15,9 @@ import type { Definer } from './definer.ts';
 import { differenceFailure, MigrationFailure } from './failure.ts';
 import { CATALOG_LANES } from './limits.ts';
 import type { CollectionState } from './target/checkpoint.ts';
+
+/** By namespace. */
+type Descriptions = ReadonlyMap<string, Described>;
 
 export class Catalogs {
   readonly #context: Context;
@@ -32,7 +35,7 @@ export class Catalogs {
     return readCatalogParts(client, wanted, { shardKeys: isRouter, signal: this.#context.signal });
   }
 
-  async #readSource(parts?: readonly CatalogPart[]): Promise<ReadonlyMap<string, Described>> {
+  async #readSource(parts?: readonly CatalogPart[]): Promise<Descriptions> {
     const { entries, unsupported } = await this.#read('source', parts);
     const reasons = unsupported.map(({ namespace, reason }) => `${namespace} ${reason}`).sort();
     if (reasons.length > 0)
@@ -70,6 +73,7 @@ export class Catalogs {
     const { namespace } = state;
     const collection = collections.get(namespace);
     if (collection) collection.isObsolete = true;
+    await collection?.scan?.cursor.close();
     await checkpoint.saveCollection(namespace, {
       namespace,
       identity: '',
@@ -108,16 +112,58 @@ export class Catalogs {
     await this.#begin(described, true);
   }
 
+  /**
+   * A catalog shows changes that no majority has yet. So the collections that would lose documents or indexes are read again once a
+   * majority has those changes, which also reveals a change that was rolled back.
+   */
+  async #committed(known: readonly CollectionState[], source: Descriptions): Promise<Descriptions> {
+    const changed = known
+      .filter(({ namespace, identity, definition }) => {
+        const described = source.get(namespace);
+        return (
+          described?.identity !== identity || (definition !== undefined && described.digest !== definition)
+        );
+      })
+      .map(({ namespace }) => namespace);
+    if (changed.length === 0) return source;
+    await this.#context.feed.awaitMajority();
+    const selected = changed.filter((name) => isSelected(this.#context.databases, splitNamespace(name)[0]));
+    const committed = new Map(source);
+    for (const namespace of changed) committed.delete(namespace);
+    for (const [namespace, described] of await this.#readSource(partsOf(selected)))
+      committed.set(namespace, described);
+    return committed;
+  }
+
+  /** An empty database still prevents another one whose name differs only in case. */
+  async #dropEmptyDatabases(dropped: readonly string[]): Promise<void> {
+    const { collections, target, writer } = this.#context;
+    const databaseOf = (namespace: string): string => splitNamespace(namespace)[0];
+    const inUse = new Set(
+      [...collections.values()]
+        .filter(({ isObsolete }) => !isObsolete)
+        .map(({ namespace }) => databaseOf(namespace)),
+    );
+    for (const db of new Set(dropped.map(databaseOf).filter((name) => !inUse.has(name)))) {
+      const { entries, unsupported } = await readCatalogParts(target.client, [{ db }], { shardKeys: false });
+      if (entries.size + unsupported.length === 0) await writer.dropDatabase(db);
+    }
+  }
+
   /** `known` has the states of the collections in the part of the catalog that was read. */
   async #reconcile(
     known: readonly CollectionState[],
-    source: ReadonlyMap<string, Described>,
+    latest: Descriptions,
     isReplaced: (namespace: string) => boolean,
   ): Promise<void> {
     const { collections, checkpoint } = this.#context;
+    const source = await this.#committed(known, latest);
     const knownNames = new Set(known.map(({ namespace }) => namespace));
     const added = [...source].filter(([namespace]) => !knownNames.has(namespace));
     if (added.length > 0) await this.#requireAbsent(partsOf(added.map(([namespace]) => namespace)));
+    // The new name of a renamed collection is recorded first, so that a forced cutover can report it as incomplete.
+    await inLanes(added, 4 * CATALOG_LANES, ([, described]) => this.#begin(described, false));
+    const dropped: string[] = [];
     await inLanes(known, CATALOG_LANES, async (state) => {
       const { namespace } = state;
       const [described, collection] = [source.get(namespace), collections.get(namespace)];
@@ -127,11 +173,12 @@ export class Catalogs {
         return;
       }
       await this.#discard(state);
-      if (described) return this.#begin(described, true);
-      await checkpoint.saveCollection(namespace, undefined);
-      collections.delete(namespace);
+      if (described) await this.#begin(described, true);
+      else dropped.push(namespace);
     });
-    await inLanes(added, 4 * CATALOG_LANES, ([, described]) => this.#begin(described, false));
+    if (dropped.length > 0) await this.#dropEmptyDatabases(dropped);
+    await Promise.all(dropped.map((namespace) => checkpoint.saveCollection(namespace, undefined)));
+    for (const namespace of dropped) collections.delete(namespace);
   }
 
   /** Loads the checkpoint's collections, and brings them in step with the source. */

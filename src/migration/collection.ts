@@ -1,6 +1,8 @@
 /** One copy of a collection or view. When the source's collection is replaced, a new object takes its place. */
 
+import type { RawCursor } from '../collections/cursor.ts';
 import { type Definition, digestOf } from '../collections/definition.ts';
+import type { Id } from '../collections/ids.ts';
 import { layoutOf } from './catalog/changes.ts';
 import type { CatalogEntry } from './catalog/read.ts';
 import { FETCH_IDS } from './limits.ts';
@@ -20,6 +22,13 @@ export function describe(source: CatalogEntry, targetIsRouter: boolean): Describ
   return { source, wanted, digest: digestOf(wanted), identity: `${source.uuid} ${layoutOf(wanted)}` };
 }
 
+/** The cursor of a capped collection's copy, which stays open between the slices. */
+export interface Scan {
+  readonly cursor: RawCursor;
+  /** The target has the documents up to this one from an interrupted copy. */
+  skipThrough: Id | undefined;
+}
+
 export class Collection {
   described: Described;
   /** Never ahead of the target's data. */
@@ -32,6 +41,7 @@ export class Collection {
   mayHaveTail = true;
   /** A document has failed in two rounds in a row. */
   isStuck = false;
+  scan: Scan | undefined;
   /** Shrinks if the documents are large. */
   idsPerFetch = FETCH_IDS;
 

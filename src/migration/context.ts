@@ -1,7 +1,7 @@
 /** The state that the parts of one attempt share. After an error, the next attempt starts from the checkpoint with a new context. */
 
 import { type Document, MaxKey, type MongoClient } from 'mongodb';
-import { rawBatches } from '../collections/cursor.ts';
+import { batchesOf, type RawCursor, rawCursor } from '../collections/cursor.ts';
 import type { Definition } from '../collections/definition.ts';
 import { type IdRange, idOf, isMaxKey, rangeQuery } from '../collections/ids.ts';
 import { splitNamespace } from '../collections/namespace.ts';
@@ -24,6 +24,8 @@ export interface Context {
   readonly source: Deployment;
   readonly target: Deployment;
   readonly databases: DatabaseSelection;
+  /** The user has said that the cutover need not wait for the writes to this collection. */
+  readonly isIgnored: (namespace: string) => boolean;
   readonly feed: Feed;
   /** Every read of the source sees the changes up to it. */
   position: FeedPosition;
@@ -51,21 +53,25 @@ export function saveState(
 export type Side = 'source' | 'target';
 
 /** Reads the stored documents. The target's primary has every acknowledged write, because each waited for a majority. */
-export async function* find(
+export async function openCursor(
   context: Context,
   side: Side,
   definition: Definition,
   query: Document,
-): AsyncGenerator<Buffer[]> {
+): Promise<RawCursor> {
   context.signal.throwIfAborted();
   const { client } = context[side];
   const { name, access } = await storedIn(client, definition);
   const readConcern = side === 'source' ? readConcernAt(context.position) : { level: 'local' };
-  yield* rawBatches(
+  return rawCursor(
     client.db(splitNamespace(definition.namespace)[0]),
     { find: name, ...access, ...query, readConcern },
     { batchBytes: context.throttle.batchBytes },
   );
+}
+
+export async function* find(...args: Parameters<typeof openCursor>): AsyncGenerator<Buffer[]> {
+  yield* batchesOf(await openCursor(...args));
 }
 
 /** Reads a range of the stored documents, in the order of their `_id`s. */

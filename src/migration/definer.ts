@@ -1,31 +1,22 @@
 /** Gives the copied collections their options and indexes. It works beside the rounds, because an index build can take hours. */
 import { BSON, type Document, type MongoClient } from 'mongodb';
 import { pause } from '../base/clock.ts';
-import { SECOND } from '../base/units.ts';
+import { formatList, SECOND } from '../base/units.ts';
 import { rawDocuments } from '../collections/cursor.ts';
 import { definitionDifferences } from '../collections/definition.ts';
 import { splitNamespace } from '../collections/namespace.ts';
 import { DUPLICATE_KEY } from '../driver/command.ts';
 import { systemClock } from '../system/clock.ts';
 import { beforeCutover, changeCommands, cutoverCommands } from './catalog/changes.ts';
-import { type CatalogEntry, partsOf, readCatalogParts } from './catalog/read.ts';
+import { type CatalogEntry, readEntry } from './catalog/read.ts';
 import type { Collection } from './collection.ts';
-import { type Context, type Deployment, saveState } from './context.ts';
-import { differenceFailure } from './failure.ts';
+import { type Context, saveState } from './context.ts';
+import { differenceFailure, MigrationFailure } from './failure.ts';
 import { COLLECTION_LANES } from './limits.ts';
-import { refusalCodeOf } from './target/command.ts';
+import { refusalCodeOf, TargetRefusal } from './target/command.ts';
 
 const CANNOT_CONVERT_TO_UNIQUE = 359;
 const UNIQUE_RETRIES = 4;
-
-export async function readEntry(
-  { client, isRouter }: Deployment,
-  namespace: string,
-): Promise<CatalogEntry | undefined> {
-  return (await readCatalogParts(client, partsOf([namespace]), { shardKeys: isRouter })).entries.get(
-    namespace,
-  );
-}
 
 /** A text that changes while the target builds an index, or scans one to make it unique. */
 export async function indexProgress(target: MongoClient): Promise<string> {
@@ -40,6 +31,13 @@ export async function indexProgress(target: MongoClient): Promise<string> {
     .map((operation) => operation.text('progress'))
     .sort()
     .join();
+}
+
+/** An index that a failed build has left on some shards can refuse the documents of the others. */
+function withPartialIndexes(error: unknown, { partialIndexes = [] }: CatalogEntry): unknown {
+  if (!(error instanceof TargetRefusal) || partialIndexes.length === 0) return error;
+  const cause = `only some shards of the source have the index ${formatList(partialIndexes)}`;
+  return new MigrationFailure('TargetRefused', `${error.message}; ${cause}`);
 }
 
 export class Definer {
@@ -124,7 +122,7 @@ export class Definer {
       const code = refusalCodeOf(error);
       const conflicts = (this.#conflicts.get(collection) ?? 0) + 1;
       const isConflict = code === CANNOT_CONVERT_TO_UNIQUE || code === DUPLICATE_KEY;
-      if (!isConflict || conflicts > UNIQUE_RETRIES) throw error;
+      if (!isConflict || conflicts > UNIQUE_RETRIES) throw withPartialIndexes(error, described.source);
       // The next round removes the duplicates, unless the source has them too. The caller then adds the collection again.
       this.#conflicts.set(collection, conflicts);
       return;

@@ -50,7 +50,7 @@ export class MigrationFailure extends BelayError {
   }
 }
 
-function describeDifference({ namespace, kind, subject }: Difference): string {
+export function describeDifference({ namespace, kind, subject, fields = [] }: Difference): string {
   const item = subject === undefined ? namespace : `the document ${subject} of ${namespace}`;
   switch (kind) {
     case 'missing':
@@ -64,7 +64,7 @@ function describeDifference({ namespace, kind, subject }: Difference): string {
     case 'options':
       return `the option ${subject} of ${namespace} differs`;
     case 'index':
-      return `the index ${subject} of ${namespace} differs`;
+      return `the index ${subject} of ${namespace} differs${fields.length > 0 ? ` in ${formatList(fields)}` : ''}`;
     case 'view':
       return `the view ${namespace} differs`;
   }

@@ -1,46 +1,55 @@
 /** Gives the target the TTLs and caps that it lacks until the cutover. The checkpoint has them, so no source is needed. */
 import { randomUUID } from 'node:crypto';
-import type { MongoClient } from 'mongodb';
+import { hasCode } from '../base/error.ts';
 import { inLanes } from '../base/lanes.ts';
 import { digestOf } from '../collections/definition.ts';
 import { RawDocument } from '../collections/rawDocument.ts';
+import { readEntry } from './catalog/read.ts';
 import { isRouter } from './commands.ts';
 import type { Deployment } from './context.ts';
-import { readEntry } from './definer.ts';
 import { MigrationFailure } from './failure.ts';
-import { COLLECTION_LANES } from './limits.ts';
+import type { FeedPosition } from './feed/types.ts';
+import { CATALOG_LANES } from './limits.ts';
 import { Checkpoint, type CollectionState } from './target/checkpoint.ts';
 import { TargetRefusal } from './target/command.ts';
 import { TargetWriter } from './target/writer.ts';
+import type { MigrationInput } from './types.ts';
 
 const hasSettings = ({ cutoverCommands = [] }: CollectionState): boolean => cutoverCommands.length > 0;
 
-/** Sets the TTLs and caps, and reads them back. It may be repeated. */
+async function applySettings(
+  target: Deployment,
+  writer: TargetWriter,
+  state: CollectionState,
+): Promise<void> {
+  const { namespace, cutoverCommands = [], definition } = state;
+  const refusals: unknown[] = [];
+  for (const bytes of cutoverCommands)
+    await writer
+      .define(namespace, Object.fromEntries(new RawDocument(bytes).fields()))
+      .catch((error: unknown) =>
+        error instanceof TargetRefusal ? refusals.push(error) : Promise.reject(error),
+      );
+  if (refusals.length > 0) throw refusals[0];
+  const found = await readEntry(target, namespace);
+  if (found === undefined || digestOf(found) !== definition)
+    throw new MigrationFailure('TargetRefused', `the target has not kept the TTL or the cap of ${namespace}`);
+}
+
+/** Sets the TTLs and caps, and reads them back. Returns the collections that refuse them. It may be repeated. */
 export async function applyCutoverSettings(
   target: Deployment,
   writer: TargetWriter,
   states: readonly CollectionState[],
-): Promise<void> {
-  await inLanes(
-    states.filter(hasSettings),
-    COLLECTION_LANES,
-    async ({ namespace, cutoverCommands = [], definition }) => {
-      // Only a forced cutover meets a definition that was being changed. It may no longer have the index.
-      const unlessChanging = (error: unknown): void => {
-        if (definition !== undefined || !(error instanceof TargetRefusal)) throw error;
-      };
-      for (const bytes of cutoverCommands)
-        await writer
-          .define(namespace, Object.fromEntries(new RawDocument(bytes).fields()))
-          .catch(unlessChanging);
-      const found = await readEntry(target, namespace);
-      if (definition !== undefined && (found === undefined || digestOf(found) !== definition))
-        throw new MigrationFailure(
-          'TargetRefused',
-          `the target has not kept the TTL or the cap of ${namespace}`,
-        );
-    },
+): Promise<readonly { readonly namespace: string; readonly error: unknown }[]> {
+  const refusals: { namespace: string; error: unknown }[] = [];
+  await inLanes(states.filter(hasSettings), 2 * CATALOG_LANES, (state) =>
+    applySettings(target, writer, state).catch((error: unknown) => {
+      if (!hasCode(error, 'TargetRefused')) throw error;
+      refusals.push({ namespace: state.namespace, error });
+    }),
   );
+  return refusals;
 }
 
 /** After a cutover was given up, marks the collections with TTLs or caps, so that they lose them and are verified again. */
@@ -54,18 +63,25 @@ export async function undoCutoverSettings(checkpoint: Checkpoint): Promise<void>
   await checkpoint.save({ hasCutoverSettings: false });
 }
 
-/**
- * Ends a migration whose source is lost, with the changes that the target has. Returns the collections that may be incomplete:
- * the feed omits them, or their copy or indexes were being renewed.
- * After an error that is no `MigrationFailure`, it may be called again.
- */
-export async function finishWithoutSource(
-  client: MongoClient,
-  id: string,
-  signal: AbortSignal = new AbortController().signal,
-): Promise<readonly string[]> {
-  const run = randomUUID();
-  const checkpoint = new Checkpoint(client, { migration: id, runner: run, run, hasClaimed: false }, signal);
+export interface ForcedResult {
+  /** The collections that the feed omits, whose copy or indexes were being renewed, or that refuse their TTL or cap. */
+  readonly incomplete: readonly string[];
+  /** The target lacks the changes after it. */
+  readonly position: FeedPosition | undefined;
+}
+
+/** Ends a migration with the changes that the target has. After an error that is no `MigrationFailure`, it may be called again. */
+export async function finishWithoutSource({
+  id,
+  runner,
+  target: client,
+  signal,
+}: Pick<MigrationInput, 'id' | 'runner' | 'target' | 'signal'>): Promise<ForcedResult> {
+  const checkpoint = new Checkpoint(
+    client,
+    { migration: id, runner, run: randomUUID(), hasClaimed: false },
+    signal,
+  );
   await checkpoint.claim();
   try {
     if (!checkpoint.state.wasVerified)
@@ -73,10 +89,12 @@ export async function finishWithoutSource(
     await checkpoint.save({ hasCutoverSettings: true });
     const states = await checkpoint.loadCollections();
     const target = { client, isRouter: await isRouter(client) };
-    await applyCutoverSettings(target, new TargetWriter(client, checkpoint, signal), states);
-    return states
-      .filter(({ stage, definition }) => stage !== 'verified' || definition === undefined)
-      .map(({ namespace }) => namespace);
+    const refusals = await applyCutoverSettings(target, new TargetWriter(client, checkpoint, signal), states);
+    const unfinished = states.filter(
+      ({ stage, definition }) => stage !== 'verified' || definition === undefined,
+    );
+    const incomplete = new Set([...unfinished, ...refusals].map(({ namespace }) => namespace));
+    return { incomplete: [...incomplete], position: checkpoint.state.position };
   } finally {
     await checkpoint.release();
   }

@@ -2,6 +2,7 @@
  * Copies, indexes and verifies the collections in slices, with a round after each. A slice and a round never run at once, so
  * an older version of a document cannot overwrite a newer one, and the position keeps up during a long copy.
  */
+
 import { pause } from '../base/clock.ts';
 import { inLanes } from '../base/lanes.ts';
 import type { Millis } from '../base/units.ts';
@@ -16,13 +17,14 @@ import { type VerifiedSlice, verifySlice } from './documents/verify.ts';
 import { isCursorLost } from './errors.ts';
 import { CATALOG_INTERVAL, CATALOG_TIME_SHARE, COLLECTION_LANES, ROUND_INTERVAL, SLICE } from './limits.ts';
 import { Rounds } from './rounds.ts';
+import { Trials } from './trials.ts';
 import { judge } from './verdict.ts';
 
 export type Work = 'copying' | 'indexing' | 'verifying';
 /** Called before each kind of work. */
 type WorkListener = (work: Work) => void;
 
-/** An interrupted capped collection comes first, because a round that names it would restart its copy. */
+/** A capped collection that has begun comes first, because the source closes an idle cursor. */
 function copyRank({ state, described }: Collection): number {
   if (state.stage === 'new') return 2;
   return isCapped(described.source) ? 0 : 1;
@@ -32,6 +34,7 @@ export class Follower {
   readonly #context: Context;
   readonly #definer: Definer;
   readonly #rounds: Rounds;
+  readonly #trials: Trials;
   readonly catalogs: Catalogs;
   /** Undefined until the catalogs were compared with nothing left to do. */
   #catalogsDueAt: Millis | undefined;
@@ -42,6 +45,7 @@ export class Follower {
     this.#context = context;
     this.#definer = new Definer(context, fail);
     this.catalogs = new Catalogs(context, this.#definer);
+    this.#trials = new Trials(context);
     this.#rounds = new Rounds(context, this.catalogs);
   }
 
@@ -49,15 +53,23 @@ export class Follower {
     return [...this.#context.collections.values()];
   }
 
-  #needsVerification = ({ state, isFollowed }: Collection): boolean =>
-    state.stage === 'copied' && (isFollowed || this.isSourceQuiet);
+  #needsVerification = ({ state, isFollowed, namespace }: Collection): boolean =>
+    state.stage === 'copied' && (isFollowed || (this.isSourceQuiet && !this.#context.isIgnored(namespace)));
 
   /** The earliest kind of work that a collection still needs; null if there is none. */
   get remainingWork(): Work | null {
-    const all = this.#all;
-    if (all.some(({ isCopied }) => !isCopied)) return 'copying';
-    if (all.some(({ isDefined }) => !isDefined)) return 'indexing';
-    return all.some(this.#needsVerification) ? 'verifying' : null;
+    return this.#workFor(this.#all);
+  }
+
+  /** Whether only the collections whose writes are ignored need work. */
+  get isReadyForCutover(): boolean {
+    return this.#workFor(this.#all.filter(({ namespace }) => !this.#context.isIgnored(namespace))) === null;
+  }
+
+  #workFor(collections: readonly Collection[]): Work | null {
+    if (collections.some(({ isCopied }) => !isCopied)) return 'copying';
+    if (collections.some(({ isDefined }) => !isDefined)) return 'indexing';
+    return collections.some(this.#needsVerification) ? 'verifying' : null;
   }
 
   /** Works on the collections for the time of a slice. */
@@ -90,10 +102,25 @@ export class Follower {
   async #copy(begin: WorkListener): Promise<void> {
     const uncopied = this.#all.filter(({ isCopied }) => !isCopied).sort((a, b) => copyRank(a) - copyRank(b));
     if (uncopied.length > 0) begin('copying');
+    if (!(await this.#trials.run(performance.now() + SLICE))) return;
+    for (const collection of this.#all) this.#definer.add(collection);
     await this.#slice(uncopied, async (collection, deadline) => {
       await copySlice(this.#context, collection, deadline);
       this.#definer.add(collection);
     });
+  }
+
+  catchUp(): Promise<void> {
+    return this.#rounds.catchUp();
+  }
+
+  /** Copies and indexes the remaining collections without a round, which would start them again if they are still written. */
+  async copyRemaining(): Promise<void> {
+    while (this.#all.some(({ isCopied, isDefined }) => !isCopied || !isDefined)) {
+      this.#context.signal.throwIfAborted();
+      await this.#copy(() => {});
+      await this.#definer.idle();
+    }
   }
 
   /** Waits briefly for the indexes, so that a small collection is complete within one step. */
@@ -133,7 +160,6 @@ export class Follower {
   /** Does a slice of each kind of work, and catches up. */
   async step(begin: WorkListener): Promise<void> {
     if (!this.isSourceQuiet) await this.#revokeVerifications();
-    for (const collection of this.#all) this.#definer.add(collection);
     await this.#copy(begin);
     const slices = this.remainingWork === 'copying' ? [] : await this.#verify(begin);
 

@@ -27,6 +27,10 @@ export const IDLE_INTERVAL: Millis = 10 * SECOND;
 /** A migration is caught up if it had nothing to do this recently, and has less than this to do now. */
 export const CAUGHT_UP_WITHIN: Millis = 15 * SECOND;
 export const CAUGHT_UP_BYTES: Bytes = 16 * MIB;
+/** A write that no majority has after this time shows that the source's replication has stalled. */
+export const MAJORITY_DELAY: Millis = 5 * SECOND;
+/** While the copy follows, the source's clients and index builds are listed at this interval. */
+export const RISK_INTERVAL: Millis = 3 * SECOND;
 /** The cutover begins once the source has had no writes for this long. */
 export const QUIET_PERIOD: Millis = 3 * SECOND;
 

@@ -1,7 +1,14 @@
 /** Collects a run's progress, and reports it. It outlives the attempts. */
 import type { Bytes, Millis } from '../base/units.ts';
-import { LISTED_NAMES, type MigrationProgress, type SourceWrites } from '../protocol/migrationProgress.ts';
-import type { FeedKind } from './feed/types.ts';
+import {
+  LISTED_NAMES,
+  type MigrationProgress,
+  RECENT_WRITES,
+  type SourceWrites,
+} from '../protocol/migrationProgress.ts';
+import { NO_MAJORITY } from './feed/commands.ts';
+import { type FeedKind, UNKNOWN_USER } from './feed/types.ts';
+import { Lag } from './lag.ts';
 import { CAUGHT_UP_BYTES, CAUGHT_UP_WITHIN } from './limits.ts';
 import type { CollectionState } from './target/checkpoint.ts';
 
@@ -37,17 +44,28 @@ export class Tracker {
   feed: FeedKind | null = null;
   collections: ReadonlyMap<string, Counted> = new Map();
   changesApplied = 0;
-  /** The target has the source's changes up to this time. */
-  followedUntil: Millis = performance.now();
+  readonly lag: Lag = new Lag(performance.now());
   /** When every collection was last copied, indexed and verified. */
   settledAt: Millis = Number.NEGATIVE_INFINITY;
   /** When the source will discard changes that the target needs. */
   windowEndsAt: Millis | null = null;
   retrying: string | undefined;
   sourceWrites: SourceWrites | undefined;
+  risks: SourceWrites | undefined;
+  /** When each user last wrote, by digest. The writes before this run are unknown. */
+  readonly #writers = new Map([[UNKNOWN_USER, performance.now()]]);
 
   constructor(send: (progress: MigrationProgress) => void) {
     this.#send = send;
+  }
+
+  recordWriter(digest: string): void {
+    this.#writers.set(digest, performance.now());
+  }
+
+  get recentWriters(): ReadonlySet<string> {
+    const since = performance.now() - RECENT_WRITES;
+    return new Set([...this.#writers].flatMap(([digest, at]) => (at > since ? digest : [])));
   }
 
   get stage(): MigrationProgress['stage'] {
@@ -63,17 +81,20 @@ export class Tracker {
   report(): void {
     const now = performance.now();
     const { outstanding, ...totals } = totalsOf(this.collections.values());
-    const isRecent = now - Math.min(this.settledAt, this.followedUntil) < CAUGHT_UP_WITHIN;
+    const { followedUntil, lacksMajority } = this.lag;
+    const retrying = this.retrying ?? (lacksMajority ? NO_MAJORITY : undefined);
+    const isRecent = now - Math.min(this.settledAt, followedUntil) < CAUGHT_UP_WITHIN;
     const isFinal = this.#stage === 'finishing' || this.#stage === 'done';
     this.#send({
       stage: this.#stage,
       feed: this.feed,
-      caughtUp: isFinal || (isRecent && outstanding < CAUGHT_UP_BYTES),
+      caughtUp: isFinal || (isRecent && !lacksMajority && outstanding < CAUGHT_UP_BYTES),
       ...totals,
       changesApplied: this.changesApplied,
-      lagMillis: isFinal ? 0 : Math.round(now - this.followedUntil),
+      lagMillis: isFinal ? 0 : Math.round(now - followedUntil),
       windowLeftMillis: this.windowEndsAt === null ? null : Math.max(0, Math.round(this.windowEndsAt - now)),
-      ...(this.retrying !== undefined && { retrying: this.retrying }),
+      ...(retrying !== undefined && { retrying }),
+      ...(this.risks !== undefined && { risks: this.risks }),
       ...(this.sourceWrites !== undefined && { sourceWrites: this.sourceWrites }),
     });
   }

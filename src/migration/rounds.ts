@@ -5,11 +5,12 @@ import type { Millis } from '../base/units.ts';
 import { publicNamespace } from '../collections/collectionKind.ts';
 import { idFrom, keyOf } from '../collections/ids.ts';
 import { splitNamespace } from '../collections/namespace.ts';
+import { expires } from './catalog/changes.ts';
 import type { Catalogs } from './catalogs.ts';
 import type { Collection } from './collection.ts';
 import { type Context, saveState } from './context.ts';
 import { applyChanges, type Change } from './documents/refetch.ts';
-import type { ChangeBatch, FeedPosition } from './feed/types.ts';
+import { type ChangeBatch, type FeedPosition, UNKNOWN_USER } from './feed/types.ts';
 import { COLLECTION_LANES, IDLE_INTERVAL, ROUND_IDS } from './limits.ts';
 
 /** Called with the documents that a round has read back, or has deferred. */
@@ -71,8 +72,20 @@ export class Rounds {
       await checkpoint.save({ position: batch.position });
       this.#savedAt = startedAt;
     }
-    tracker.followedUntil = startedAt - batch.lagMillis;
+    this.#recordWriters(batch);
+    tracker.lag.record(batch, startedAt);
     return batch.reachedEnd;
+  }
+
+  #recordWriters({ writes }: ChangeBatch): void {
+    const { collections, tracker, isIgnored } = this.#context;
+    for (const [stored, { plainDeletes, userDigests }] of writes) {
+      const namespace = publicNamespace(stored);
+      if (isIgnored(namespace)) continue;
+      const source = collections.get(namespace)?.described.source;
+      if (plainDeletes > 0 && !(source && expires(source))) tracker.recordWriter(UNKNOWN_USER);
+      for (const digest of userDigests) tracker.recordWriter(digest);
+    }
   }
 
   async #readWindow(): Promise<void> {

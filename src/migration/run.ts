@@ -1,9 +1,11 @@
 /** Runs a migration from its checkpoint until the cutover has succeeded. */
+
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { backoff } from '../base/backoff.ts';
 import { pause, repeat } from '../base/clock.ts';
 import { MINUTE, type Millis, SECOND } from '../base/units.ts';
+import { splitNamespace } from '../collections/namespace.ts';
 import { abortable, systemClock } from '../system/clock.ts';
 import { NoProgress, type Progress, whileProgressing } from '../system/progress.ts';
 import { retry } from '../system/retry.ts';
@@ -17,8 +19,9 @@ import { MigrationFailure } from './failure.ts';
 import { openFeed } from './feed/feed.ts';
 import { applyCutoverSettings, undoCutoverSettings } from './finish.ts';
 import { Follower } from './follower.ts';
-import { ROUND_INTERVAL, STALL_LIMIT } from './limits.ts';
+import { RISK_INTERVAL, ROUND_INTERVAL, STALL_LIMIT } from './limits.ts';
 import { Tracker } from './progress.ts';
+import { readRisks } from './risks.ts';
 import { Checkpoint, type Claimant } from './target/checkpoint.ts';
 import { TargetWriter } from './target/writer.ts';
 import { Throttle } from './throttle.ts';
@@ -38,20 +41,29 @@ interface Run {
   readonly advance: () => void;
 }
 
+/** Ends the attempt with the error of its background work. */
+type Fail = (error: unknown) => void;
+type Attempt<T> = (run: Run, signal: AbortSignal, fail: Fail) => Promise<T>;
+type Target = Pick<Context, 'checkpoint' | 'writer' | 'target' | 'signal'>;
+
 async function followUntilCutover(
   { input }: Run,
   context: Context,
   follower: Follower,
 ): Promise<MigrationResult> {
   const { tracker, signal } = context;
-  const isCutoverWanted = (): boolean => input.goal().phase === 'cutover';
   let cutover: Cutover | undefined;
+  let risksDueAt: Millis = 0;
   for (;;) {
     const startedAt = performance.now();
     // While the cutover waits, it is the source's writes that cause new work.
     await follower.step((work) => tracker.enter(cutover && tracker.sourceWrites ? 'waitingForQuiet' : work));
-    if (!isCutoverWanted()) [cutover, tracker.sourceWrites] = [undefined, undefined];
-    else cutover ??= await Cutover.begin(context, follower, isCutoverWanted);
+    if (input.goal().phase !== 'cutover') [cutover, tracker.sourceWrites] = [undefined, undefined];
+    else cutover ??= await Cutover.begin(context, follower, input.goal);
+    if (cutover === undefined && tracker.settledAt > 0 && startedAt >= risksDueAt) {
+      tracker.risks = await readRisks(context, follower.catalogs);
+      risksDueAt = performance.now() + RISK_INTERVAL;
+    }
     const result = await cutover?.attempt();
     if (result) return result;
     if (follower.remainingWork !== null && follower.remainingWork !== 'indexing') continue;
@@ -61,67 +73,86 @@ async function followUntilCutover(
   }
 }
 
-/** `fail` ends the attempt with the error of its background work. */
-async function attempt(
-  run: Run,
-  signal: AbortSignal,
-  fail: (error: unknown) => void,
-): Promise<MigrationResult> {
-  const { input, tracker, throttle, advance } = run;
-  const checkpoint = new Checkpoint(input.target, run.claimant, signal);
-  const writer = new TargetWriter(input.target, checkpoint, signal);
+async function claimCheckpoint({ input, claimant }: Run, signal: AbortSignal): Promise<Target> {
+  const checkpoint = new Checkpoint(input.target, claimant, signal);
   await checkpoint.claim();
   const target = { client: input.target, isRouter: await isRouter(input.target) };
+  return { checkpoint, writer: new TargetWriter(input.target, checkpoint, signal), target, signal };
+}
 
+/** Continues from the checkpoint's position, or from the source's current one. */
+async function startFollowing(run: Run, target: Target, fail: Fail): Promise<[Context, Follower]> {
+  const { input, tracker, throttle, advance } = run;
+  const { databases } = input;
+  const source = { client: input.source, isRouter: await isRouter(input.source) };
+  const includes = (db: string): boolean => isSelected(databases, db);
+  const isIgnored = (namespace: string): boolean =>
+    [namespace, `${splitNamespace(namespace)[0]}.*`].some((name) =>
+      input.goal().ignoredWrites?.includes(name),
+    );
+  let { position } = target.checkpoint.state;
+  const feed = await openFeed({ client: input.source, includes }, position?.kind);
+  if (position === undefined) {
+    position = await feed.position();
+    await target.checkpoint.save({ position });
+  } else {
+    // Another source, or one that has lost the position, must be refused before its catalog changes the target.
+    await feed.read(position, 1);
+  }
+  const collections: Context['collections'] = new Map();
+  const context = {
+    ...target,
+    source,
+    databases,
+    isIgnored,
+    feed,
+    position,
+    collections,
+    throttle,
+    tracker,
+    advance,
+  };
+  const follower = new Follower(context, fail);
+  await follower.catalogs.open();
+  [tracker.feed, tracker.collections] = [feed.kind, collections];
+  return [context, follower];
+}
+
+const migrate: Attempt<MigrationResult> = async (run, signal, fail) => {
+  const { input, tracker } = run;
+  const claimed = await claimCheckpoint(run, signal);
+  const { checkpoint } = claimed;
   const isResultUsable = checkpoint.state.result !== undefined && input.goal().phase === 'cutover';
   if (checkpoint.state.hasCutoverSettings && !isResultUsable) await undoCutoverSettings(checkpoint);
-  let { result, position } = checkpoint.state;
+  let { result } = checkpoint.state;
   if (result === undefined) {
-    const { databases } = input;
-    const source = { client: input.source, isRouter: await isRouter(input.source) };
-    const includes = (db: string): boolean => isSelected(databases, db);
-    const feed = await openFeed({ client: input.source, includes }, position?.kind);
-    if (position === undefined) {
-      position = await feed.position();
-      await checkpoint.save({ position });
-    } else {
-      // Another source, or one that has lost the position, must be refused before its catalog changes the target.
-      await feed.read(position, 1);
-    }
-    const collections: Context['collections'] = new Map();
-    const context = {
-      source,
-      target,
-      databases,
-      feed,
-      position,
-      writer,
-      checkpoint,
-      collections,
-      throttle,
-      tracker,
-      signal,
-      advance,
-    };
-    const follower = new Follower(context, fail);
-    await follower.catalogs.open();
-    [tracker.feed, tracker.collections] = [feed.kind, collections];
-    result = await followUntilCutover(run, context, follower);
+    result = await followUntilCutover(run, ...(await startFollowing(run, claimed, fail)));
     await checkpoint.save({ result, hasCutoverSettings: true });
+  } else {
+    const states = await checkpoint.loadCollections();
+    tracker.feed = result.mark.position.kind;
+    tracker.collections = new Map(states.map((state) => [state.namespace, { state, isFollowed: true }]));
   }
-
-  const states = await checkpoint.loadCollections();
-  tracker.feed = result.mark.position.kind;
-  tracker.collections = new Map(states.map((state) => [state.namespace, { state, isFollowed: true }]));
   tracker.enter('finishing');
-  await applyCutoverSettings(target, writer, states);
+  const states = [...tracker.collections.values()].map(({ state }) => state);
+  const [refusal] = await applyCutoverSettings(claimed.target, claimed.writer, states);
+  if (refusal !== undefined) throw refusal.error;
   tracker.retrying = undefined;
   tracker.enter('done');
   return result;
-}
+};
+
+const catchUpOnce: Attempt<void> = async (run, signal, fail) => {
+  const claimed = await claimCheckpoint(run, signal);
+  if (claimed.checkpoint.state.hasCutoverSettings) await undoCutoverSettings(claimed.checkpoint);
+  const [, follower] = await startFollowing(run, claimed, fail);
+  await follower.catchUp();
+  if (follower.remainingWork !== null) await follower.step(() => {});
+  await follower.copyRemaining();
+};
 
 /** Rejects with the first error of the attempt or of its background work, and ends that work. */
-async function attemptOnce(run: Run, outer: AbortSignal): Promise<MigrationResult> {
+async function attemptOnce<T>(attempt: Attempt<T>, run: Run, outer: AbortSignal): Promise<T> {
   const ended = new AbortController();
   const signal = AbortSignal.any([outer, ended.signal]);
   setMaxListeners(0, signal);
@@ -141,7 +172,7 @@ async function attemptOnce(run: Run, outer: AbortSignal): Promise<MigrationResul
 }
 
 /** Only the limit on the time without progress ends the retries of a temporary error. */
-function attemptUntilDone(run: Run, { signal }: Progress): Promise<MigrationResult> {
+function attemptUntilDone<T>(attempt: Attempt<T>, run: Run, { signal }: Progress): Promise<T> {
   const { tracker } = run;
   let [startedAt, quickFailures, repeats, lastCode] = [0, 0, 0, ''];
   const isTemporary = (error: unknown): boolean => {
@@ -160,12 +191,12 @@ function attemptUntilDone(run: Run, { signal }: Progress): Promise<MigrationResu
   const delay = (): Millis => backoff(quickFailures, FIRST_RETRY, LONGEST_RETRY);
   return retry({ limit: Number.POSITIVE_INFINITY, pause: delay, isTemporary, onRetry, signal }, () => {
     startedAt = performance.now();
-    return attemptOnce(run, signal);
+    return attemptOnce(attempt, run, signal);
   });
 }
 
 /** Rejects with a `MigrationFailure`, or with the reason of the signal. */
-export async function runMigration(input: MigrationInput): Promise<MigrationResult> {
+async function supervise<T>(attempt: Attempt<T>, input: MigrationInput): Promise<T> {
   const { id, runner, signal, target } = input;
   const claimant = { migration: id, runner, run: randomUUID(), hasClaimed: false };
   let isRunning = true;
@@ -189,7 +220,7 @@ export async function runMigration(input: MigrationInput): Promise<MigrationResu
         progress.advance();
         tracker.retrying = undefined;
       };
-      return attemptUntilDone({ input, claimant, tracker, throttle, advance }, progress);
+      return attemptUntilDone(attempt, { input, claimant, tracker, throttle, advance }, progress);
     });
   } catch (error) {
     throw error instanceof NoProgress ? new MigrationFailure('MigrationStalled', error.message) : error;
@@ -199,3 +230,8 @@ export async function runMigration(input: MigrationInput): Promise<MigrationResu
     await new Checkpoint(target, claimant, signal).release();
   }
 }
+
+export const runMigration = (input: MigrationInput): Promise<MigrationResult> => supervise(migrate, input);
+
+/** For a forced cutover: copies the changes that the source has now, without waiting for it to be quiet. */
+export const copyLastChanges = (input: MigrationInput): Promise<void> => supervise(catchUpOnce, input);

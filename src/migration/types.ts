@@ -1,13 +1,17 @@
 /** The inputs and the result of `runMigration`. */
 import type { MongoClient } from 'mongodb';
 import type { Bytes, Millis } from '../base/units.ts';
-import type { MigrationProgress } from '../protocol/migrationProgress.ts';
+import type { MigrationProgress, SourceWrites } from '../protocol/migrationProgress.ts';
 import type { DatabaseSelection } from './catalog/databases.ts';
 import type { WriteMark } from './feed/types.ts';
 
 export interface MigrationGoal {
   /** A return to `follow` cancels a cutover. From the stage `finishing` on, only the next run notices it. */
   readonly phase: 'follow' | 'cutover';
+  /** The cutover also waits until the recent writers have disconnected, and the index builds have ended. */
+  readonly waitsForClients?: boolean | undefined;
+  /** Namespaces, or `DATABASE.*`, whose writes do not hold up the cutover. */
+  readonly ignoredWrites?: readonly string[] | undefined;
   /** Limits the reads of the copy and the verification. Following changes is not limited. */
   readonly bytesPerSecond?: Bytes | undefined;
 }
@@ -36,4 +40,6 @@ export interface MigrationResult {
   readonly mark: WriteMark;
   readonly collections: number;
   readonly bytes: Bytes;
+  /** The clients and index builds that could still change the source. */
+  readonly risks?: SourceWrites;
 }

@@ -67,6 +67,8 @@ const LIMITATIONS = {
   previousArchive: 'archive the oplog to two storages at once',
   lastPosition: 'restore to the position after the last archived entry',
   migration: 'run a migration',
+  /** Includes ignoring the writes to some collections, and keeping the copy when other databases are selected. */
+  cutoverChecks: "wait for a source's clients, or ignore the writes to some of its collections",
   severalCollections: ['restore several collections at once', 'name one collection and its new name'],
   replaceCollections: ['replace collections', 'restore them under new names with restoreAs (--as)'],
   /** Includes recording the TTLs that a copy lacks, and naming the missing users. */

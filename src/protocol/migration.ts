@@ -31,8 +31,9 @@ export type MigrationJob = z.output<typeof migrationJob>;
 /** The settings that can change while a job runs. */
 const migrationControls = object({
   bytesPerSecond: number.exactOptional(),
+  ignoredWrites: list(text).exactOptional(),
   /** The agent gives up by itself, so that no cutover happens hours later while the control plane is down. */
-  cutover: object({ id: text, timeoutMillis: number }).exactOptional(),
+  cutover: object({ id: text, timeoutMillis: number, waitsForClients: flag.exactOptional() }).exactOptional(),
 });
 export type MigrationControls = z.output<typeof migrationControls>;
 
@@ -59,16 +60,23 @@ const failure = object({
 });
 export type MigrationJobFailure = z.output<typeof failure>;
 
+/** The collection in `admin` that lists the documents of the late writes. */
+export const LATE_WRITES = 'belayLateWrites';
+
 const cutoverRecord = object({
   /** On the clock of the host that opened the target. */
   at: time,
-  /** The source was not asked for its last writes. */
+  /** The cutover did not wait for a quiet source. */
   forced: flag,
   /** After a forced cutover, some of the collections that may lack documents or indexes. */
   incomplete: list(text),
   lateWrites: list(namespaceWrites),
   /** The source discarded a part of its history before it was read, so there may be more late writes. */
   hasGap: flag,
+  /** Those of the last check before the cutover. */
+  risks: sourceWritesSchema.exactOptional(),
+  /** Whether the collection `LATE_WRITES` has every late write. Absent if the agent does not fill it. */
+  areAllListed: flag.exactOptional(),
 });
 export type CutoverRecord = z.output<typeof cutoverRecord>;
 
@@ -78,6 +86,7 @@ export const migrationReport = object({
   /** The agent has read back that the target refuses the writes of applications, and no run has begun to open it. */
   closed: flag,
   bytesPerSecond: number.exactOptional(),
+  ignoredWrites: list(text).exactOptional(),
   progress: migrationProgressSchema.exactOptional(),
   /** The last cutover that the job was asked for. Once it has `ended`, it can no longer open the target. */
   cutover: object({
@@ -85,6 +94,8 @@ export const migrationReport = object({
     ended: flag,
     /** The last writes that it has waited for. */
     sourceWrites: sourceWritesSchema.exactOptional(),
+    /** The last error that has held it up since those writes. */
+    error: text.exactOptional(),
   }).exactOptional(),
   /** The agent has read back that the target accepts writes. */
   opened: cutoverRecord.exactOptional(),

@@ -1,9 +1,14 @@
 /** What the copy of a migration reports. It contains no secrets. */
+
 import { z } from 'zod';
+import { MINUTE, type Millis } from '../base/units.ts';
 import { flag, list, number, object, text } from './schema.ts';
 
 /** The longest list of names in a report. */
 export const LISTED_NAMES = 20;
+
+/** A client counts as a recent writer for this long. */
+export const RECENT_WRITES: Millis = 3 * MINUTE;
 
 const amounts = object({ total: number, copied: number, verified: number });
 
@@ -18,6 +23,8 @@ export const sourceWritesSchema = object({
   clients: list(
     object({ address: text, application: text.exactOptional(), user: text.exactOptional(), writing: flag }),
   ),
+  /** Such as `email_1 of shop.users`. */
+  indexBuilds: list(text).exactOptional(),
 });
 export type SourceWrites = z.output<typeof sourceWritesSchema>;
 
@@ -55,5 +62,7 @@ export const migrationProgressSchema = object({
   retrying: text.exactOptional(),
   /** Why the cutover is waiting. */
   sourceWrites: sourceWritesSchema.exactOptional(),
+  /** The connected clients that may have written recently, and the unfinished index builds. */
+  risks: sourceWritesSchema.exactOptional(),
 });
 export type MigrationProgress = z.output<typeof migrationProgressSchema>;

@@ -63,7 +63,9 @@ export async function recordData(
     ({ name }) => !['admin', 'config', 'local'].includes(name),
   )) {
     const db = client.db(database);
-    for (const { name, type, options = {} } of await db.listCollections({}, { nameOnly: false }).toArray()) {
+    for (const { name, type, options = {} } of await db
+      .listCollections({}, { nameOnly: false, bsonRegExp: true })
+      .toArray()) {
       if (name.startsWith('system.') && name !== 'system.js') continue;
       const namespace = `${database}.${name}`;
       state[`${namespace} options`] = `${type} ${optionsText(options)}`;

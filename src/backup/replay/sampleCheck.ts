@@ -1,4 +1,5 @@
 /** Compares a sample of the replayed oplog with the restored data of one replica set. */
+
 import type { MongoClient } from 'mongodb';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import { publicName, type Stored, storedAs } from '../../collections/collectionKind.ts';
@@ -6,6 +7,7 @@ import { rawDocuments } from '../../collections/cursor.ts';
 import { idFrom, isQueryable } from '../../collections/ids.ts';
 import { timeOf } from '../../collections/oplog/timestamp.ts';
 import { RawDocument } from '../../collections/rawDocument.ts';
+import { WHOLE_DEFINITIONS } from '../../driver/command.ts';
 import { inBatches } from '../storage/files.ts';
 import { type OplogSample, type SampledDocument, sameValue } from './sample.ts';
 
@@ -46,7 +48,7 @@ async function differenceOf(
 async function inspect(client: MongoClient, { db, name }: CollectionName): Promise<Checked | null> {
   const [info] = await client
     .db(db)
-    .listCollections({ name }, { nameOnly: false, ...BOUNDED })
+    .listCollections({ name }, { ...WHOLE_DEFINITIONS, ...BOUNDED })
     .toArray();
   if (!info?.info?.uuid) return null;
   const indexes = await client.db(db).collection(name).listIndexes(BOUNDED).toArray();

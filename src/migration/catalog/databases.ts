@@ -9,18 +9,27 @@ export interface DatabaseSelection {
   readonly exclude?: readonly string[] | undefined;
 }
 
-export const isSelected = ({ include = [], exclude = [] }: DatabaseSelection, db: string): boolean =>
-  isApplicationDatabase(db) && (include.length === 0 || include.includes(db)) && !exclude.includes(db);
+/** The target's database for trying definitions. */
+export const TRIAL_DATABASE = '__belay_trial';
+
+/** Atlas tests a cluster's availability with writes to such a database, and asks tools to ignore them. */
+export const isAtlasInternal = (db: string): boolean => db.startsWith('__mdb_internal_');
+
+export function isSelected({ include = [], exclude = [] }: DatabaseSelection, db: string): boolean {
+  const isIncluded = include.length === 0 ? !isAtlasInternal(db) : include.includes(db);
+  return isApplicationDatabase(db) && db !== TRIAL_DATABASE && isIncluded && !exclude.includes(db);
+}
+
+export async function applicationDatabases(client: MongoClient): Promise<string[]> {
+  // By default, a user who may not list all databases gets a part of them without an error.
+  const { databases } = await run(client, { listDatabases: 1, nameOnly: true, authorizedDatabases: false });
+  return (databases as Document[]).map(({ name }) => String(name)).filter(isApplicationDatabase);
+}
 
 export async function selectedDatabases(
   client: MongoClient,
   selection: DatabaseSelection,
 ): Promise<string[]> {
-  const selected = (names: readonly string[]): string[] =>
-    [...new Set(names)].filter((db) => isSelected(selection, db));
-  if (selection.include?.length) return selected(selection.include);
-  // By default, a user who may not list all databases gets a part of them without an error.
-  const list = { listDatabases: 1, nameOnly: true, authorizedDatabases: false };
-  const { databases } = await run(client, list);
-  return selected((databases as Document[]).map(({ name }) => String(name)));
+  const names = selection.include?.length ? selection.include : await applicationDatabases(client);
+  return [...new Set(names)].filter((db) => isSelected(selection, db));
 }

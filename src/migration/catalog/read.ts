@@ -131,7 +131,7 @@ async function listIndexes(db: Db, name: string, isSharded: boolean): Promise<re
   }));
 }
 
-async function readEntry(db: Db, listed: RawDocument, uuid: string, key?: Fields): Promise<CatalogEntry> {
+async function entryOf(db: Db, listed: RawDocument, uuid: string, key?: Fields): Promise<CatalogEntry> {
   const [name, kind] = [listed.text('name'), listed.text('type') as Definition['kind']];
   const all = kind === 'view' ? [] : await listIndexes(db, name, key !== undefined);
   const copiesByName = Map.groupBy(all, ({ spec }) => spec.text('name'));
@@ -195,7 +195,7 @@ export async function readCatalogParts(
       if (reason !== null) return void unsupported.push({ namespace, reason });
       if (isBuckets(name)) return;
       const uuid = (all.get(BUCKETS + name) ?? listed).document('info').uuid('uuid');
-      const entry = await readEntry(client.db(db), listed, uuid, shardKeys.get(namespace));
+      const entry = await entryOf(client.db(db), listed, uuid, shardKeys.get(namespace));
       if ([...entry.indexes.values()].some(hasInvalidTtl))
         unsupported.push({ namespace, reason: `has an index with an invalid ${TTL}` });
       else entries.set(namespace, entry);
@@ -214,4 +214,12 @@ export function partsOf(namespaces: Iterable<string>, databases: Iterable<string
     ...[...whole].map((db) => ({ db })),
     ...[...Map.groupBy(names, ([db]) => db)].map(([db, own]) => ({ db, names: own.map(([, name]) => name) })),
   ];
+}
+
+export async function readEntry(
+  { client, isRouter }: { readonly client: MongoClient; readonly isRouter: boolean },
+  namespace: string,
+): Promise<CatalogEntry | undefined> {
+  const { entries } = await readCatalogParts(client, partsOf([namespace]), { shardKeys: isRouter });
+  return entries.get(namespace);
 }

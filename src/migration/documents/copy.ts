@@ -10,8 +10,8 @@ import { BATCH_DOCUMENTS } from '../../collections/limits.ts';
 import { splitNamespace } from '../../collections/namespace.ts';
 import { DUPLICATE_KEY } from '../../driver/command.ts';
 import { beforeCutover, creationCommands, isCapped } from '../catalog/changes.ts';
-import type { Collection } from '../collection.ts';
-import { type Context, find, findRange, saveState } from '../context.ts';
+import type { Collection, Scan } from '../collection.ts';
+import { type Context, find, findRange, openCursor, saveState } from '../context.ts';
 import { MigrationFailure } from '../failure.ts';
 import { TargetRefusal } from '../target/command.ts';
 
@@ -86,11 +86,7 @@ async function copyRange(context: Context, collection: Collection, deadline: Mil
   else await saveState(context, collection, { stage: 'copying', next, bytes });
 }
 
-/**
- * A capped collection must keep its order, in which a cursor cannot start at a document. So it is copied in one slice, and
- * an interrupted copy skips the source's documents up to the target's last one.
- */
-async function copyCapped(context: Context, collection: Collection): Promise<void> {
+async function startScan(context: Context, collection: Collection): Promise<Scan> {
   const { source, wanted } = collection.described;
   const inOrder = (direction: number): Document => ({
     hint: { $natural: direction },
@@ -100,16 +96,40 @@ async function copyCapped(context: Context, collection: Collection): Promise<voi
   for await (const [last] of find(context, 'target', wanted, { ...inOrder(-1), limit: 1 }))
     skipThrough = idOf(last!);
   await saveState(context, collection, { stage: 'copying', bytes: 0 });
-  for await (const batch of find(context, 'source', source, inOrder(1))) {
+  return { cursor: await openCursor(context, 'source', source, inOrder(1)), skipThrough };
+}
+
+/** A document that was deleted and inserted again during the copy moves to the end. */
+async function append(context: Context, collection: Collection, documents: readonly Buffer[]): Promise<void> {
+  const { wanted } = collection.described;
+  if ((await context.writer.insert(wanted, documents)).length === 0) return;
+  await context.writer.delete(wanted, documents.map(idOf));
+  await insert(context, collection, documents);
+}
+
+/**
+ * A capped collection must keep its order, in which a cursor cannot start at a document. So its cursor stays open between the
+ * slices. It does not read ahead, and therefore sees the changes that a round has left to the copy.
+ */
+async function copyCapped(context: Context, collection: Collection, deadline: Millis): Promise<void> {
+  const scan = collection.scan ?? (await startScan(context, collection));
+  collection.scan = undefined;
+  while (!scan.cursor.isExhausted()) {
+    const batch = await scan.cursor.next();
     let first = 0;
-    while (skipThrough !== undefined && first < batch.length)
-      if (idOf(batch[first++]!).equals(skipThrough)) skipThrough = undefined;
-    await insert(context, collection, batch.slice(first));
+    while (scan.skipThrough !== undefined && first < batch.length)
+      if (idOf(batch[first++]!).equals(scan.skipThrough)) scan.skipThrough = undefined;
+    await append(context, collection, batch.slice(first));
     collection.state = { ...collection.state, bytes: collection.state.bytes + sizeOf(batch) };
     context.advance();
-    await context.throttle.pace(sizeOf(batch), Number.POSITIVE_INFINITY, context.signal);
+    const mayContinue = await context.throttle.pace(sizeOf(batch), deadline, context.signal);
+    if (batch.length === 0) break;
+    if (mayContinue || scan.cursor.isExhausted()) continue;
+    collection.scan = scan;
+    return;
   }
-  const wasEvicted = skipThrough !== undefined;
+  await scan.cursor.close();
+  const wasEvicted = scan.skipThrough !== undefined;
   await saveState(context, collection, {
     stage: wasEvicted ? 'new' : 'copied',
     size: collection.state.bytes,
@@ -123,7 +143,7 @@ export async function copySlice(context: Context, collection: Collection, deadli
   else if (collection.mayHaveTail && !isCapped(wanted)) await removeTail(context, collection);
   collection.mayHaveTail = true;
   if (wanted.kind === 'view') await saveState(context, collection, { stage: 'verified' });
-  else if (isCapped(wanted)) await copyCapped(context, collection);
+  else if (isCapped(wanted)) await copyCapped(context, collection, deadline);
   else await copyRange(context, collection, deadline);
   collection.mayHaveTail = false;
   context.advance();

@@ -153,6 +153,22 @@ async function removeEvicted(context: Context, collection: Collection): Promise<
   }
 }
 
+/** While a capped collection is copied, only the documents that the target has are changed. The copy appends the others in their order. */
+async function updateCopiedPart(
+  context: Context,
+  collection: Collection,
+  changes: readonly Change[],
+): Promise<readonly Id[] | null> {
+  for (const group of groupsOf(
+    collection,
+    changes.map(({ id }) => id),
+  )) {
+    const copied = (await fetch(context, 'target', collection, group)).map(idOf);
+    if ((await rewrite(context, collection, copied, 'upsert')).length > 0) return null;
+  }
+  return [];
+}
+
 /** Returns the `_id`s that must wait for the next round; null if only a new copy can make the collection equal. */
 export async function applyChanges(
   context: Context,
@@ -161,7 +177,8 @@ export async function applyChanges(
 ): Promise<readonly Id[] | null> {
   const { wanted } = collection.described;
   const capped = isCapped(wanted);
-  if (changes.some(({ id }) => !isQueryable(id)) || (capped && !collection.isCopied)) return null;
+  if (changes.some(({ id }) => !isQueryable(id))) return null;
+  if (capped && !collection.isCopied) return updateCopiedPart(context, collection, changes);
   // An insert moves a document to the end of a capped collection. An upsert in a sharded one would need the shard key.
   const needsInsert = ({ inserted }: Change): boolean => (capped ? inserted : wanted.shardKey !== undefined);
   const inPlace = changes.filter((change) => !needsInsert(change)).map(({ id }) => id);

@@ -1,7 +1,8 @@
+/** Observes the writes on a source: for a quiet period before the cutover, and for late writes after it. */
 import { inLanes } from '../../base/lanes.ts';
 import { publicNamespace } from '../../collections/collectionKind.ts';
 import { inTime, rawDocuments } from '../../collections/cursor.ts';
-import { formatId, idFrom } from '../../collections/ids.ts';
+import { formatId, type Id, idFrom } from '../../collections/ids.ts';
 import { isDumped, splitNamespace } from '../../collections/namespace.ts';
 import { NAMESPACE_NOT_FOUND, unless } from '../../driver/command.ts';
 import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
@@ -14,6 +15,10 @@ import { timestampOf } from './position.ts';
 import type { Feed, FeedPosition, NamespaceWrites, SourceActivity, WriteMark } from './types.ts';
 
 const LISTED_IDS = 5;
+/** An observation keeps this many `_id`s. */
+export const MOST_IDS = 100_000;
+
+export type NamespaceTest = (namespace: string) => boolean;
 
 type Counters = Readonly<Record<string, string>>;
 
@@ -63,8 +68,12 @@ async function uncoveredCounters(feed: Feed): Promise<Counters> {
   return writeCounters(feed, namespaces);
 }
 
-export async function markWrites(feed: Feed): Promise<WriteMark> {
-  const expiring = await expiryCounters(feed, await migratedDatabases(feed));
+/** `withExpiry` names the collections that have a TTL. It saves reading the whole catalog. */
+export async function markWrites(feed: Feed, withExpiry?: readonly string[]): Promise<WriteMark> {
+  const expiring =
+    withExpiry === undefined || feed.kind === 'none'
+      ? await expiryCounters(feed, await migratedDatabases(feed))
+      : await writeCounters(feed, withExpiry);
   return { expiring, uncovered: await uncoveredCounters(feed), position: await feed.latestPosition() };
 }
 
@@ -88,6 +97,7 @@ export const addWrites = (
 interface Changed {
   position: FeedPosition;
   writes: readonly NamespaceWrites[];
+  readonly documents: Map<string, Id[]>;
   /** The namespaces with a change that the TTL monitor cannot have made. */
   readonly written: Set<string>;
   /** The databases whose collections or indexes changed. */
@@ -96,26 +106,33 @@ interface Changed {
 }
 
 /** Reads past every write that the source has acknowledged so far. */
-async function changedSince(feed: Feed, position: FeedPosition): Promise<Changed> {
+async function changedSince(feed: Feed, position: FeedPosition, isIgnored: NamespaceTest): Promise<Changed> {
   const end = feed.kind === 'none' ? 0n : timestampOf(await feed.latestPosition());
   const changed: Changed = {
     position,
     writes: [],
+    documents: new Map(),
     written: new Set(),
     redefined: new Set(),
     userDigests: new Set(),
   };
+  let room = MOST_IDS;
   do {
     const batch = await feed.read(changed.position);
-    const writes = [...batch.writes].map(([stored, { total, plainDeletes }]) => {
+    const writes: NamespaceWrites[] = [];
+    for (const [stored, { total, plainDeletes, userDigests }] of batch.writes) {
       const namespace = publicNamespace(stored);
+      if (isIgnored(namespace)) continue;
       if (total > plainDeletes) changed.written.add(namespace);
-      const documents = batch.documents.get(stored)?.slice(0, LISTED_IDS) ?? [];
-      return { namespace, count: total, ids: documents.map(({ id }) => formatId(idFrom(id))) };
-    });
+      for (const digest of userDigests) changed.userDigests.add(digest);
+      const documents = batch.documents.get(stored)?.slice(0, Math.max(room, LISTED_IDS)) ?? [];
+      const ids = documents.map(({ id }) => idFrom(id));
+      room -= ids.length;
+      changed.documents.set(namespace, (changed.documents.get(namespace) ?? []).concat(ids));
+      writes.push({ namespace, count: total, ids: ids.slice(0, LISTED_IDS).map(formatId) });
+    }
     for (const namespace of [...batch.replaced, ...batch.altered])
       changed.redefined.add(splitNamespace(namespace)[0]);
-    for (const digest of batch.userDigests) changed.userDigests.add(digest);
     changed.writes = sumByNamespace([...changed.writes, ...writes]);
     changed.position = batch.position;
   } while (timestampOf(changed.position) < end);
@@ -146,15 +163,22 @@ async function withoutExpiry(
 }
 
 /** The writes since a mark. It throws while a write that the source has acknowledged cannot reach a majority. */
-export async function activitySince(feed: Feed, mark: WriteMark): Promise<SourceActivity> {
+export async function activitySince(
+  feed: Feed,
+  mark: WriteMark,
+  isIgnored: NamespaceTest = () => false,
+): Promise<SourceActivity> {
   // A write that ends after this call is among the changes that are read below.
-  const inProgress = await writesInProgress(feed);
+  const inProgress = (await writesInProgress(feed))?.filter(
+    ({ ns }) => !isIgnored(publicNamespace(String(ns))),
+  );
   const expiring = await writeCounters(feed, Object.keys(mark.expiring));
   const uncovered = await uncoveredCounters(feed);
-  const changed = await changedSince(feed, mark.position);
+  const changed = await changedSince(feed, mark.position, isIgnored);
   const unnamed = Object.keys({ ...mark.uncovered, ...uncovered })
     .filter((namespace) => uncovered[namespace] !== mark.uncovered[namespace])
-    .map((namespace) => ({ namespace: publicNamespace(namespace), count: 1, ids: [] }));
+    .map((namespace) => ({ namespace: publicNamespace(namespace), count: 1, ids: [] }))
+    .filter(({ namespace }) => !isIgnored(namespace));
   const named = await withoutExpiry(feed, mark, changed);
   const writes = addWrites(named, unnamed);
   const newlyExpiring = await expiryCounters(feed, changed.redefined);
@@ -163,7 +187,12 @@ export async function activitySince(feed: Feed, mark: WriteMark): Promise<Source
     mark: { position: changed.position, expiring: { ...newlyExpiring, ...expiring }, uncovered },
     quiet,
     writes,
+    documents: new Map(
+      [...named, ...unnamed].map(({ namespace }) => [namespace, changed.documents.get(namespace) ?? []]),
+    ),
     inProgress: inProgress?.length ?? null,
-    clients: quiet ? [] : await sourceClients(feed, inProgress ?? [], changed.userDigests),
+    clients: quiet
+      ? []
+      : ((await sourceClients(feed, inProgress ?? [], changed.userDigests)) ?? []).slice(0, LISTED_NAMES),
   };
 }

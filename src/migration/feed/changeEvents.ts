@@ -7,7 +7,7 @@ import { RawDocument } from '../../collections/rawDocument.ts';
 import { codeOf } from '../../driver/command.ts';
 import { hello, run } from '../commands.ts';
 import type { Changes, WriteKind } from './changes.ts';
-import { nullIfRefused } from './commands.ts';
+import { afterMajority, nullIfRefused } from './commands.ts';
 import { historyLost } from './position.ts';
 
 const CHANGE_STREAM_HISTORY_LOST = 286;
@@ -48,10 +48,11 @@ export async function contactShards(client: MongoClient, options: Document = {})
 }
 
 /** A router holds back events until every shard and the config servers have passed them. Idle ones advance only every 10 s. */
-async function advanceIdleShards(client: MongoClient): Promise<void> {
-  const readConcern = { level: 'majority', afterClusterTime: await clusterTimeOf(client) };
-  await contactShards(client, { readConcern });
-  await run(client, { find: 'version', readConcern }, 'config').catch(nullIfRefused);
+export async function advanceIdleShards(client: MongoClient): Promise<void> {
+  await afterMajority(await clusterTimeOf(client), async (options) => {
+    await contactShards(client, options);
+    await run(client, { find: 'version', ...options }, 'config').catch(nullIfRefused);
+  });
 }
 
 /** How far a stream without further events has read. The manual does not describe resume tokens, so the format is checked. */

@@ -1,5 +1,5 @@
 /** The feed of a sharded cluster, or of a replica set whose oplog the user may not read. Each read opens its own stream. */
-import type { Document } from 'mongodb';
+import type { Document, MongoClient } from 'mongodb';
 import { hasCode } from '../../base/error.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../../base/units.ts';
 import { splitNamespace } from '../../collections/namespace.ts';
@@ -9,6 +9,7 @@ import { hello, run } from '../commands.ts';
 import { MigrationFailure } from '../failure.ts';
 import {
   addEvent,
+  advanceIdleShards,
   type ChangeEvent,
   clusterTimeOf,
   contactShards,
@@ -94,8 +95,9 @@ async function checkHistory(source: EventSource, from: FeedPosition): Promise<vo
 
 async function read(source: EventSource, from: FeedPosition, changes: Changes): Promise<ChangeBatch> {
   await checkHistory(source, from);
+  const lastWrite = (await hello(source.client))['lastWrite']?.opTime.ts.toBigInt();
   const [start, end] = [timestampOf(from), await currentTime(source, 'majority')];
-  if (end <= start) return changes.batch(from, end);
+  if (end <= start) return changes.batch(from, end, lastWrite);
   let [lastEvent, count, reached] = [start, 0, end];
   for await (const event of eventsBetween(source, start, end)) {
     const ts = event.clusterTime.toBigInt();
@@ -112,6 +114,7 @@ async function read(source: EventSource, from: FeedPosition, changes: Changes): 
   return changes.batch(
     { ...from, shards, time: String(reached), ...(count > 0 && { lastEvent: String(lastEvent) }) },
     end,
+    lastWrite,
   );
 }
 
@@ -124,12 +127,20 @@ async function windowLeft(source: EventSource, position: FeedPosition): Promise<
 }
 
 /** `greeting` is the server's reply to `hello`. */
+const eventSource = (client: MongoClient, greeting: Document): EventSource => ({
+  client,
+  isRouter: isRouterReply(greeting),
+  isExpanded: greeting['maxWireVersion'] >= WIRE_VERSION_6_0,
+});
+
+/** Opens a stream with the feed's own options, because a service can refuse some of them. */
+export async function probeChangeStream(client: MongoClient, greeting: Document): Promise<void> {
+  const source = eventSource(client, greeting);
+  await firstEventAt(source, await currentTime(source, 'majority'));
+}
+
 export function changeStreamFeed(feedSource: FeedSource, greeting: Document, coversEvictions: boolean): Feed {
-  const source: EventSource = {
-    client: feedSource.client,
-    isRouter: isRouterReply(greeting),
-    isExpanded: greeting['maxWireVersion'] >= WIRE_VERSION_6_0,
-  };
+  const source = eventSource(feedSource.client, greeting);
   const position = async (level: 'majority' | 'latest'): Promise<FeedPosition> => ({
     kind: 'changeStream',
     history: await deploymentId(source),
@@ -142,6 +153,11 @@ export function changeStreamFeed(feedSource: FeedSource, greeting: Document, cov
     covers: (namespace) =>
       showsSystemCollections(greeting) || !splitNamespace(namespace)[1].startsWith('system.'),
     coversEvictions,
+    coversCatalog: showsSystemCollections(greeting),
+    awaitMajority: async () => {
+      await currentTime(source, 'latest');
+      if (source.isRouter) await advanceIdleShards(source.client);
+    },
     position: () => position('majority'),
     latestPosition: () => position('latest'),
     read: (from, maxIds) => read(source, from, new Changes(feedSource.includes, maxIds)),

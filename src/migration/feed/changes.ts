@@ -5,7 +5,13 @@ import { isApplicationDatabase, isDumped, splitNamespace } from '../../collectio
 import { timeOf } from '../../collections/oplog/timestamp.ts';
 import type { RawDocument, RawField } from '../../collections/rawDocument.ts';
 import { timestampOf } from './position.ts';
-import type { ChangeBatch, ChangedDocument, FeedPosition, FeedSource } from './types.ts';
+import {
+  type ChangeBatch,
+  type ChangedDocument,
+  type FeedPosition,
+  type FeedSource,
+  UNKNOWN_USER,
+} from './types.ts';
 
 const MAX_IDS = 10_000;
 const MAX_ID_BYTES: Bytes = 4 * MIB;
@@ -19,8 +25,7 @@ export class Changes {
   readonly #replaced = new Set<string>();
   readonly #replacedDatabases = new Set<string>();
   readonly #altered = new Set<string>();
-  readonly #writes = new Map<string, { total: number; plainDeletes: number }>();
-  readonly #userDigests = new Set<string>();
+  readonly #writes = new Map<string, { total: number; plainDeletes: number; userDigests: Set<string> }>();
   #ids = 0;
   #idBytes: Bytes = 0;
 
@@ -39,10 +44,7 @@ export class Changes {
     if (namespace.endsWith('.system.views') && splitNamespace(namespace)[1] === 'system.views') {
       if (id !== undefined) this.alter(id.value.toString('utf8', 4, id.value.length - 1));
     } else if (id === undefined) this.replace(namespace);
-    else if (this.#count(namespace, kind === 'delete' && session === null)) {
-      if (session !== null) this.#userDigests.add(session.uuid('uid'));
-      this.#addDocument(namespace, id, kind === 'insert');
-    }
+    else if (this.#count(namespace, kind, session)) this.#addDocument(namespace, id, kind === 'insert');
   }
 
   replace(namespace: string): void {
@@ -58,16 +60,17 @@ export class Changes {
   }
 
   /** Returns false for a namespace that is not migrated. */
-  #count(namespace: string, isPlainDelete = false): boolean {
+  #count(namespace: string, kind?: WriteKind, session: RawDocument | null = null): boolean {
     let count = this.#writes.get(namespace);
     if (count === undefined) {
       const [database, collection] = splitNamespace(namespace);
       if (!this.#includes(database) || !isDumped(collection)) return false;
-      count = { total: 0, plainDeletes: 0 };
+      count = { total: 0, plainDeletes: 0, userDigests: new Set() };
       this.#writes.set(namespace, count);
     }
     count.total++;
-    if (isPlainDelete) count.plainDeletes++;
+    if (kind === 'delete' && session === null) count.plainDeletes++;
+    else count.userDigests.add(session?.uuid('uid') ?? UNKNOWN_USER);
     return true;
   }
 
@@ -85,18 +88,18 @@ export class Changes {
   }
 
   /** `end` is the timestamp that the read set out to reach. */
-  batch(position: FeedPosition, end: bigint): ChangeBatch {
+  batch(position: FeedPosition, end: bigint, lastWrite = end): ChangeBatch {
     const reached = timestampOf(position);
     return {
       position,
       reachedEnd: reached >= end,
       lagMillis: Math.max(0, timeOf(end) - timeOf(reached)),
+      lastWrite,
       documents: new Map([...this.#documents].map(([namespace, ids]) => [namespace, [...ids.values()]])),
       replaced: this.#replaced,
       replacedDatabases: this.#replacedDatabases,
       altered: this.#altered,
       writes: this.#writes,
-      userDigests: this.#userDigests,
     };
   }
 }

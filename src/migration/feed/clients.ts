@@ -4,7 +4,6 @@ import type { Document } from 'mongodb';
 import { inTime } from '../../collections/cursor.ts';
 import { isApplicationDatabase, splitNamespace } from '../../collections/namespace.ts';
 import { clientOf } from '../../driver/clients.ts';
-import { LISTED_NAMES } from '../../protocol/migrationProgress.ts';
 import { isRouter } from '../commands.ts';
 import { nullIfRefused } from './commands.ts';
 import type { FeedSource, SourceClient } from './types.ts';
@@ -22,7 +21,13 @@ const IN_PROGRESS: Document = {
   ],
 };
 
-const CONNECTED: Document = { type: 'op', clientMetadata: { $exists: true } };
+/** The agents of Atlas and Ops Manager are always connected, and write no application's data. */
+const CONNECTED: Document = {
+  type: 'op',
+  clientMetadata: { $exists: true },
+  'clientMetadata.application.name': { $not: /^(MongoDB (Automation|Monitoring|Backup|CPS) |mongot\b)/ },
+  'effectiveUsers.user': { $not: /^(mms-|__system$)/ },
+};
 
 /** A router lists its own clients only with `localOps`, and the operations on the shards only without it. */
 async function currentOps(
@@ -37,7 +42,15 @@ async function currentOps(
     idleConnections,
     localOps: isOnRouter && idleConnections,
   };
-  const fields = ['op', 'ns', 'client', 'effectiveUsers', 'lsid.uid', 'transaction.parameters'];
+  const fields = [
+    'op',
+    'ns',
+    'client',
+    'effectiveUsers',
+    'lsid.uid',
+    'transaction.parameters',
+    'command.createIndexes',
+  ];
   const metadata = ['driver.name', 'application', 'mongos.client'].map((field) => `clientMetadata.${field}`);
   const projection = Object.fromEntries([...fields, ...metadata].map((field) => [field, 1]));
   // The stages' arguments may hold the application's data, so only the name of the last one is read.
@@ -62,6 +75,13 @@ export async function writesInProgress(source: FeedSource): Promise<readonly Doc
   };
   const operations = await currentOps(source, false, IN_PROGRESS).catch(nullIfRefused);
   return operations?.filter(isWrite) ?? null;
+}
+
+/** The collections with an index build. Empty if the user lacks the privilege `inprog`. */
+export async function collectionsBeingIndexed(source: FeedSource): Promise<string[]> {
+  const isBuild = { 'command.createIndexes': { $type: 'string' } };
+  const builds = (await currentOps(source, false, isBuild).catch(nullIfRefused)) ?? [];
+  return builds.map(({ ns, command }) => `${splitNamespace(String(ns))[0]}.${command.createIndexes}`);
 }
 
 function userOf({ effectiveUsers }: Document): string | undefined {
@@ -93,13 +113,17 @@ function merged(clients: readonly SourceClient[]): SourceClient[] {
   });
 }
 
-/** `writerDigests` come from the feed. Through a router, only that router's idle clients are known. */
+/**
+ * `writerDigests` come from the feed. Through a router, only that router's idle clients are known. Null if the user lacks the
+ * privilege `inprog`.
+ */
 export async function sourceClients(
   source: FeedSource,
   inProgress: readonly Document[],
   writerDigests: ReadonlySet<string>,
-): Promise<SourceClient[]> {
-  const connections = (await currentOps(source, true, CONNECTED).catch(nullIfRefused)) ?? [];
+): Promise<SourceClient[] | null> {
+  const connections = await currentOps(source, true, CONNECTED).catch(nullIfRefused);
+  if (connections === null) return null;
   const users = new Map(
     connections.flatMap((each) => userOf(each) ?? []).map((user) => [digestOf(user), user]),
   );
@@ -110,7 +134,7 @@ export async function sourceClients(
     const user = userOf(connection);
     return describe(connection, user, writerDigests.has(digestOf(user)));
   });
-  return merged([...writing, ...connected])
-    .sort((a, b) => Number(b.writing) - Number(a.writing) || a.address.localeCompare(b.address))
-    .slice(0, LISTED_NAMES);
+  return merged([...writing, ...connected]).sort(
+    (a, b) => Number(b.writing) - Number(a.writing) || a.address.localeCompare(b.address),
+  );
 }

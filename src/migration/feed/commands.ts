@@ -18,6 +18,16 @@ export function nullIfRefused(error: unknown): null {
   throw error;
 }
 
+export const NO_MAJORITY = "the source's latest writes have not reached a majority of its members";
+
+/** Calls `read` with the options of a command that waits until a majority has the writes up to `ts`. */
+export function afterMajority<T>(ts: Timestamp, read: (options: Document) => Promise<T>): Promise<T> {
+  const options = { readConcern: { level: 'majority', afterClusterTime: ts }, maxTimeMS: MAJORITY_WAIT };
+  return read(options).catch((error: unknown) => {
+    throw codeOf(error) === TIME_LIMIT_EXPIRED ? new BelayError('SourceUnreachable', NO_MAJORITY) : error;
+  });
+}
+
 /** Calls `read` with the options of a command that waits until a majority has the primary's last write. */
 export async function afterLastWrite<T>(
   client: MongoClient,
@@ -27,14 +37,7 @@ export async function afterLastWrite<T>(
   if (lastWrite === undefined)
     throw new BelayError('SourceUnreachable', 'the source no longer runs as a replica set');
   const { ts } = lastWrite.opTime;
-  const options = { readConcern: { level: 'majority', afterClusterTime: ts }, maxTimeMS: MAJORITY_WAIT };
-  return read(ts, options).catch((error: unknown) => {
-    if (codeOf(error) !== TIME_LIMIT_EXPIRED) throw error;
-    throw new BelayError(
-      'SourceUnreachable',
-      "the source's latest writes have not reached a majority of its members",
-    );
-  });
+  return afterMajority(ts, (options) => read(ts, options));
 }
 
 export async function migratedDatabases({ client, includes }: FeedSource): Promise<string[]> {

@@ -63,6 +63,8 @@ export const counterFeed = (source: FeedSource): Feed => ({
   kind: 'none',
   covers: () => true,
   coversEvictions: true,
+  coversCatalog: false,
+  awaitMajority: async () => {},
   position: () => currentPosition(source),
   latestPosition: () => currentPosition(source),
   read: async (from) => changesBetween(from, await currentPosition(source), new Changes(source.includes)),

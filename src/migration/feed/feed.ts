@@ -4,22 +4,24 @@ import { codeOf, isRouterReply } from '../../driver/command.ts';
 import { OPLOG } from '../../driver/oplog.ts';
 import { hello, run } from '../commands.ts';
 import { MigrationFailure } from '../failure.ts';
-import { contactShards } from './changeEvents.ts';
-import { changeStreamFeed, showsSystemCollections } from './changeStream.ts';
+import { changeStreamFeed, probeChangeStream, showsSystemCollections } from './changeStream.ts';
 import { nullIfRefused } from './commands.ts';
 import { counterFeed } from './counters.ts';
-import { oplogFeed } from './oplog.ts';
+import { oplogFeed, probeOplog } from './oplog.ts';
 import type { Feed, FeedChoice, FeedKind, FeedSource } from './types.ts';
 
 const MAJORITY_READS_NOT_ENABLED = 148;
 const WIRE_VERSION_5_0 = 13;
 
-async function canReadOplog(client: MongoClient): Promise<boolean> {
-  const find = { find: OPLOG, projection: { ts: 1 }, limit: 1, singleBatch: true };
+/** Null if the feed can read the oplog. */
+async function oplogObstacle(client: MongoClient): Promise<FeedChoice['reason']> {
+  const find = { find: OPLOG, projection: { ts: 1 }, sort: { $natural: -1 }, limit: 1, singleBatch: true };
   const reply = await run(client, { ...find, readConcern: { level: 'majority' } }, 'local').catch(
     nullIfRefused,
   );
-  return reply?.['cursor'].firstBatch.length === 1;
+  const [entry] = reply?.['cursor'].firstBatch ?? [];
+  if (entry === undefined) return 'OplogNotReadable';
+  return (await probeOplog(client, entry.ts).catch(nullIfRefused)) === null ? 'OplogRestricted' : null;
 }
 
 /** Throws `SourceRefused` for a router that refuses a change stream, because nothing else tells whether it is written. */
@@ -32,19 +34,15 @@ export async function chooseFeed(client: MongoClient): Promise<FeedChoice> {
     coversSystemCollections: true,
   });
   if (!isRouter && greeting['setName'] === undefined) return none('Standalone');
-  try {
-    if (!isRouter && (await canReadOplog(client)))
-      return { kind: 'oplog', reason: null, coversSystemCollections: true };
-  } catch (error) {
-    if (codeOf(error) === MAJORITY_READS_NOT_ENABLED) return none('NoMajorityReads');
-    throw error;
-  }
-  if ((await contactShards(client).catch(nullIfRefused)) !== null)
-    return {
-      kind: 'changeStream',
-      reason: isRouter ? 'Router' : 'OplogNotReadable',
-      coversSystemCollections: showsSystemCollections(greeting),
-    };
+  const reason = isRouter
+    ? 'Router'
+    : await oplogObstacle(client).catch((error: unknown) =>
+        codeOf(error) === MAJORITY_READS_NOT_ENABLED ? ('NoMajorityReads' as const) : Promise.reject(error),
+      );
+  if (reason === null) return { kind: 'oplog', reason, coversSystemCollections: true };
+  if (reason === 'NoMajorityReads') return none(reason);
+  if ((await probeChangeStream(client, greeting).catch(nullIfRefused)) !== null)
+    return { kind: 'changeStream', reason, coversSystemCollections: showsSystemCollections(greeting) };
   if (isRouter)
     throw new MigrationFailure('SourceRefused', 'the source refuses a change stream on all databases');
   return none('ChangeStreamRefused');

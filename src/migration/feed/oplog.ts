@@ -8,7 +8,7 @@ import { RawDocument } from '../../collections/rawDocument.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../driver/oplog.ts';
 import { hello } from '../commands.ts';
 import { Changes } from './changes.ts';
-import { afterLastWrite } from './commands.ts';
+import { afterLastWrite, nullIfRefused } from './commands.ts';
 import { addEntry, commitsEarlierEntries, isUncommitted } from './oplogEntries.ts';
 import { historyLost, sourceReplaced, timestampOf } from './position.ts';
 import type { ChangeBatch, Feed, FeedPosition, FeedSource } from './types.ts';
@@ -41,8 +41,8 @@ const lastUntil = (ts: Timestamp): Document => ({ filter: { ts: { $lte: ts } }, 
 const oldestTimestamp = async (client: MongoClient): Promise<bigint> =>
   timestampOf(await findPosition(client, { sort: { $natural: 1 } }));
 
-async function majorityPosition(client: MongoClient): Promise<FeedPosition> {
-  const { lastWrite } = await hello(client);
+async function majorityPosition(client: MongoClient, greeting: Document): Promise<FeedPosition> {
+  const { lastWrite } = greeting;
   const ts: Timestamp | undefined = lastWrite?.majorityOpTime?.ts;
   // A primary has no commit point until a majority has its first write.
   return ts === undefined || ts.isZero() ? latestPosition(client) : findPosition(client, lastUntil(ts));
@@ -90,6 +90,18 @@ async function addEarlierEntries(client: MongoClient, changes: Changes, commit: 
   for (const ts of oldestFirst) addEntry(changes, await fetch(ts));
 }
 
+const entriesBetween = (start: bigint, end: bigint): Document => ({
+  find: OPLOG,
+  filter: { ts: { $gt: new Timestamp(start), $lte: new Timestamp(end) }, ns: { $nin: SECRETS } },
+  // The read concern keeps a member that has just lost or won an election from answering with another history.
+  readConcern: { level: 'majority', afterClusterTime: new Timestamp(end) },
+});
+
+/** Sends the feed's own query, because a service can offer the oplog and still refuse some filters. */
+export async function probeOplog(client: MongoClient, ts: Timestamp): Promise<void> {
+  await rawDocuments(client.db('local'), entriesBetween(ts.toBigInt(), ts.toBigInt()));
+}
+
 /** Returns the last entry that it has added, or null if it has added all up to `end`. */
 async function addRange(
   client: MongoClient,
@@ -97,11 +109,8 @@ async function addRange(
   start: bigint,
   end: bigint,
 ): Promise<FeedPosition | null> {
-  const filter = { ts: { $gt: new Timestamp(start), $lte: new Timestamp(end) }, ns: { $nin: SECRETS } };
-  // The read concern keeps a member that has just lost or won an election from answering with another history.
-  const readConcern = { level: 'majority', afterClusterTime: new Timestamp(end) };
   let count = 0;
-  for await (const batch of rawBatches(client.db('local'), { find: OPLOG, filter, readConcern }))
+  for await (const batch of rawBatches(client.db('local'), entriesBetween(start, end)))
     for (const bytes of batch) {
       const entry = new RawDocument(bytes);
       if (isUncommitted(entry)) continue;
@@ -115,19 +124,21 @@ async function addRange(
 async function read(source: FeedSource, from: FeedPosition, maxIds?: number): Promise<ChangeBatch> {
   const { client } = source;
   const changes = new Changes(source.includes, maxIds);
-  const last = await majorityPosition(client);
+  const greeting = await hello(client);
+  const last = await majorityPosition(client, greeting);
   const [start, end] = [timestampOf(from), timestampOf(last)];
   const reached = end > start ? ((await addRange(client, changes, start, end)) ?? last) : from;
   await checkContinuity(client, from, end);
-  return changes.batch(reached, end);
+  return changes.batch(reached, end, greeting['lastWrite']?.opTime.ts.toBigInt());
 }
 
 /** Assumes that the source keeps writing at the average rate of its oplog. */
-async function windowLeft(client: MongoClient, position: FeedPosition): Promise<Millis> {
+async function windowLeft(client: MongoClient, position: FeedPosition): Promise<Millis | null> {
   const oldest = timeOf(await oldestTimestamp(client));
   const newest = timeOf(timestampOf(await findPosition(client, { sort: { $natural: -1 } })));
-  const [stats] = await inTime(oplogOf(client).aggregate([STORAGE_STATS]).toArray());
-  const { size = 1, maxSize = 1 } = stats?.['storageStats'] ?? {};
+  const stats = await inTime(oplogOf(client).aggregate([STORAGE_STATS]).toArray()).catch(nullIfRefused);
+  if (stats === null) return null;
+  const { size = 1, maxSize = 1 } = stats[0]?.['storageStats'] ?? {};
   const window = Math.max(SECOND, newest - oldest) * Math.max(1, Number(maxSize) / Number(size));
   return Math.max(0, Math.round(window - (newest - timeOf(timestampOf(position)))));
 }
@@ -137,7 +148,9 @@ export const oplogFeed = (source: FeedSource, coversEvictions: boolean): Feed =>
   kind: 'oplog',
   covers: () => true,
   coversEvictions,
-  position: () => majorityPosition(source.client),
+  coversCatalog: true,
+  awaitMajority: () => latestPosition(source.client),
+  position: async () => majorityPosition(source.client, await hello(source.client)),
   latestPosition: () => latestPosition(source.client),
   read: (from, maxIds) => read(source, from, maxIds),
   windowLeft: (position) => windowLeft(source.client, position),

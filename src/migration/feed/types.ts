@@ -1,6 +1,8 @@
 /** A feed tells a migration what has changed on its source. It only reads, and it keeps no state between calls. */
+
 import type { MongoClient } from 'mongodb';
 import type { Millis } from '../../base/units.ts';
+import type { Id } from '../../collections/ids.ts';
 import type { RawField } from '../../collections/rawDocument.ts';
 
 export type FeedKind = 'oplog' | 'changeStream' | 'none';
@@ -41,6 +43,8 @@ export interface ChangeBatch {
   readonly reachedEnd: boolean;
   /** How far `position` is behind the source, by the source's clock. */
   readonly lagMillis: Millis;
+  /** The timestamp of the last write that the source had acknowledged when the call began, with or without a majority. */
+  readonly lastWrite: bigint;
   /** Each `_id` once. The inserted ones are in the order of their last insert. */
   readonly documents: ReadonlyMap<string, readonly ChangedDocument[]>;
   /** Names to copy again, or to drop: created, dropped, renamed from or to, or written without a feed. */
@@ -51,14 +55,17 @@ export interface ChangeBatch {
   readonly altered: ReadonlySet<string>;
   /** The writes by namespace, for `activitySince`. */
   readonly writes: ReadonlyMap<string, WriteCount>;
-  /** The SHA-256 digests, in hex, of the users whose sessions wrote. */
-  readonly userDigests: ReadonlySet<string>;
 }
+
+/** Stands for the user of a write outside a session, which the feed does not name. */
+export const UNKNOWN_USER = '';
 
 export interface WriteCount {
   readonly total: number;
   /** Deletes outside a session, which look like those of the TTL monitor. */
   readonly plainDeletes: number;
+  /** The SHA-256 digests, in hex, of the users that made the other writes. */
+  readonly userDigests: ReadonlySet<string>;
 }
 
 /**
@@ -71,13 +78,17 @@ export interface Feed extends FeedSource {
   covers(namespace: string): boolean;
   /** False if `read` omits the documents that capped collections evict. Those collections must be copied again too. */
   readonly coversEvictions: boolean;
+  /** False if `read` omits some changes of options and indexes, so that only a comparison of the catalogs finds them. */
+  readonly coversCatalog: boolean;
+  /** Waits until a majority has every acknowledged write. It throws if that takes too long. */
+  awaitMajority(): Promise<unknown>;
   /** A position such that reads with `readConcernAt(position)` see every earlier change. */
   position(): Promise<FeedPosition>;
   /** Like `position`, but after every acknowledged write, even one that no majority has yet. */
   latestPosition(): Promise<FeedPosition>;
   /** The committed changes after `from`. It does not wait for new ones. A transaction is never split, so it can exceed `maxIds`. */
   read(from: FeedPosition, maxIds?: number): Promise<ChangeBatch>;
-  /** An estimate of the time until the source discards the changes after this position; null if it has no such limit. */
+  /** An estimate of the time until the source discards the changes after this position; null if it is unknown or unlimited. */
   windowLeft(position: FeedPosition): Promise<Millis | null>;
 }
 
@@ -87,6 +98,7 @@ export interface FeedChoice {
   readonly reason:
     | 'Router'
     | 'OplogNotReadable'
+    | 'OplogRestricted'
     | 'Standalone'
     | 'ChangeStreamRefused'
     | 'NoMajorityReads'
@@ -128,6 +140,8 @@ export interface SourceActivity {
   readonly quiet: boolean;
   /** Without the deletes of expired documents. */
   readonly writes: readonly NamespaceWrites[];
+  /** The `_id`s of those writes by namespace, up to a limit. The list is empty where the feed names no documents. */
+  readonly documents: ReadonlyMap<string, readonly Id[]>;
   /** Open transactions and running writes. Null if the user lacks the privilege `inprog`. */
   readonly inProgress: number | null;
   /** Those that are writing come first. Empty while the source is quiet. */

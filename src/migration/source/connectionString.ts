@@ -38,7 +38,7 @@ const refusal = (option: string): string =>
 
 /** A malformed string may have a part of its password where an option's name belongs, so only plain words are quoted. */
 const describeOption = (name: string): string =>
-  /^[a-z]{1,40}$/i.test(name) ? `the option ${name}` : 'an option';
+  /^(3t\.)?[a-z]{1,40}$/i.test(name) ? `the option ${name}` : 'an option';
 
 export interface SourceString {
   /** The string with only the options that `parseAccess` reads. */
@@ -55,6 +55,7 @@ export function checkSourceString(uri: Secret<string>): Result<SourceString, str
     .reveal()
     .trim()
     .replace(/([?&]appName=)@[\w-]+@(?=&|$)/i, '$1');
+  if (/^["'`]/.test(text)) return err('begins with a quotation mark; remove the quotes around it');
   // Any other "@" in the path or the query means that a password with "/" or "?" was not encoded.
   const parts = /^(mongodb(?:\+srv)?:\/\/[^/?#\s]+)(\/[^?#@\s]*)?(?:\?([^#@\s]*))?$/.exec(text);
   if (parts === null) return err(INVALID_STRING);

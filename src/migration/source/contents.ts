@@ -1,9 +1,11 @@
 /** Measures the databases of a source, and notes the collections that need the user's attention. */
+
 import { type Document, type MongoClient, MongoServerError } from 'mongodb';
 import { inLanes } from '../../base/lanes.ts';
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 import { splitNamespace } from '../../collections/namespace.ts';
 import { abortable } from '../../system/clock.ts';
+import { hasInvalidRange, patternsIn } from '../catalog/patterns.ts';
 import {
   type CatalogEntry,
   dataSizeOf,
@@ -37,6 +39,10 @@ export interface Contents {
   /** The databases whose collections or indexes the source refused to list. */
   readonly unreadable: readonly { readonly db: string; readonly message: string }[];
   readonly unsupported: readonly UnsupportedCollection[];
+  /** The collections and views with a regular expression that MongoDB 6.1 and later refuse. */
+  readonly withOldPatterns: readonly string[];
+  /** The indexes that only some shards have, such as `email_1 of shop.users`. */
+  readonly partialIndexes: readonly string[];
   /** Namespaces. */
   readonly collated: readonly string[];
   readonly collationVersions: readonly string[];
@@ -65,6 +71,7 @@ function sizeOf(name: string, stats: Document): DatabaseSize {
 export async function readContents(
   client: MongoClient,
   databases: readonly string[],
+  shardKeys: boolean,
   deadline: AbortSignal,
 ): Promise<Contents> {
   const sizes: DatabaseSize[] = [];
@@ -72,12 +79,15 @@ export async function readContents(
   const unreadable: Contents['unreadable'][number][] = [];
   const unsupported: UnsupportedCollection[] = [];
   const [collated, timeseries, searchable]: [string[], string[], string[]] = [[], [], []];
+  const [withOldPatterns, partialIndexes]: [string[], string[]] = [[], []];
   const collationVersions = new Set<string>();
   let timeseriesBytes = 0;
   let hasSearch = true;
 
   const noteCollection = async (entry: CatalogEntry): Promise<void> => {
     deadline.throwIfAborted();
+    if (patternsIn(entry.options).some(hasInvalidRange)) withOldPatterns.push(entry.namespace);
+    for (const index of entry.partialIndexes ?? []) partialIndexes.push(`${index} of ${entry.namespace}`);
     if (entry.collationVersion !== undefined) {
       collated.push(entry.namespace);
       collationVersions.add(entry.collationVersion);
@@ -94,7 +104,7 @@ export async function readContents(
   };
   const inspect = async (db: string): Promise<void> => {
     try {
-      const catalog = await readCatalogParts(client, [{ db }], { shardKeys: false, signal: deadline });
+      const catalog = await readCatalogParts(client, [{ db }], { shardKeys, signal: deadline });
       for (const collection of catalog.unsupported) unsupported.push(collection);
       await inLanes(catalog.entries.values(), LANES, noteCollection);
     } catch (error) {
@@ -120,6 +130,8 @@ export async function readContents(
     uninspected: [...uninspected],
     unreadable: [...unreadable],
     unsupported: [...unsupported],
+    withOldPatterns: withOldPatterns.toSorted(),
+    partialIndexes: partialIndexes.toSorted(),
     collated: collated.toSorted(),
     collationVersions: [...collationVersions],
     timeseries: timeseries.toSorted(),

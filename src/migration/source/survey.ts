@@ -37,6 +37,9 @@ export interface SourceSurvey extends Contents {
   readonly version: string;
   /** Null without a login. */
   readonly user: SourceUser | null;
+  readonly isAtlas: boolean;
+  /** How far the writes that a majority has are behind the primary's last one. A router does not tell. */
+  readonly majorityLag: Millis;
   /** The names of all databases. */
   readonly allDatabases: readonly string[] | null;
   /** Those that would be copied. */
@@ -80,10 +83,12 @@ export async function surveySource(
     return admin.collection(collection).find<T>({}, { projection, limit: MAX_ACCOUNTS }).toArray();
   };
 
+  const user = status && sourceUserOf(status, selection.include);
+  const { lastWriteDate = 0, majorityWriteDate = lastWriteDate } = hello['lastWrite'] ?? {};
   const choice = chooseFeed(client);
   const [contents, feed, hasTooManyCollections, oplogWindow, sharding, inAdmin, accounts, roles] =
     await Promise.all([
-      readContents(client, databases, deadline),
+      readContents(client, databases, isRouter && user?.canMonitor !== false, deadline),
       optional(choice),
       optional(choice.then(({ kind }) => kind === 'none' && exceedsCounters(client))),
       optional(readOplogWindow(client, includes)),
@@ -96,7 +101,9 @@ export async function surveySource(
     ...contents,
     topology: isRouter ? 'ShardedCluster' : hello['setName'] === undefined ? 'Standalone' : 'ReplicaSet',
     version: String(build?.['version'] ?? 'unknown'),
-    user: status && sourceUserOf(status, selection.include),
+    user,
+    isAtlas: client.options.hosts.some(({ host }) => /\.mongodb(gov)?\.net$/.test(host ?? '')),
+    majorityLag: lastWriteDate - majorityWriteDate,
     allDatabases,
     databases,
     feed,

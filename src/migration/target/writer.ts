@@ -73,6 +73,10 @@ export class TargetWriter {
     });
   }
 
+  async dropDatabase(name: string): Promise<void> {
+    await this.#send(`${name}.*`, { dropDatabase: 1 });
+  }
+
   /** The options with which the server stores a document unchanged. */
   async #unchangedOptions({ namespace, kind, options }: Definition): Promise<Document> {
     const [db, name] = splitNamespace(namespace);

@@ -15,6 +15,13 @@ import { recoversOwnData } from './dataSource.ts';
 /** Ends the name of the Secret that `belay migrate` stores. */
 export const SOURCE_SECRET_SUFFIX = '-migration';
 
+/** The roles with which the system users could write despite the write block. They get them at the cutover. */
+export const WITHHELD_ROLES = {
+  databaseAdmin: ['restore', 'backup'],
+  backup: ['restore', 'pbmAnyAction'],
+} as const;
+
+const MAX_IGNORED = 1_000;
 const MAX_DATABASES = 10_000;
 const MIN_BYTES_PER_SECOND = 1024;
 
@@ -33,6 +40,11 @@ const databaseList = () =>
     .max(MAX_DATABASES, { error: `can list at most ${MAX_DATABASES} databases` })
     .optional();
 
+const namespaceProblem = (name: string): string | undefined =>
+  /^[^/\\. "$*\p{Cc}]{1,63}\.(\*|[^$*\p{Cc}]{1,255})$/u.test(name)
+    ? undefined
+    : 'must name a collection, such as "shop.heartbeats", or all of a database, such as "logs.*"';
+
 function rateProblem(text: string): string | undefined {
   const rate = parseBytes(text);
   if (!rate.ok) return rate.error;
@@ -46,11 +58,18 @@ export const migrationSchema = z.strictObject({
       'Secret with the key connectionString, for a user that can read the source. Optional keys: ca.crt, and client.pem with a client key and certificate.',
     ),
   includeDatabases: databaseList().describe(
-    'Databases to copy. Defaults to all. A change before the cutover starts the copy again.',
+    'Databases to copy. Defaults to all. The copy of a database that is removed from the list is deleted.',
   ),
   excludeDatabases: databaseList().describe(
-    'Databases to leave out. A change before the cutover starts the copy again.',
+    'Databases to leave out. The copy of a database that is added to the list is deleted.',
   ),
+  ignoreWritesTo: z
+    .array(checkedText('shop.heartbeats', namespaceProblem))
+    .max(MAX_IGNORED, { error: `can list at most ${MAX_IGNORED} collections` })
+    .optional()
+    .describe(
+      'Collections, or DATABASE.*, whose writes do not hold up the cutover. They are copied, but may lack their last writes. Can be changed while the copy runs.',
+    ),
   maxBytesPerSecond: checkedText('50Mi', rateProblem)
     .optional()
     .describe('Limit for reading from the source, such as "50Mi". Can be changed while the copy runs.'),
@@ -68,7 +87,13 @@ export const cutoverFields = {
     .boolean()
     .optional()
     .describe(
-      'Use the verified copy as it is, without asking the source. Writes that have not been copied are lost.',
+      'Copy the changes that the source still gives, without waiting for it to be quiet. Writes that were not copied are lost.',
+    ),
+  waitForClients: z
+    .boolean()
+    .optional()
+    .describe(
+      'Also wait until the clients that wrote to the source in the last 3 minutes have disconnected, and its index builds have ended.',
     ),
 } as const;
 
@@ -111,7 +136,7 @@ export const migrationStatusSchema = z.strictObject({
       }),
     )
     .optional()
-    .describe('During a cutover, the clients that may still write to the source.'),
+    .describe('Until the cutover, the clients that may still write to the source.'),
   cutoverAt: timestampText().optional().describe('When the database began to accept writes.'),
   lateWrites: z
     .strictObject({
@@ -127,7 +152,9 @@ export const migrationStatusSchema = z.strictObject({
         .describe('Up to 20 of the documents that they changed.'),
     })
     .optional()
-    .describe('Writes that reached the source after the cutover. They are not copied.'),
+    .describe(
+      'Writes on the source that the copy lacks. The collection admin.belayLateWrites lists their documents.',
+    ),
 });
 export type MigrationStatus = DeepReadonly<z.output<typeof migrationStatusSchema>>;
 
@@ -189,9 +216,12 @@ export function migrationChange(
     );
   if ((numberAt(next, 'shardCount') ?? 0) < (numberAt(old, 'shardCount') ?? 0))
     return refuse('shardCount', 'cannot be lowered before the cutover of spec.migration');
-  const restarts =
+  const hasOtherSelection =
     old['migration'] !== undefined &&
     !equalValues(selectionOf(old['migration']), selectionOf(next['migration']));
-  const message = 'selects other databases, so the copied data is deleted and the copy starts again';
-  return { problems: [], warnings: restarts ? [{ path: 'spec.migration', message, once: true }] : [] };
+  const message = 'selects other databases, so the copies of those that are no longer selected are deleted';
+  return {
+    problems: [],
+    warnings: hasOtherSelection ? [{ path: 'spec.migration', message, once: true }] : [],
+  };
 }

@@ -1,6 +1,8 @@
 /** The progress of a migration, and the ways to end it. */
+
 import { Button, Progress } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
+import { Link } from 'wouter';
 import {
   lateWritesText,
   migrationFigures,
@@ -10,8 +12,8 @@ import {
 import type { MigrationStage } from '../../model/kinds/migration.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
-import { words } from '../ui/format.ts';
-import { Card, Copyable, Notice, Pill, Table } from '../ui/parts.tsx';
+import { databaseUrl, words } from '../ui/format.ts';
+import { Card, Notice, Pill, Table } from '../ui/parts.tsx';
 
 const UNFINISHED = 'This database refuses writes until the cutover. To abort, delete it.';
 const STAGES: Readonly<Record<MigrationStage, string>> = {
@@ -26,7 +28,7 @@ const STAGES: Readonly<Record<MigrationStage, string>> = {
 };
 
 export function Migration({ database }: DatabaseProps): ReactNode {
-  const { migration, connectionString, conditions = [] } = database.status ?? {};
+  const { migration, conditions = [] } = database.status ?? {};
   const { edit } = useRights(database);
   const [job, setJob] = useState<Job>();
   if (migration === undefined || database.spec.migration === undefined) return null;
@@ -54,7 +56,11 @@ export function Migration({ database }: DatabaseProps): ReactNode {
       {percent !== undefined && <Progress aria-label="Progress of the migration" value={percent} />}
       <div className="muted">{migrationFigures(migration).join(' · ')}</div>
       <div>{STAGES[stage]}</div>
-      {stage === 'Finished' && connectionString && <Copyable text={connectionString} />}
+      {stage === 'Finished' && (
+        <Link href={databaseUrl(database.metadata, 'connect')}>
+          Get a connection string with a login and the CA
+        </Link>
+      )}
       <Table
         rows={writers}
         rowKey={writerText}

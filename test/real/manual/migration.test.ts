@@ -42,6 +42,7 @@ beforeAll(async () => {
     .collection('orders')
     .insertMany([{ n: 1 }, { n: 2 }]);
   await root.db('scratch').collection('notes').insertOne({});
+  await root.close();
   application = await source.connect(WRITER, { appName: 'checkout' });
 });
 afterAll(() => Promise.all([stack?.stop(), source?.stop()]));
@@ -74,7 +75,12 @@ test('a cutover names the client that still writes', async () => {
 });
 
 test('after the cutover, the database has the data, and a late write is shown', async () => {
+  expect(await shown('cutover', 'orders', '--plan')).toMatch(
+    /still connected: .*checkout[\s\S]*no MongoDBUser[\s\S]*no backups/,
+  );
+  await application.close();
   await follow('cutover');
+  application = await source.connect(WRITER);
   const target = await stack.connect('orders', 'databaseAdmin');
   onTestFinished(() => target.close());
   const documents = (client: MongoClient) =>

@@ -206,6 +206,40 @@ test('resumes a capped collection after the last document that the target has', 
   await Promise.all([pair.source, pair.target].map((client) => client.db('capped').dropDatabase()));
 });
 
+test('follows the changes while it copies a capped collection, also those of that collection', async () => {
+  const db = pair.source.db('long');
+  const log = await db.createCollection<Item>('log', { capped: true, size: 10 ** 8, max: 20_000 });
+  await log.insertMany(range(20_000).map((_id) => ({ _id, n: 0, filler: 'x'.repeat(100) })));
+  await items(db, 'orders').insertOne({ _id: 0 });
+  const run = pair.migration('long')({ phase: 'follow', bytesPerSecond: 100_000 });
+  const copy = items(pair.target.db('long'), 'log');
+  await expect.poll(() => copy.countDocuments()).toBeGreaterThan(0);
+  const uuidOf = async () =>
+    (await pair.target.db('long').listCollections({ name: 'log' }, { nameOnly: false }).next())?.info?.uuid;
+  const uuid = await uuidOf();
+
+  await log.updateMany({ _id: { $mod: [50, 0] } as never }, { $set: { n: 1 } });
+  await log.insertMany(range(100).map((n) => ({ _id: -n - 1 })));
+  await items(db, 'orders').insertOne({ _id: 1 });
+  await expect
+    .poll(() => items(pair.target.db('long'), 'orders').countDocuments(), { timeout: 40_000 })
+    .toBe(2);
+  expect(await copy.countDocuments()).toBeLessThan(19_000);
+  await run.cutOver();
+  await pair.expectEqual('long');
+  expect(await uuidOf()).toEqual(uuid);
+});
+
+test('drops a database with the source, so that another one can have its name in other case', async () => {
+  await items(pair.source.db('Shop'), 'orders').insertOne({ _id: 1 });
+  const run = pair.migration('Shop', 'shop')();
+  await run.caughtUp();
+  await pair.source.db('Shop').dropDatabase();
+  await items(pair.source.db('shop'), 'orders').insertOne({ _id: 2 });
+  await run.cutOver();
+  await pair.expectEqual('shop');
+});
+
 test('starts a collection again that is replaced under its cursor', async () => {
   const db = pair.source.db('moved');
   await items(db, 'old').insertMany(range(5000).map((_id) => ({ _id, filler: 'x'.repeat(1000) })));
@@ -271,16 +305,17 @@ describe('a planted difference fails the verification', () => {
     ]);
   });
 
-  test('in the catalog, at the cutover', async () => {
+  test('in the catalog, before a run is caught up', async () => {
     const copy = await fill('catalog');
-    const run = pair.migration('catalog')();
-    await run.caughtUp();
+    const start = pair.migration('catalog');
+    const first = start();
+    await first.caughtUp();
+    await first.stop();
     await copy.command({ collMod: 'items', validationLevel: 'off', index: { name: 'a_1', hidden: true } });
     await items(copy, 'items').createIndex({ b: 1 });
     await copy.command({ collMod: 'view', viewOn: 'items', pipeline: [{ $match: { a: new Double(2) } }] });
     await items(copy, 'log').rename('other');
-    run.goal = { phase: 'cutover' };
-    const { code, differences } = await run.failure();
+    const { code, differences } = await start().failure();
     expect(code).toBe('VerificationFailed');
     expect(
       differences.map(({ namespace, kind, subject = '' }) => `${namespace} ${kind} ${subject}`).sort(),
@@ -338,7 +373,13 @@ describe('expiry', () => {
     await items(pair.source.db('again'), 'log').insertMany(range(5).map((_id) => ({ _id })));
     const second = start(undefined, { id: 'again' });
     expect(await second.failure()).toMatchObject({ code: 'TargetNotEmpty' });
-    await expect(finishWithoutSource(pair.engine.target, 'again')).rejects.toThrow('never complete');
+    const forced = {
+      id: 'again',
+      runner: 'test',
+      target: pair.engine.target,
+      signal: new AbortController().signal,
+    };
+    await expect(finishWithoutSource(forced)).rejects.toThrow('never complete');
 
     await removeCheckpoint(pair.engine.target);
     await pair.target.db('again').dropDatabase();
@@ -348,7 +389,7 @@ describe('expiry', () => {
     await third.caughtUp();
     await third.stop();
     expect(await ttlOf('again')).toBeUndefined();
-    expect(await finishWithoutSource(pair.engine.target, 'again')).toEqual([]);
+    expect((await finishWithoutSource(forced)).incomplete).toEqual([]);
     await pair.expectEqual('again');
   });
 });

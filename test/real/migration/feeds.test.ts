@@ -388,7 +388,7 @@ describe('a replica set of three members', () => {
     const feeds = await Promise.all([READER, WITHOUT_OPLOG].map(feedOf));
     const orders = app.db('shop').collection<Item>('orders');
     await orders.insertOne({ _id: 0 }, { writeConcern: { w: 3 } });
-    const marks = await Promise.all(feeds.map(markWrites));
+    const marks = await Promise.all(feeds.map((feed) => markWrites(feed)));
     const stopReplication = (mode: string) =>
       source.onEveryMongod({ configureFailPoint: 'stopReplProducer', mode });
     await stopReplication('alwaysOn');

@@ -1,6 +1,8 @@
 /** A migration into a sharded cluster that meets one obstacle after the other. The tests build on each other. */
-import type { MongoClient } from 'mongodb';
+
+import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { SYSTEM_USERNAMES } from '../../../src/model/index.ts';
 import { isCaughtUp, MigratedDatabase, sourceSecret } from '../../support/migration/migrated.ts';
 import { expectWritesRefused, ordersOf } from '../../support/migration/orders.ts';
 import { READER, Source, WRITER } from '../../support/migration/source.ts';
@@ -31,8 +33,21 @@ beforeAll(async () => {
 
 afterAll(() => Promise.all([stack?.stop(), source?.stop()]));
 
-/** The only user that passes the write block. */
 const asAdmin = <T>(work: (client: MongoClient) => Promise<T>): Promise<T> => shop.withClient(work, 'backup');
+
+/** No system user can write to the copy, so the intruder is a user that an administrator has created for that. */
+async function insertPastBlock(_id: number): Promise<void> {
+  const login = { username: 'intruder', password: 'intruder-secret' };
+  const createUser = { createUser: login.username, pwd: login.password, roles: ['root'] };
+  await shop.withClient((client) => client.db('admin').command(createUser), 'userAdmin');
+  const { connectionString, caPem } = await shop.login('backup');
+  const uri = connectionString.replace(/\/\/.*@/, `//${login.username}:${login.password}@`);
+  const client = new MongoClient(uri, { ca: caPem });
+  await ordersOf(client)
+    .insertOne({ _id })
+    .finally(() => client.close());
+}
+
 const readOrders = (): Promise<unknown> =>
   asAdmin((client) => ordersOf(client).find().sort({ _id: 1 }).toArray());
 
@@ -48,6 +63,11 @@ test(
     await stack.untilPhase('shop-app', 'Ready', 'default', 'mongodbusers');
     await shop.withClient(expectWritesRefused);
     await shop.withClient(expectWritesRefused, 'databaseAdmin');
+    await shop.operate({ type: 'RotateUsers' });
+    for (const name of SYSTEM_USERNAMES)
+      await expect(
+        shop.withClient((client) => ordersOf(client).insertOne({ _id: -1 }), name),
+      ).rejects.toThrow(/not authorized|writes blocked/i);
     await shop.apply({ shardCount: 2 });
     await shop.untilStatus(
       'has two shards',
@@ -89,7 +109,8 @@ test(
 
     await setBlock(true);
     await shop.untilStatus('is caught up', isCaughtUp);
-    expect(await readOrders()).toEqual([{ _id: 1 }]);
+    // Excluding a database drops only its copy.
+    expect(await readOrders()).toEqual([{ _id: 1 }, { _id: 100 }]);
     expect(await databaseNames()).toEqual(['admin', 'config', 'shop']);
   },
   LONG,
@@ -98,7 +119,7 @@ test(
 test(
   'RestartMigration replaces a copy that an administrator has changed',
   async () => {
-    await asAdmin((client) => ordersOf(client).insertOne({ _id: 200 }));
+    await insertPastBlock(200);
     await shop.operate({ type: 'RestartMigration' });
     await shop.caughtUp();
     expect(await readOrders()).toEqual([{ _id: 1 }]);

@@ -41,6 +41,8 @@ export interface SourceOptions {
   readonly topology?: 'replicaSet' | 'standalone' | 'sharded';
   /** Of the replica set, or of each shard. One by default. */
   readonly members?: number;
+  /** The last of the members is an arbiter. */
+  readonly hasArbiter?: boolean;
   /** Further arguments of each `mongod`. */
   readonly args?: readonly string[];
   readonly routerArgs?: readonly string[];
@@ -52,6 +54,7 @@ const DEFAULTS: Required<SourceOptions> = {
   version: MONGODB_7,
   topology: 'replicaSet',
   members: 1,
+  hasArbiter: false,
   args: [],
   routerArgs: [],
   memberConfig: {},
@@ -167,6 +170,7 @@ export class Source {
       _id,
       host: addresses([server]),
       ...this.#options.memberConfig,
+      ...(this.#options.hasArbiter && _id === count - 1 && { arbiterOnly: true }),
     }));
     const settings = { electionTimeoutMillis: 5_000, heartbeatIntervalMillis: 500 };
     await this.#commandOn(servers[0]!, { replSetInitiate: { _id: name, members, settings } });
@@ -254,6 +258,10 @@ export class Source {
     return `mongodb://${user}:${pwd}@${addresses(servers)}/?tls=true`;
   }
 
+  get port(): number {
+    return this.#seeds[0]!.port;
+  }
+
   /** Names no file, so a client also needs `caPem`. */
   uri(login: Login = READER): string {
     const setName = this.#seeds[0]?.setName;
@@ -296,6 +304,18 @@ export class Source {
     if (this.#options.members > 2) await this.#primaryOf(setName);
     await this.#launch(primary);
     await this.#primaryOf(setName);
+  }
+
+  /** Kills the replica set's primary, or a secondary. Returns a function that starts it again. */
+  async kill(role: 'primary' | 'secondary'): Promise<() => Promise<void>> {
+    const primary = await this.#primaryOf('source');
+    const server = role === 'primary' ? primary : this.#seeds.find((seed) => seed !== primary)!;
+    await endProcess(server, 'SIGKILL');
+    return () => this.#launch(server);
+  }
+
+  async untilPrimary(): Promise<void> {
+    await this.#primaryOf('source');
   }
 
   /** Shuts down a replica set or a standalone server, calls `whileStopped` with each data directory, and starts it again. */

@@ -56,7 +56,8 @@ spec:
                 duration: {description: "Duration of the override, from 1m to 30d.", type: string}
                 end: {description: End the active override., type: boolean}
                 timeout: {description: How long to wait for the writes on the source to stop. Defaults to 5m., type: string}
-                force: {description: "Use the verified copy as it is, without asking the source. Writes that have not been copied are lost.", type: boolean}
+                force: {description: "Copy the changes that the source still gives, without waiting for it to be quiet. Writes that were not copied are lost.", type: boolean}
+                waitForClients: {description: "Also wait until the clients that wrote to the source in the last 3 minutes have disconnected, and its index builds have ended.", type: boolean}
                 restore: {description: "A Restore of collections. The TTLs that it left out are set, and the TTL monitor is not changed.", type: string}
             status:
               description: The state that the operator last observed.

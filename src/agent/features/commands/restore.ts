@@ -6,7 +6,7 @@ import { formatCount, type Millis, SECOND } from '../../../base/units.ts';
 import { publicName } from '../../../collections/collectionKind.ts';
 import { applicationDatabases } from '../../../collections/liveCatalog.ts';
 import { isApplicationDatabase, splitNamespace } from '../../../collections/namespace.ts';
-import { MAJORITY, NAMESPACE_NOT_FOUND, unless } from '../../../driver/command.ts';
+import { MAJORITY, NAMESPACE_NOT_FOUND, unless, WHOLE_DEFINITIONS } from '../../../driver/command.ts';
 import { STILL_DROPPING } from '../../../protocol/dataDirectory.ts';
 import type { CommandOf, CommandOutcome, Login } from '../../../protocol/goalConfig.ts';
 import {
@@ -54,7 +54,7 @@ async function mayHaveMoved(config: Db, _id: string, since: number): Promise<boo
 
 /** A logical restore recreates a collection with its old UUID, which a renamed collection still has. */
 async function findRenamed(db: Db, selected: Readonly<Record<string, string>>): Promise<string | null> {
-  for await (const { name, info } of db.listCollections({}, { nameOnly: false })) {
+  for await (const { name, info } of db.listCollections({}, WHOLE_DEFINITIONS)) {
     const current = `${db.databaseName}.${name}`;
     const uuid = info?.uuid && Buffer.from(info.uuid.buffer).toString('hex');
     const former = Object.keys(selected).find((namespace) => selected[namespace] === uuid);

@@ -7,12 +7,14 @@ import type { MigrationProgress, SourceWrites } from '../../../protocol/migratio
 export class CutoverRequest {
   /** A monotonic clock. */
   readonly #now: () => Millis;
-  #request: { readonly id: string; readonly deadline: Millis } | null = null;
+  #request: { readonly id: string; readonly deadline: Millis; readonly waitsForClients: boolean } | null =
+    null;
   #state: 'active' | 'ended' | 'committed' = 'ended';
   #stage: MigrationProgress['stage'] | undefined;
   /** The request for which the run has last made the target equal. */
   #lastRoundOf: string | undefined;
-  #sourceWrites: SourceWrites | undefined;
+  /** The last thing that the request has waited for. */
+  #cause: { readonly sourceWrites?: SourceWrites; readonly error?: string } = {};
 
   constructor(now: () => Millis = () => performance.now()) {
     this.#now = now;
@@ -22,13 +24,19 @@ export class CutoverRequest {
   set(wanted: MigrationControls['cutover']): void {
     if (wanted === undefined && this.#state === 'active') this.#state = 'ended';
     if (wanted === undefined || wanted.id === this.#request?.id) return;
-    this.#request = { id: wanted.id, deadline: this.#now() + wanted.timeoutMillis };
+    const { id, timeoutMillis, waitsForClients = false } = wanted;
+    this.#request = { id, deadline: this.#now() + timeoutMillis, waitsForClients };
     if (this.#state === 'ended') this.#state = 'active';
-    this.#sourceWrites = undefined;
+    this.#cause = {};
   }
 
-  observe({ stage, sourceWrites }: Pick<MigrationProgress, 'stage' | 'sourceWrites'>): void {
-    if (this.isActive) this.#sourceWrites = sourceWrites ?? this.#sourceWrites;
+  observe({
+    stage,
+    sourceWrites,
+    retrying,
+  }: Pick<MigrationProgress, 'stage' | 'sourceWrites' | 'retrying'>): void {
+    if (this.isActive && retrying !== undefined) this.#cause = { error: retrying };
+    else if (this.isActive && sourceWrites !== undefined) this.#cause = { sourceWrites };
     if (stage === 'cuttingOver' && stage !== this.#stage) this.#lastRoundOf = this.#request?.id;
     this.#stage = stage;
   }
@@ -48,9 +56,12 @@ export class CutoverRequest {
     return this.#state !== 'ended';
   }
 
+  get waitsForClients(): boolean {
+    return this.#request?.waitsForClients === true;
+  }
+
   get report(): Pick<MigrationReport, 'cutover'> {
     if (this.#request === null) return {};
-    const writes = this.#sourceWrites && { sourceWrites: this.#sourceWrites };
-    return { cutover: { id: this.#request.id, ended: !this.isActive, ...writes } };
+    return { cutover: { id: this.#request.id, ended: !this.isActive, ...this.#cause } };
   }
 }

@@ -8,23 +8,23 @@ import type { Collection, MongoClient } from 'mongodb';
 import { BelayError } from '../../../base/error.ts';
 import { formatList, MINUTE } from '../../../base/units.ts';
 import { codeOf, DUPLICATE_KEY } from '../../../driver/command.ts';
-import { selectedDatabases } from '../../../migration/catalog/databases.ts';
-import type { WriteMark } from '../../../migration/feed/types.ts';
+import { applicationDatabases, TRIAL_DATABASE } from '../../../migration/catalog/databases.ts';
+import type { FeedPosition, WriteMark } from '../../../migration/feed/types.ts';
 import { removeCheckpoint } from '../../../migration/target/checkpoint.ts';
-import { selectionOf } from '../../../model/kinds/migration.ts';
+import { selectionOf, WITHHELD_ROLES } from '../../../model/kinds/migration.ts';
 import type { CutoverRecord, MigrationJob } from '../../../protocol/migration.ts';
 import { MAJORITY, type Target } from './target.ts';
 
 const GATE = { _id: 'gate' } as const;
 const UNSEALED = { ...GATE, seal: { $exists: false } } as const;
-/** People connect as `databaseAdmin`, and these of its roles pass the write block. */
-const ADMIN = { user: 'databaseAdmin', roles: ['restore', 'backup'] } as const;
 const WRITE = { writeConcern: { w: 'majority', wtimeoutMS: MINUTE } } as const;
 
 export interface Seal {
   readonly cutover: CutoverRecord;
   /** The late writes have been counted up to here. Null until the source answers after a forced cutover. */
   readonly mark: WriteMark | null;
+  /** While `mark` is null, the position after which the copy lacks the source's changes. */
+  readonly copiedUntil?: FeedPosition | undefined;
 }
 
 interface Gate {
@@ -33,7 +33,7 @@ interface Gate {
   readonly owner?: string;
   /** The write block has been set. If it is gone nevertheless, applications may have written. */
   readonly blocked?: true;
-  /** The databases that the data was copied for. Null while it is being deleted. */
+  /** The databases that are copied. Null while the data is being deleted. */
   readonly selection?: string | null;
   /** The RestartMigration operations that have been carried out. */
   readonly restarts?: string[];
@@ -118,14 +118,18 @@ export async function prepareTarget(
   const { blocked, selection: previous, restarts = [] } = (await readGate(client)) ?? {};
   if (blocked) await confirmWriteBlock(client);
   else await blockEmptyTarget(claim);
-  await client.db('admin').command({ revokeRolesFromUser: ADMIN.user, roles: ADMIN.roles, ...MAJORITY });
+  // A control plane of 0.5.0 does not withhold these roles itself.
+  const roles = WITHHELD_ROLES.databaseAdmin;
+  await client.db('admin').command({ revokeRolesFromUser: 'databaseAdmin', roles, ...MAJORITY });
   const selection = JSON.stringify(selectionOf({ includeDatabases: include, excludeDatabases: exclude }));
   const newRestarts = restart === undefined || restarts.includes(restart) ? [] : [restart];
-  if (selection === previous && newRestarts.length === 0) return;
-  await updateGate(claim, { selection: null });
-  await removeCheckpoint(client);
-  for (const name of await selectedDatabases(client, {}))
-    await client.db(name).command({ dropDatabase: 1, ...MAJORITY });
+  // The copy itself adds and drops the databases of another selection.
+  if (typeof previous !== 'string' || newRestarts.length > 0) {
+    await updateGate(claim, { selection: null });
+    await removeCheckpoint(client);
+    for (const name of await applicationDatabases(client))
+      await client.db(name).command({ dropDatabase: 1, ...MAJORITY });
+  }
   await updateGate(claim, { selection, restarts: [...restarts, ...newRestarts] });
 }
 
@@ -138,7 +142,7 @@ async function blockEmptyTarget(claim: Claim): Promise<void> {
 }
 
 async function refuseData(client: MongoClient): Promise<void> {
-  const databases = await selectedDatabases(client, {});
+  const databases = await applicationDatabases(client);
   if (databases.length === 0) return;
   const message = `the database has data that the migration has not copied, in ${formatList(databases)}; nothing is copied into it`;
   throw new BelayError('TargetInUse', message, { fix: 'drop that data, or migrate into a new database' });
@@ -159,8 +163,9 @@ export async function openTarget(target: Target): Promise<void> {
   if (gate?.seal === undefined) throw superseded();
   if (gate.opened) return;
   await target.revoke();
-  await target.grantRoles(ADMIN.user, ADMIN.roles);
+  for (const [user, roles] of Object.entries(WITHHELD_ROLES)) await target.grantRoles(user, roles);
   if (gate.blocked) await setWriteBlock(client, false);
+  await client.db(TRIAL_DATABASE).command({ dropDatabase: 1, ...MAJORITY });
   await removeCheckpoint(client);
   await gates(client).updateOne(GATE, { $set: { opened: true } }, WRITE);
 }

@@ -98,11 +98,13 @@ export class RunningJob {
       member: config.member,
       target: new Target(job.target, config, signal),
       connectSource: () => this.#connectSource(),
-      bytesPerSecond: () => this.#controls.bytesPerSecond,
+      controls: () => this.#controls,
       cutover: this.#cutover,
       report: ({ progress, ...change }) => {
-        if (!signal.aborted)
-          this.#update({ ...change, ...(progress && { progress: this.#shown(progress) }) });
+        if (signal.aborted) return;
+        const shown = progress && this.#shown(progress);
+        if (shown) this.#cutover.observe(shown);
+        this.#update({ ...change, ...(shown && { progress: shown }) });
       },
       signal,
     });
@@ -141,9 +143,8 @@ export class RunningJob {
   }
 
   #publish(): void {
-    const { bytesPerSecond } = this.#controls;
-    const limit = bytesPerSecond !== undefined && { bytesPerSecond };
-    const report = { ...this.#latest, ...this.#cutover.report, ...limit };
+    const { cutover: _, ...settings } = this.#controls;
+    const report = { ...this.#latest, ...this.#cutover.report, ...settings };
     if (equalValues(report, this.#published)) return;
     this.#published = report;
     this.#options.changed();

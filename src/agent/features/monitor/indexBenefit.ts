@@ -6,6 +6,7 @@
 import { BSON, type Db, type Document, type MongoClient } from 'mongodb';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { kindOf, type Stored, storedAs } from '../../../collections/collectionKind.ts';
+import { WHOLE_DEFINITIONS } from '../../../driver/command.ts';
 import { type Loose, numberAt } from '../../../model/schema/paths.ts';
 import { type AccessPattern, type IndexEstimate, isWorthwhile } from '../../../protocol/queryStatistics.ts';
 import { allOf, fieldsIn, type IndexOption, indexOptions } from './accessPatterns.ts';
@@ -46,7 +47,9 @@ export async function estimateBenefit(client: MongoClient, entries: readonly Slo
   const { namespace, collation } = latest.query;
   const dot = namespace.indexOf('.');
   const [db, name] = [client.db(namespace.slice(0, dot)), namespace.slice(dot + 1)];
-  const [info] = await db.listCollections({ name }, { nameOnly: false, maxTimeMS: SAMPLE_TIME }).toArray();
+  const [info] = await db
+    .listCollections({ name }, { ...WHOLE_DEFINITIONS, maxTimeMS: SAMPLE_TIME })
+    .toArray();
   if (info === undefined) return noEstimate('the collection no longer exists');
   if (kindOf(info) === 'view') return noEstimate('it reads a view');
   if (kindOf(info) === 'unknown') return noEstimate('it reads a kind of collection that Belay does not know');

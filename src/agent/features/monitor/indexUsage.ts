@@ -1,4 +1,5 @@
 /** Reads the definitions and access counters of a member's indexes. */
+
 import type { Collection, Document, MongoClient } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
@@ -11,7 +12,7 @@ import {
   storesDocuments,
 } from '../../../collections/collectionKind.ts';
 import { isApplicationDatabase, splitNamespace } from '../../../collections/namespace.ts';
-import { unless } from '../../../driver/command.ts';
+import { unless, WHOLE_DEFINITIONS } from '../../../driver/command.ts';
 import { readDatabaseNames } from '../../../driver/statistics.ts';
 import type { IndexPage, IndexUsage, ShardKeys } from '../../../protocol/queryStatistics.ts';
 import { OBSERVE_TIMEOUT } from '../../../system/clock.ts';
@@ -68,7 +69,7 @@ async function indexesOf(client: MongoClient, namespace: string): Promise<readon
   if (own.some((index) => index.name === '_id_')) return own;
   // Only the primary shard has the view of a time series, so its buckets are read.
   const filter = { name: { $in: [name, BUCKETS + name] } };
-  const listing = await db.listCollections(filter, { nameOnly: false, ...LIMIT }).toArray();
+  const listing = await db.listCollections(filter, { ...WHOLE_DEFINITIONS, ...LIMIT }).toArray();
   const info = listing.find(storesDocuments);
   if (info === undefined) return own;
   const { timeseries, collation } = info.options ?? {};

@@ -1,9 +1,10 @@
 /** Finds what is left on the shards that leave. It only reads: `removeShard` would also start a drain or commit it. */
+
 import type { CollectionInfo, Document, MongoClient } from 'mongodb';
 import { DDL_COORDINATORS } from '../../../backup/oplog/breaks.ts';
 import { collectionNames, kindOf, publicNamespace } from '../../../collections/collectionKind.ts';
 import { isApplicationDatabase, splitNamespace } from '../../../collections/namespace.ts';
-import { NAMESPACE_NOT_FOUND, unless } from '../../../driver/command.ts';
+import { NAMESPACE_NOT_FOUND, unless, WHOLE_DEFINITIONS } from '../../../driver/command.ts';
 import { type DrainFacts, MAX_LISTED, type UnshardedCollection } from '../../../protocol/shardRemoval.ts';
 import { blockingOrphans, chunkBytes, collectionsOn, lastMigration, strandedZones } from './chunks.ts';
 import { BOUNDED, type ClusterReader, readConfig } from './cluster.ts';
@@ -122,7 +123,7 @@ async function collectionsIn(
 ): Promise<readonly { name: string; movable: boolean }[]> {
   const listed = await primary
     .db(db)
-    .listCollections({}, { nameOnly: false, ...BOUNDED })
+    .listCollections({}, { ...WHOLE_DEFINITIONS, ...BOUNDED })
     .toArray();
   return listed
     .filter((collection) => ['collection', 'timeseries', 'unknown'].includes(kindOf(collection)))

@@ -1,10 +1,12 @@
 /** Ends a migration, or starts its copy again. */
+
 import { belay } from '../../../base/commandLine.ts';
 import { DAY, type Millis, SECOND } from '../../../base/units.ts';
-import { getObject } from '../../core/connection/client.ts';
+import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, databaseName, inform } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { inLine, table } from '../../core/output.ts';
+import { cacheCaFile, withCa } from '../connections/connect.ts';
 import {
   type OperationOptions,
   type OperationSpec,
@@ -17,6 +19,7 @@ interface CutoverOptions extends Omit<OperationOptions, 'timeout'> {
   /** How long the operation waits for a quiet source. */
   readonly timeout?: Millis;
   readonly force?: boolean;
+  readonly waitForClients?: boolean;
   readonly yes?: boolean;
 }
 
@@ -29,11 +32,12 @@ const review = async (context: Context, name: string, spec: OperationSpec): Prom
 
 export async function cutover(context: Context, word: string, options: CutoverOptions): Promise<void> {
   const name = databaseName(word);
-  const { timeout, force } = options;
+  const { timeout, force, waitForClients } = options;
   const spec = {
     type: 'Cutover',
     ...(timeout !== undefined && { timeout: `${Math.ceil(timeout / SECOND)}s` }),
     ...(force && { force }),
+    ...(waitForClients && { waitForClients }),
   };
   if (!options.plan) await review(context, name, spec);
   if (force && !options.yes && !options.plan)
@@ -46,18 +50,26 @@ export async function cutover(context: Context, word: string, options: CutoverOp
   if (options.wait && !options.plan) inform(context, await nextSteps(context, name));
 }
 
-async function nextSteps({ client, namespace }: Context, name: string): Promise<string> {
-  const { spec, status } = await getObject(client, 'mongodb', namespace, name);
+async function nextSteps({ client, namespace, io }: Context, name: string): Promise<string> {
+  const { spec } = await getObject(client, 'mongodb', namespace, name);
+  const params = { ns: namespace, name };
+  const connection = await client.call('GET namespaces/{ns}/mongodb/{name}/connection', { params });
+  const uri = withCa(connection, connection.tls ? cacheCaFile(connection.caPem, io.env) : null);
+  const user = (await listAll(client, 'mongodbusers', namespace)).find(
+    (each) => each.spec.mongodbResourceRef.name === name,
+  );
+  const login = user === undefined ? [['  create a user', 'apply a MongoDBUser; the database has none']] : [];
   const backups =
     spec.backup === undefined ? [['  set up backups', 'add spec.backup; the database has none']] : [];
   return [
     '',
-    inLine(`Point your applications at ${status?.connectionString ?? name}`),
+    inLine(`Point your applications at ${uri}`),
     'Next steps',
     table(null, [
+      ...login,
       [
-        "  get a user's connection string and the CA",
-        belay(namespace, 'connect', name, '--user', 'USER', '--print'),
+        "  get it with a user's password",
+        belay(namespace, 'connect', name, '--user', user?.metadata.name ?? 'USER', '--print'),
       ],
       ['  look for writes that still reach the source', belay(namespace, 'describe', 'mongodb', name)],
       ...backups,

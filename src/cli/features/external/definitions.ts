@@ -74,11 +74,15 @@ export function migrateCommands(program: CliCommand): void {
   program
     .subcommand('cutover <name>', 'finish a migration once the writes on its source have stopped')
     .option('--timeout <duration>', 'how long to wait for the writes to stop (default: 5m)', parseTimeout)
-    .option('--force', 'use the copy without asking the source; writes that were not copied are lost')
+    .option(
+      '--wait-for-clients',
+      "also wait until the source's recent writers have disconnected, and its index builds have ended",
+    )
+    .option('--force', 'do not wait for the source to be quiet; writes that were not copied are lost')
     .option('-y, --yes', 'do not ask before --force')
     .option('--no-wait', 'do not wait for the operation to finish')
     .option('--plan', 'show the steps without running them')
-    .examples('belay cutover orders')
+    .examples('belay cutover orders --wait-for-clients')
     .run(async (c, o, name) => (await import('./cutover.ts')).cutover(c, name, o));
   program
     .subcommand('restart-migration <name>', 'delete the data that a migration has copied, and copy it again')

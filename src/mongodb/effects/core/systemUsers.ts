@@ -2,6 +2,7 @@
 
 import type { Secret } from '../../../base/secret.ts';
 import { compareSeries, inheritanceOrder, type SYSTEM_USERNAMES } from '../../../model/index.ts';
+import { WITHHELD_ROLES } from '../../../model/kinds/migration.ts';
 import type { ManagedRole, ManagedUser } from '../../../protocol/goalConfig.ts';
 import type { Desired } from '../../plan/core/types.ts';
 
@@ -99,6 +100,14 @@ export const systemUser = (
   password,
   roles: systemRoles(user, version).map((role) => prefixed(role, prefix)),
 });
+
+/** Until a migration's cutover, no system user can write to the copy. `backup` instead manages the user that does. */
+export function beforeCutover(user: ManagedUser): ManagedUser {
+  if (user.user !== 'backup' && user.user !== 'databaseAdmin') return user;
+  const withheld: readonly string[] = WITHHELD_ROLES[user.user];
+  const roles = user.roles.filter(({ role }) => !withheld.includes(role));
+  return { ...user, roles: user.user === 'backup' ? [...roles, ...onAdmin('userAdminAnyDatabase')] : roles };
+}
 
 /** The roles of a backups-only adoption's one user. It also resizes its member's oplog and reloads its certificate. Built-in roles need no entry in the owner's `system.roles`. */
 export const BACKUPS_ONLY_ROLES: readonly RoleRef[] = [

@@ -1,12 +1,16 @@
 /** The steps of a migration in `belay plan`. An agent's job does this work, so the planner has no steps to predict for it. */
+
 import { belay } from '../../../base/commandLine.ts';
 import { formatLimit, formatList, type Millis } from '../../../base/units.ts';
 import { DEFAULT_CUTOVER_TIMEOUT } from '../../../model/kinds/migration.ts';
 import type { OperationSpec } from '../../../model/kinds/operation.ts';
+import type { Warning } from '../../../model/schema/problems.ts';
 import { awaitsCutover } from '../core/activity/migration.ts';
+import type { PlannerInput } from '../core/planner.ts';
 import { NO_IMPACT } from '../core/stepDefinition.ts';
 import type { Desired } from '../core/types.ts';
-import { isVerified } from '../external/migration/job.ts';
+import { isVerified, jobReport } from '../external/migration/job.ts';
+import { risksText } from '../external/migration/text.ts';
 import type { DetailedPreview, PreviewStep } from './preview.ts';
 
 type Draft = Pick<PreviewStep, 'verb' | 'targets' | 'detail' | 'impact' | 'effect'>;
@@ -23,8 +27,8 @@ function copyDraft({ state }: DetailedPreview, { name, migration }: Desired): Dr
 }
 
 function cutoverDrafts(
-  { force, timeout }: Extract<OperationSpec, { type: 'Cutover' }>,
-  { name }: Desired,
+  { force, timeout, waitForClients }: Extract<OperationSpec, { type: 'Cutover' }>,
+  { name, backup }: Desired,
 ): readonly Draft[] {
   const step = (verb: Draft['verb'], detail: string, impact: string): Draft => ({
     verb,
@@ -33,17 +37,29 @@ function cutoverDrafts(
     impact,
     effect: 'Other',
   });
-  const allowWrites = step('allowWrites', 'accept writes, and start expiry and backups', 'cannot be undone');
-  if (force) return [{ ...allowWrites, impact: 'writes that were not copied are lost' }];
+  const allowWrites = step(
+    'allowWrites',
+    `accept writes, and start expiry${backup ? ' and backups' : ''}`,
+    'cannot be undone',
+  );
+  const lastChanges = 'copy the last changes if the source answers, then';
+  if (force)
+    return [
+      {
+        ...allowWrites,
+        detail: `${lastChanges} ${allowWrites.detail}`,
+        impact: 'writes that were not copied are lost',
+      },
+    ];
   return [
     step(
       'checkSource',
-      `wait up to ${timeout ?? formatLimit(DEFAULT_CUTOVER_TIMEOUT)} for the source to be quiet`,
+      `wait up to ${timeout ?? formatLimit(DEFAULT_CUTOVER_TIMEOUT)} for the source to be quiet${waitForClients ? ', and its writers to disconnect' : ''}`,
       'you must stop the writes',
     ),
     step(
       'copyChanges',
-      'copy the last changes, and compare options, indexes and views',
+      'copy the last changes of documents, options, indexes and views',
       'the source is only read',
     ),
     allowWrites,
@@ -79,4 +95,21 @@ export function withMigrationPreview(
     steps: isVerified({ observed, desired, state, now }) ? steps : withSteps([copyDraft(preview, desired)]),
     waits: [...waits, { on: 'Migrating', detail }],
   };
+}
+
+/** The things that the user should settle before the step that cannot be undone. */
+export function cutoverWarnings(input: PlannerInput, operation: OperationSpec): readonly Warning[] {
+  if (operation.type !== 'Cutover') return [];
+  const { observed, desired } = input;
+  const risks = operation.waitForClients ? undefined : jobReport(input)?.progress?.risks;
+  const warnings = {
+    source:
+      risks && `${risksText(risks)}; their later changes are lost, unless you wait with --wait-for-clients`,
+    users:
+      observed.users.every(({ deleting }) => deleting) &&
+      `${desired.name} has no MongoDBUser, so applications cannot log in; declare one first`,
+    'spec.backup':
+      !desired.backup && `${desired.name} has no backups, and will have the only current copy of the data`,
+  };
+  return Object.entries(warnings).flatMap(([path, message]) => (message ? [{ path, message }] : []));
 }

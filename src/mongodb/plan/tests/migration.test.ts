@@ -8,6 +8,7 @@ import type { Feature } from '../../../protocol/features.ts';
 import type { MigrationReport } from '../../../protocol/migration.ts';
 import type { MigrationProgress } from '../../../protocol/migrationProgress.ts';
 import type { DesiredUser } from '../changes/users/types.ts';
+import { systemUsersHash } from '../changes/users/users.ts';
 import { bypassesWriteBlock } from '../core/activity/migration.ts';
 import { restoreStopsBackups } from '../core/activity/restore.ts';
 import type { Step } from '../core/decisions.ts';
@@ -91,12 +92,14 @@ class Migration {
     const steps: readonly Step[] = plan(observed, desired, this.state, now).act?.steps ?? [];
     for (const step of steps) {
       expect(guard(step, observed, desired, this.state, now)).toBeNull();
+      const result = { usersHash: systemUsersHash({ desired, state: this.state }) };
       const started = startStep(this.state, step, 'id', now);
-      this.state = applyOutcome(started, step, 'id', { kind: 'done', result: {} }, now);
+      this.state = applyOutcome(started, step, 'id', { kind: 'done', result }, now);
     }
-    return steps.map(
-      (step) => `${step.kind} ${'user' in step ? step.user.name : 'member' in step && step.member}`,
-    );
+    // The system users get other roles at the start and at the cutover.
+    return steps
+      .filter(({ kind }) => kind !== 'reconcileSystemUsers')
+      .map((step) => `${step.kind} ${'user' in step ? step.user.name : 'member' in step && step.member}`);
   }
 
   /** Sets the report of the assigned job. */
@@ -169,7 +172,7 @@ describe('before the cutover', () => {
     migration.report({});
     expect(migration.perform()).toEqual(['applyUser readWrite']);
     migration.report({ state: 'succeeded', closed: false, opened: OPENED });
-    expect(migration.perform()).toContain('applyUser root');
+    expect([...migration.perform(), ...migration.perform()]).toContain('applyUser root');
   });
 
   test('a custom role bypasses the write block through an action or an inherited role, also in a cycle', () => {
@@ -330,6 +333,30 @@ describe('the cutover', () => {
     expect(migration.state.ended[0]?.message).not.toContain('idle');
     migration.request(CUTOVER, 'op-2');
     expect(migration.perform()).toEqual(['runMigration orders-0']);
+  });
+
+  test('one that gave up keeps the error that held it up', () => {
+    const migration = Migration.caughtUp();
+    migration.request(CUTOVER);
+    migration.report({ progress: FOLLOWING, cutover: { id: 'op-1', ended: true, error: 'no majority' } });
+    expect(migration.state.ended[0]?.message).toContain('no majority');
+  });
+
+  test('its result names the index builds that it has not waited for', () => {
+    const migration = Migration.caughtUp();
+    migration.request(CUTOVER);
+    const risks = { writes: [], inProgress: 0, clients: [], indexBuilds: ['k_1 of shop.orders'] };
+    migration.report({ state: 'succeeded', closed: false, opened: { ...OPENED, risks } });
+    migration.now += HOUR;
+    expect(migration.result).toBe('Succeeded');
+    expect(migration.state.ended[0]?.message).toContain('k_1 of shop.orders');
+  });
+
+  test('an agent that would not wait for clients is not asked to', () => {
+    const migration = Migration.caughtUp();
+    expect(migration.refusal({ ...CUTOVER, waitForClients: true })).toContain('upgrade it');
+    migration.features = [...migration.features, 'cutoverChecks'];
+    expect(migration.refusal({ ...CUTOVER, waitForClients: true })).toBeNull();
   });
 
   test('it is cancelled only when an agent confirms that the target is closed', () => {

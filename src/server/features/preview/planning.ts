@@ -14,7 +14,7 @@ import { operationWait } from '../../../mongodb/plan/operations.ts';
 import { patchNotices } from '../../../mongodb/plan/patches/status.ts';
 import { rangeWarnings } from '../../../mongodb/plan/preview/archive.ts';
 import { withBackupPreview } from '../../../mongodb/plan/preview/backup.ts';
-import { withMigrationPreview } from '../../../mongodb/plan/preview/migration.ts';
+import { cutoverWarnings, withMigrationPreview } from '../../../mongodb/plan/preview/migration.ts';
 import { type DetailedPreview, detailedPreview } from '../../../mongodb/plan/preview/preview.ts';
 import { conversionWarnings } from '../../../mongodb/plan/protection/backup/conversion.ts';
 import { uncheckedWarnings } from '../../../mongodb/plan/status/buildWarnings.ts';
@@ -129,6 +129,7 @@ export async function planOperation(
         ? [...fcvWarnings(deps, cluster), ...backupWarnings(scene)]
         : []),
       ...rangeWarnings(scene, seen.steps),
+      ...cutoverWarnings(scene, operation.spec),
     ],
     // The cluster's current blocks do not belong to an operation that has not started.
     ...(await annotatePlan(deps, cluster, state, {

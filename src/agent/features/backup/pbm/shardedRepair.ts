@@ -5,7 +5,7 @@ import { type ChunkRange, chunkRanges, rangeQuery, shardKeyIndex } from '../../.
 import { rawDocuments } from '../../../../collections/cursor.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
 import type { Fields } from '../../../../collections/rawDocument.ts';
-import { LOCAL, MAJORITY } from '../../../../driver/command.ts';
+import { LOCAL, MAJORITY, WHOLE_DEFINITIONS } from '../../../../driver/command.ts';
 import type { PbmAccess } from './context.ts';
 
 const SESSIONS = 'config.system.sessions';
@@ -60,7 +60,7 @@ async function deleteOrphans(
 const sessionsUuid = async (client: MongoClient): Promise<string | undefined> => {
   const [found] = await client
     .db('config')
-    .listCollections({ name: 'system.sessions' }, { nameOnly: false })
+    .listCollections({ name: 'system.sessions' }, WHOLE_DEFINITIONS)
     .toArray();
   return found?.info?.uuid?.toString('hex');
 };

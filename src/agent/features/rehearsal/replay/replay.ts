@@ -3,7 +3,7 @@
 import type { ClientSession, Db, MongoClient } from 'mongodb';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { storedAs } from '../../../../collections/collectionKind.ts';
-import { ignoreRefusal } from '../../../../driver/command.ts';
+import { ignoreRefusal, WHOLE_DEFINITIONS } from '../../../../driver/command.ts';
 import { type Sample, SampleReader } from '../sampling/samples.ts';
 import { type Execution, execute, explainFailure } from './execute.ts';
 import { type Baseline, BEFORE, type Outcome, readBaselines, sameDigests, writeRun } from './outcomes.ts';
@@ -151,7 +151,7 @@ class Pass {
 /** Turns the profiler on, and reads the views. Any other special collection counts as a view of its stored documents. */
 async function open(db: Db): Promise<Views> {
   await db.command({ profile: 2, filter: 'unset' });
-  const listed = await db.listCollections({ type: { $ne: 'collection' } }, { nameOnly: false }).toArray();
+  const listed = await db.listCollections({ type: { $ne: 'collection' } }, WHOLE_DEFINITIONS).toArray();
   return new Map(
     listed.map((each) => [
       each.name,

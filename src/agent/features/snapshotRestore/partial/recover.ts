@@ -1,8 +1,10 @@
 /** Recovers some namespaces from their own files, and checks the result. Every doubt ends in `NeedsMoreFiles`. */
+
 import type { MongoClient } from 'mongodb';
 import { replaySpace } from '../../../../backup/oplog/space.ts';
 import type { WantedNamespaces } from '../../../../backup/replay/neededData.ts';
 import { splitNamespace } from '../../../../collections/namespace.ts';
+import { WHOLE_DEFINITIONS } from '../../../../driver/command.ts';
 import type { RecoveryContext } from '../../../jobs/context.ts';
 import { spaceToReplay, withRecoveredFiles } from '../replay.ts';
 import { NeedsMoreFiles, sizeOf } from '../snapshotFiles.ts';
@@ -52,7 +54,7 @@ async function checkCollections(
   const databases = new Set(['config', ...wanted.databases]);
   const found = new Map<string, string>();
   for (const db of databases)
-    for await (const { name, info } of client.db(db).listCollections({}, { nameOnly: false }))
+    for await (const { name, info } of client.db(db).listCollections({}, WHOLE_DEFINITIONS))
       if (info?.uuid) found.set(info.uuid.toString('hex').replaceAll('-', ''), `${db}.${name}`);
   for (const [uuid, namespace] of expected)
     if (databases.has(splitNamespace(namespace)[0]) && found.get(uuid) !== namespace)

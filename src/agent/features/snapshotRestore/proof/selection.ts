@@ -1,9 +1,11 @@
 /** Chooses the collections that a proof restores, and reads them back. */
+
 import type { MongoClient } from 'mongodb';
 import { hash } from '../../../../base/rng.ts';
 import { type Bytes, formatCount, KIB, MIB } from '../../../../base/units.ts';
 import { publicNamespace } from '../../../../collections/collectionKind.ts';
 import { isApplicationDatabase, splitNamespace } from '../../../../collections/namespace.ts';
+import { WHOLE_DEFINITIONS } from '../../../../driver/command.ts';
 import { BACKUP_UNUSABLE } from '../../../../protocol/restoreCause.ts';
 import { RecoveryFailure } from '../../../jobs/context.ts';
 import type { Survey } from '../partial/survey.ts';
@@ -64,7 +66,7 @@ async function readCollection(client: MongoClient, namespace: string): Promise<n
   const collection = client.db(db).collection(name);
   const totals = { _id: null, count: { $sum: 1 }, bytes: { $sum: { $bsonSize: '$$ROOT' } } };
   const { count = 0 } = (await collection.aggregate([{ $group: totals }]).next()) ?? {};
-  const [listed] = await client.db(db).listCollections({ name }, { nameOnly: false }).toArray();
+  const [listed] = await client.db(db).listCollections({ name }, WHOLE_DEFINITIONS).toArray();
   const indexed = listed?.idIndex ? await collection.countDocuments({}, { hint: '_id_' }) : count;
   if (indexed === count) return count;
   const message = `${namespace} has ${formatCount(count, 'document')}, but its index on _id has ${indexed}`;

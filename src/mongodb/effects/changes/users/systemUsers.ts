@@ -1,15 +1,18 @@
 /** Effects on the system users in the database, and the command that all changes of users share. */
 
 import { asBelayError } from '../../../../base/error.ts';
+import type { Secret } from '../../../../base/secret.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import type { CommandOutcome, ManagedUser, MemberCommand } from '../../../../protocol/goalConfig.ts';
 import { oldestVersion, systemUsersHash } from '../../../plan/changes/users/users.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
+import { awaitsCutover } from '../../../plan/core/activity/migration.ts';
 import type { Step } from '../../../plan/core/decisions.ts';
 import { views } from '../../../plan/core/interpret.ts';
 import { command, outcomeOf, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import {
+  beforeCutover,
   managedRoles,
   removedRoles,
   type SystemUsername,
@@ -24,11 +27,16 @@ export async function createFirstUser(work: Work, via: string): Promise<Effect> 
   return command(work, via, { kind: 'createFirstUser', user });
 }
 
-export function systemUsers({ desired, state, credentials }: Work): Promise<readonly ManagedUser[]> {
+function currentUser({ desired, state }: Work, name: SystemUsername, password: Secret<string>): ManagedUser {
+  const user = systemUser(name, oldestVersion(state, desired), password, systemPrefix(state));
+  return awaitsCutover(state) ? beforeCutover(user) : user;
+}
+
+export function systemUsers(work: Work): Promise<readonly ManagedUser[]> {
   return Promise.all(
     SYSTEM_USERNAMES.map(async (name) => {
-      const { password } = await credentials.login(state.uid, name);
-      return systemUser(name, oldestVersion(state, desired), password, systemPrefix(state));
+      const { password } = await work.credentials.login(work.state.uid, name);
+      return currentUser(work, name, password);
     }),
   );
 }
@@ -59,14 +67,13 @@ async function refreshRouters(work: Work, via: string, { outcome }: Effect): Pro
 
 /** Changes one replica set. After a crash or a lost reply, userAdmin may have either password. */
 export async function rotateUsers(work: Work, step: Extract<Step, { kind: 'rotateUsers' }>): Promise<Effect> {
-  const { desired, state, credentials } = work;
-  const version = oldestVersion(state, desired);
+  const { state, credentials } = work;
   const users = await Promise.all(
     step.users.map(async (name) => {
       const user = name as SystemUsername;
       const next =
         (await credentials.stagedLogin(state.uid, user)) ?? (await credentials.login(state.uid, user));
-      return systemUser(user, version, next.password, systemPrefix(state));
+      return currentUser(work, user, next.password);
     }),
   );
   const effect = { outcome: outcomeOf(await changeUsers(work, step.via, { users })) };

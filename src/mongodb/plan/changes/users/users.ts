@@ -1,7 +1,7 @@
 import { formatCount } from '../../../../base/units.ts';
 import { enforcedMechanisms } from '../../../../model/mongodb/mechanisms.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
-import { migrationWithholds } from '../../core/activity/migration.ts';
+import { awaitsCutover, migrationWithholds } from '../../core/activity/migration.ts';
 import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
 import { withholdsUsers } from '../../core/activity/restore.ts';
 import { stable } from '../../core/configInputs.ts';
@@ -46,6 +46,7 @@ export const systemUsersHash = (input: Pick<PlannerInput, 'desired' | 'state'>):
     schema: 1,
     series: oldestVersion(input.state, input.desired).split('.')[0],
     roles: input.desired.roles,
+    ...(awaitsCutover(input.state) && { migrating: true }),
   });
 
 /** Creates the system users, and repairs them when an agent or a step cannot authenticate. */

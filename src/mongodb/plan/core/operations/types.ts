@@ -33,7 +33,12 @@ export type OperationWork =
   | { readonly kind: 'Patch' }
   /** The progress is in `State.adoption`. */
   | { readonly kind: 'Adoption' }
-  | { readonly kind: 'Cutover'; readonly timeoutMillis: Millis; readonly force: boolean }
+  | {
+      readonly kind: 'Cutover';
+      readonly timeoutMillis: Millis;
+      readonly force: boolean;
+      readonly waitsForClients?: true;
+    }
   | { readonly kind: 'RestartMigration' }
   /** `sentAt`: when the last attempt began. */
   | { readonly kind: 'Switchover'; readonly sentAt: Millis | null; readonly attempts: number }

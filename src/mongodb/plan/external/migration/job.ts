@@ -4,7 +4,7 @@ import { hash } from '../../../../base/rng.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { selectionOf } from '../../../../model/kinds/migration.ts';
 import { parseBytes } from '../../../../model/schema/quantity.ts';
-import { supports } from '../../../../protocol/features.ts';
+import { type Feature, supports } from '../../../../protocol/features.ts';
 import type { MigrationControls, MigrationJob, MigrationReport } from '../../../../protocol/migration.ts';
 import { awaitsCutover } from '../../core/activity/migration.ts';
 import { type JobState, jobState } from '../../core/agentJob.ts';
@@ -27,7 +27,7 @@ export const runningCutover = (state: State): Running<'Cutover'> | undefined => 
 
 const digest = (value: unknown): string => hash(stable(value)).toString(36);
 
-/** Identifies the copied data. Another value means that the copy starts again. */
+/** Identifies the copied data. Another value means that the copy must be verified again. */
 export const copyId = ({ desired, state }: Input): string =>
   digest([selectionOf(desired.migration), state.migration?.restart ?? null]);
 
@@ -55,11 +55,17 @@ export function wantedJobId(input: Input): string | null {
   return digest([copyId(input), taskOf(state), observed.migrationSecret ?? null, routers]);
 }
 
-export const canRunJob = ({ member, facts }: MemberView): boolean =>
+/** The feature that the job's agent needs. An older agent would not carry out these settings. */
+export const neededFeature = ({ desired, state }: Pick<Input, 'desired' | 'state'>): Feature =>
+  awaitsCutover(state) && (desired.migration?.ignoreWritesTo || runningCutover(state)?.work.waitsForClients)
+    ? 'cutoverChecks'
+    : 'migration';
+
+export const canRunJob = (input: Input, { member, facts }: MemberView): boolean =>
   !isRouter(member) &&
   member.activated !== null &&
   member.stage !== 'removing' &&
-  supports(facts, 'migration');
+  supports(facts, neededFeature(input));
 
 /** The report of the assigned job. Undefined unless its agent is connected. */
 export function jobReport({ state, all }: PlannerInput): MigrationReport | undefined {
@@ -86,10 +92,18 @@ export const isCancelled = ({ observed }: Input, { uid }: RunningOperation): boo
 
 export function wantedControls(input: Input): MigrationControls {
   const rate = parseBytes(input.desired.migration?.maxBytesPerSecond ?? '');
-  const limit = rate.ok ? { bytesPerSecond: rate.value } : {};
+  const ignoredWrites = input.desired.migration?.ignoreWritesTo;
+  const settings = {
+    ...(rate.ok && { bytesPerSecond: rate.value }),
+    ...(ignoredWrites && { ignoredWrites }),
+  };
   const cutover = runningCutover(input.state);
-  if (cutover === undefined || isCancelled(input, cutover)) return limit;
+  if (cutover === undefined || isCancelled(input, cutover)) return settings;
   const elapsed = Math.max(0, input.now - cutover.startedAt);
   const timeoutMillis = Math.max(0, cutover.work.timeoutMillis - elapsed);
-  return { ...limit, cutover: { id: cutover.uid, timeoutMillis } };
+  const { waitsForClients } = cutover.work;
+  return {
+    ...settings,
+    cutover: { id: cutover.uid, timeoutMillis, ...(waitsForClients && { waitsForClients }) },
+  };
 }

@@ -4,6 +4,7 @@ import { valueOr } from '../../../../base/result.ts';
 import { formatDuration, formatList, MINUTE, type Millis } from '../../../../base/units.ts';
 import { DEFAULT_CUTOVER_TIMEOUT } from '../../../../model/kinds/migration.ts';
 import { parseDuration } from '../../../../model/schema/quantity.ts';
+import { lacks, missingFeature } from '../../../../protocol/features.ts';
 import { isLastRound } from '../../../../protocol/migration.ts';
 import { awaitsCutover, bypassesWriteBlock } from '../../core/activity/migration.ts';
 import {
@@ -16,11 +17,12 @@ import {
 import type { Running } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
+import { isRouter } from '../../core/topology.ts';
 import { hasPrimaries } from '../../protection/restore/members.ts';
 import { isExpiryConfirmed } from '../../protection/restore/ttlExpiry.ts';
 import { isCancelled, isVerified, jobReport, runningCutover } from './job.ts';
 import { interruptionOf } from './problems.ts';
-import { sourceWritesText } from './text.ts';
+import { risksText, sourceWritesText } from './text.ts';
 import type { MigrationState } from './types.ts';
 import { withMigration } from './update.ts';
 
@@ -47,15 +49,19 @@ const awaitsUsers = ({ state, desired, observed }: PlannerInput): boolean =>
 
 function afterCutover(
   input: PlannerInput,
-  { seenAt, forced, incomplete }: NonNullable<MigrationState['cutover']>,
+  { seenAt, forced, incomplete, risks }: NonNullable<MigrationState['cutover']>,
 ): Progress {
   const isExpiryOn = hasPrimaries(input) && isExpiryConfirmed(input);
   const hasUsers = !awaitsUsers(input);
   const mayWait = Math.abs(input.now - seenAt) < CONFIRMATION_LIMIT;
   if (mayWait && !(isExpiryOn && hasUsers)) return RUNNING;
+  const ignored = input.desired.migration?.ignoreWritesTo ?? [];
   const data = forced ? 'may lack the last writes of the source' : 'is equal to the source';
   const sentences = [
     `${input.desired.name} ${data}, and accepts writes; connect the applications to it`,
+    forced && 'status.migration.lateWrites reports those writes while the source answers',
+    !forced && ignored.length > 0 && `the last writes to ${formatList(ignored)} may be missing`,
+    risks && `later changes of the source are not copied, and ${risksText(risks)}`,
     incomplete.length > 0 && `documents or indexes may be missing in ${formatList(incomplete)}`,
     !isExpiryOn && 'not every member has confirmed yet that TTL indexes work',
     !hasUsers && 'some MongoDBUsers are not Ready yet',
@@ -76,7 +82,7 @@ function beforeCutover(input: PlannerInput, operation: Running<'Cutover'>): Prog
   if (report?.closed && own?.ended && !isCancelled(input, operation))
     return failed(
       own.sourceWrites === undefined
-        ? `the cutover did not finish within ${limit}: ${interruptionOf(input) ?? 'the copy has not caught up'}`
+        ? `the cutover did not finish within ${limit}: ${own.error ?? interruptionOf(input) ?? 'the copy has not caught up'}`
         : `the source was not quiet within ${limit}: ${sourceWritesText(own.sourceWrites)}`,
     );
   const isFinishing = report?.state === 'running' && isLastRound(report.progress?.stage);
@@ -96,13 +102,18 @@ export const CUTOVER: OperationRule<'Cutover', 'Cutover'> = {
     const { failure } = input.state.migration ?? {};
     const refusal = commonRefusal(input);
     if (refusal !== null) return refusal;
+    if (spec.force && spec.waitForClients)
+      return 'force does not wait for clients; remove force or waitForClients';
     if (failure?.resumable === false && !spec.force) return `the migration has failed: ${failure.message}`;
+    const members = input.all.filter(({ member }) => !isRouter(member));
+    if (spec.waitForClients && members.every(({ facts }) => lacks(facts, 'cutoverChecks')))
+      return missingFeature(members, 'cutoverChecks');
     return isVerified(input) ? null : 'the copy has not been verified yet; wait for the condition CaughtUp';
   },
-  begin: ({ state }, { spec: { timeout, force = false } }) => {
+  begin: ({ state }, { spec: { timeout, force = false, waitForClients } }) => {
     const timeoutMillis = valueOr(parseDuration(timeout ?? ''), DEFAULT_CUTOVER_TIMEOUT);
     return {
-      work: { kind: 'Cutover', timeoutMillis, force },
+      work: { kind: 'Cutover', timeoutMillis, force, ...(waitForClients && { waitsForClients: true }) },
       // A forced cutover is another job, which must not end with the failure of the copy.
       state: force ? withMigration(state, { failure: undefined }) : state,
     };

@@ -3,14 +3,14 @@
 import { formatCount, formatList, MINUTE, type Millis } from '../../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { lacks } from '../../../../protocol/features.ts';
-import type { MigrationJobFailure } from '../../../../protocol/migration.ts';
+import { LATE_WRITES, type MigrationJobFailure } from '../../../../protocol/migration.ts';
 import { awaitsCutover } from '../../core/activity/migration.ts';
 import type { Block } from '../../core/decisions.ts';
 import { blocked, type PlannerInput } from '../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../core/problems.ts';
 import { retryOf } from '../../core/state.ts';
 import { isRouter } from '../../core/topology.ts';
-import { isVerified, jobReport, wantedJobId } from './job.ts';
+import { isVerified, jobReport, neededFeature, wantedJobId } from './job.ts';
 
 /** The failures that usually end without the user. */
 const TRANSIENT: readonly string[] = [
@@ -87,10 +87,10 @@ export function migrationBlock(input: PlannerInput): Block | null {
       ABORT,
     );
   const members = all.filter(({ member }) => !isRouter(member));
-  if (members.length > 0 && members.every(({ facts }) => lacks(facts, 'migration')))
+  if (members.length > 0 && members.every(({ facts }) => lacks(facts, neededFeature(input))))
     return blocked(
       'MigrationFailed',
-      `the agents of ${formatList(members.map(({ member }) => member.name))} are too old to run a migration`,
+      `the agents of ${formatList(members.map(({ member }) => member.name))} are too old to run ${neededFeature(input) === 'migration' ? 'a migration' : 'a migration with ignoreWritesTo'}`,
       manual('upgrade Belay on the host of at least one of these members'),
     );
   const failure = failureOf(input);
@@ -126,21 +126,23 @@ function windowWarning(input: PlannerInput): readonly ProblemDraft[] {
     problem(
       'SourceOplogRunningOut',
       "the source's oplog may soon discard changes that have not been copied; the copy would then have to start again",
-      manual("enlarge the source's oplog with replSetResizeOplog"),
+      manual(
+        "enlarge the source's oplog with replSetResizeOplog; on Atlas, raise the cluster's Minimum Oplog Window",
+      ),
       ...(isLimited ? [editSpec('raise the limit', 'spec.migration.maxBytesPerSecond')] : []),
     ),
   ];
 }
 
 function lateWriteWarnings(input: PlannerInput): readonly ProblemDraft[] {
-  const { lateWrites = [], hasGap } = input.state.migration?.cutover ?? {};
+  const { lateWrites = [], hasGap, areAllListed } = input.state.migration?.cutover ?? {};
   const count = lateWrites.reduce((sum, each) => sum + each.count, 0);
   const namespaces = formatList(lateWrites.map(({ namespace }) => namespace));
   const late = problem(
     'LateWrites',
     `the source has received at least ${formatCount(count, 'write')} since the cutover, to ${namespaces}; they are not copied`,
     manual(
-      'connect the remaining clients to this database, and repeat the writes in status.migration.lateWrites',
+      `connect the remaining clients to this database, and repeat the writes in ${areAllListed ? `its collection admin.${LATE_WRITES}` : 'status.migration.lateWrites, which lists only some of them'}`,
     ),
     STOP_WATCHING,
   );

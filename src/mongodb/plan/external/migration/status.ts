@@ -94,7 +94,7 @@ export const planMigration: Planner = (input) =>
 
 function progressStatus(progress: MigrationProgress | undefined): Partial<MigrationStatus> {
   if (progress === undefined) return {};
-  const { stage, bytes, collections, feed, lagMillis, sourceWrites } = progress;
+  const { stage, bytes, collections, feed, lagMillis, sourceWrites, risks } = progress;
   const part = stage === 'verifying' ? 'verified' : 'copied';
   const amounts = {
     doneBytes: bytes[part],
@@ -102,7 +102,7 @@ function progressStatus(progress: MigrationProgress | undefined): Partial<Migrat
     doneCollections: collections[part],
     totalCollections: collections.total,
   };
-  const writers = sourceWrites && likelyWriters(sourceWrites).slice(0, LISTED_NAMES);
+  const writers = sourceWrites ? likelyWriters(sourceWrites).slice(0, LISTED_NAMES) : risks?.clients;
   return {
     ...(['copying', 'indexing', 'verifying'].includes(stage) && { progress: amounts }),
     ...(feed !== 'none' && { lagMillis }),

@@ -1,5 +1,7 @@
 /** The steps that start, steer and stop the job of a migration. They run beside other work. */
 
+import { equalValues } from '../../../../base/equal.ts';
+import { lacks } from '../../../../protocol/features.ts';
 import type { MigrationReport } from '../../../../protocol/migration.ts';
 import { withAttempt } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
@@ -7,19 +9,22 @@ import { refuse } from '../../core/guard.ts';
 import { withJobSteps } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
-import { assignedJobState, jobReport, wantedControls, wantedJobId } from './job.ts';
+import { assignedJobState, jobReport, neededFeature, wantedControls, wantedJobId } from './job.ts';
 import type { MigrationStep } from './types.ts';
 import { withMigration } from './update.ts';
 
 function hasOtherControls(input: PlannerInput, report: MigrationReport): boolean {
-  const { bytesPerSecond, cutover } = wantedControls(input);
-  if (report.bytesPerSecond !== bytesPerSecond) return true;
+  const { bytesPerSecond, ignoredWrites, cutover } = wantedControls(input);
+  if (report.bytesPerSecond !== bytesPerSecond || !equalValues(report.ignoredWrites, ignoredWrites))
+    return true;
   return cutover === undefined ? report.cutover?.ended === false : report.cutover?.id !== cutover.id;
 }
 
 function runSteps(input: PlannerInput): readonly MigrationStep[] {
   const { job, failure } = input.state.migration ?? {};
-  if (job === undefined || failure?.resumable === false) return [];
+  const view = input.all.find(({ member }) => member.name === job?.member);
+  if (job === undefined || failure?.resumable === false || lacks(view?.facts, neededFeature(input)))
+    return [];
   const report = jobReport(input);
   const starts = assignedJobState(input, job).kind === 'due';
   const steers = report?.state === 'running' && hasOtherControls(input, report);

@@ -1,7 +1,7 @@
 /** Describes the writes that reach a migration's source. */
 
-import { formatList } from '../../../../base/units.ts';
-import type { SourceWrites } from '../../../../protocol/migrationProgress.ts';
+import { formatDuration, formatList } from '../../../../base/units.ts';
+import { RECENT_WRITES, type SourceWrites } from '../../../../protocol/migrationProgress.ts';
 
 type Client = SourceWrites['clients'][number];
 
@@ -16,8 +16,22 @@ function clientText({ address, application, user }: Client): string {
   return names.length === 0 ? address : `${address} (${names.join(', ')})`;
 }
 
+/** Describes the clients and index builds that can still change a source without current writes. */
+export function risksText({ inProgress, clients, indexBuilds = [] }: SourceWrites): string {
+  const recently = `in the last ${formatDuration(RECENT_WRITES)}`;
+  return [
+    inProgress === null && `it may have had writes ${recently}, and does not list its clients`,
+    clients.length > 0 &&
+      `clients that may have written ${recently} are still connected: ${[...new Set(clients.map(clientText))].join(', ')}`,
+    indexBuilds.length > 0 && `these indexes are still being built: ${indexBuilds.join(', ')}`,
+  ]
+    .filter(Boolean)
+    .join('; ');
+}
+
 export function sourceWritesText(activity: SourceWrites): string {
   const { writes, inProgress, clients } = activity;
+  if (writes.length === 0 && !inProgress) return risksText(activity);
   const writers = likelyWriters(activity).map(clientText);
   const label = clients.some(({ writing }) => writing) ? 'writing clients' : 'connected clients';
   return [

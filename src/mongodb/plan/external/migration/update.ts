@@ -35,8 +35,10 @@ function recordCutover(input: PlannerInput): State {
   const { state, all, now } = input;
   const known = state.migration?.cutover;
   if (known !== undefined) {
-    const { lateWrites, hasGap } = jobReport(input)?.opened ?? known;
-    return withMigration(state, { cutover: { ...known, lateWrites, hasGap } });
+    const { lateWrites, hasGap, areAllListed } = jobReport(input)?.opened ?? known;
+    return withMigration(state, {
+      cutover: { ...known, lateWrites, hasGap, ...definedFields({ areAllListed }) },
+    });
   }
   const opened = all.map(({ facts }) => facts?.migration?.opened).find((each) => each !== undefined);
   if (opened === undefined) return state;
@@ -45,8 +47,8 @@ function recordCutover(input: PlannerInput): State {
 }
 
 /** The member after the given one, or else the one with the most memory. Undefined if none can run the job. */
-function nextMember({ all }: PlannerInput, after: string | undefined): string | undefined {
-  const candidates = all.filter(canRunJob);
+function nextMember(input: PlannerInput, after: string | undefined): string | undefined {
+  const candidates = input.all.filter((view) => canRunJob(input, view));
   const position = candidates.findIndex(({ member }) => member.name === after);
   const next =
     position < 0
@@ -62,7 +64,7 @@ function nextJob(input: PlannerInput, id: string): AssignedJob | undefined {
   const assignTo = (member: string | undefined): AssignedJob | undefined =>
     member === undefined ? job && { ...job, id } : { id, member, attempts: 0 };
   const view = all.find(({ member }) => member.name === job?.member);
-  const canStay = view !== undefined && canRunJob(view);
+  const canStay = view !== undefined && canRunJob(input, view);
   if (job?.id !== id) return assignTo(canStay ? view.member.name : nextMember(input, undefined));
   // No step could start the job elsewhere.
   if (desired.paused) return job;

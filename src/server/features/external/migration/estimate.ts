@@ -1,6 +1,14 @@
 /** The size of a source, and how long its migration may take. */
 import type { InspectionReport } from '../../../../api/external.ts';
-import { type Bytes, formatBytes, formatCount, MIB, type Millis, SECOND } from '../../../../base/units.ts';
+import {
+  type Bytes,
+  formatBytes,
+  formatCount,
+  formatList,
+  MIB,
+  type Millis,
+  SECOND,
+} from '../../../../base/units.ts';
 import type { DatabaseSize } from '../../../../migration/source/contents.ts';
 import type { SourceSurvey } from '../../../../migration/source/survey.ts';
 
@@ -37,7 +45,9 @@ export function estimateOf(survey: SourceSurvey): Estimate {
   const creationTime = (collections + totalOf(survey, 'indexes')) * TIME_PER_INDEX;
   const durationMillis = 10 * SECOND + copyTime(totalOf(survey, 'dataBytes')) + creationTime;
   const durationBasis = `assumes ${formatBytes(BYTES_PER_SECOND)}/s with verification, and ${TIME_PER_INDEX} ms for each collection and index; your network and disks were not measured`;
-  const cutoverTime = CUTOVER_TIME + collections * TIME_PER_COMPARISON;
+  // A feed that reports the system collections also reports every change of the catalog.
+  const compared = hasFeed(survey) && survey.feed?.coversSystemCollections ? 0 : collections;
+  const cutoverTime = CUTOVER_TIME + compared * TIME_PER_COMPARISON;
   if (!hasFeed(survey))
     return {
       durationMillis,
@@ -46,15 +56,17 @@ export function estimateOf(survey: SourceSurvey): Estimate {
       downtimeBasis: 'without a change feed, writes must stop for the whole copy',
     };
   const recopied = recopiedAtCutover(survey);
-  const comparison = `compares ${formatCount(collections, 'collection')}`;
-  const lastSteps =
-    recopied.length === 0
-      ? `and ${comparison}`
-      : `${comparison}, and copies ${formatCount(recopied.length, 'time series collection')} again`;
+  const steps = [
+    'applies the last writes',
+    ...(compared > 0 ? [`compares ${formatCount(compared, 'collection')}`] : []),
+    ...(recopied.length > 0
+      ? [`copies ${formatCount(recopied.length, 'time series collection')} again`]
+      : []),
+  ];
   return {
     durationMillis,
     durationBasis,
     downtimeMillis: cutoverTime + (recopied.length === 0 ? 0 : copyTime(survey.timeseriesBytes)),
-    downtimeBasis: `the cutover applies the last writes, ${lastSteps}; add your applications' restart`,
+    downtimeBasis: `the cutover ${formatList(steps)}; add your applications' restart`,
   };
 }

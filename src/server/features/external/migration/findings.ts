@@ -1,13 +1,24 @@
 /** The blockers and the warnings of a source's inspection. */
 import type { Finding } from '../../../../api/external.ts';
 import { blocker, warning } from '../../../../base/findings.ts';
-import { formatBytes, formatCount, formatDuration, formatList, HOUR } from '../../../../base/units.ts';
+import {
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatList,
+  HOUR,
+  type Millis,
+  SECOND,
+} from '../../../../base/units.ts';
 import { grantCommand, type Role } from '../../../../migration/source/privileges.ts';
 import type { SourceSurvey } from '../../../../migration/source/survey.ts';
 import { compareSeries } from '../../../../model/mongodb/series.ts';
 import { type DiscoveryInput, warnings } from '../../../../mongodb/plan/external/discovery/types.ts';
 import { memberShare, shardsOf, type Target, versionOf } from './documents.ts';
 import { type Estimate, hasFeed, recopiedAtCutover } from './estimate.ts';
+
+/** An idle primary writes every ten seconds, so a shorter distance can be one write in flight. */
+const STALLED_MAJORITY: Millis = 15 * SECOND;
 
 const CLUSTER_MONITOR: Role = { role: 'clusterMonitor', db: 'admin' };
 const READ_ALL: Role = { role: 'readAnyDatabase', db: 'admin' };
@@ -16,7 +27,10 @@ const READ_OPLOG: Role = { role: 'read', db: 'local' };
 export const grant = ({ user }: SourceSurvey, roles: readonly Role[]): string =>
   `on Atlas, add the roles under Database Access; on another source, run ${grantCommand(user ?? { user: 'USER', db: 'admin' }, roles)}`;
 
-/** The missing login or privileges. They hide the source's contents, so the other findings would be wrong. */
+/** Without a login or the right to read, the contents are unknown, so the other findings would be wrong. */
+export const hidesContents = ({ user, allDatabases }: SourceSurvey): boolean =>
+  allDatabases === null || (user?.missingReadRoles.length ?? 0) > 0;
+
 export function accessBlockers(survey: SourceSurvey): readonly Finding[] {
   const { user, allDatabases } = survey;
   if (user === null)
@@ -29,9 +43,9 @@ export function accessBlockers(survey: SourceSurvey): readonly Finding[] {
           ),
         ]
       : [];
-  // The write counters of a standalone server and the shard keys of a cluster need this role.
-  const needsMonitor =
-    !user.canMonitor && (survey.topology !== 'ReplicaSet' || user.missingReadRoles.length > 0);
+  // The write counters that replace a feed and the shard keys of a cluster need this role.
+  const canDoWithout = survey.topology === 'ReplicaSet' && survey.feed?.kind !== 'none';
+  const needsMonitor = !user.canMonitor && (!canDoWithout || user.missingReadRoles.length > 0);
   const missing = [...user.missingReadRoles, ...(needsMonitor ? [CLUSTER_MONITOR] : [])];
   if (missing.length > 0) {
     const roles = formatList(missing.map(({ role, db }) => `${role} on ${db}`));
@@ -88,7 +102,36 @@ export function contentFindings(target: Target, survey: SourceSurvey): readonly 
         'leave its database out with --exclude and move it another way, or change the collection on the source',
       ),
     ),
+    ...(survey.withOldPatterns.length > 0 &&
+    compareSeries(survey.version, '7.0') < 0 &&
+    compareSeries(version, '7.0') >= 0
+      ? [
+          blocker(
+            'PatternRefused',
+            `MongoDB ${version} refuses a regular expression of ${survey.withOldPatterns.join(', ')}, in which a range begins with a set of characters`,
+            'on the source, use collMod to move the hyphen to the end of its brackets: [\\w.-] instead of [\\w-.]',
+          ),
+        ]
+      : []),
     ...warnings([
+      [
+        survey.partialIndexes.length > 0,
+        'IndexOnSomeShards',
+        `only some shards have the index ${formatList(survey.partialIndexes)}; the migration fails if it refuses a document of the others`,
+        'build it on all shards of the source with createIndex, or drop it',
+      ],
+      [
+        survey.majorityLag > STALLED_MAJORITY,
+        'MajorityStalled',
+        `a majority of the source's members is ${formatDuration(survey.majorityLag)} behind its primary, and Belay copies only writes that a majority has`,
+        'bring back the secondaries that are down or behind; an arbiter does not count',
+      ],
+      [
+        survey.isAtlas,
+        'OnlineArchive',
+        'documents in an Atlas Online Archive are not copied, and deleting the cluster deletes its archive',
+        'if the cluster has one, restore the archived documents to the cluster first',
+      ],
       [
         databases.length === 0 && unknown.length === 0,
         'NothingToCopy',
@@ -157,7 +200,7 @@ export function feedFindings(survey: SourceSurvey, { durationMillis }: Estimate)
   const duration = formatDuration(durationMillis);
   return warnings([
     [
-      survey.user?.canMonitor === false,
+      survey.user?.canMonitor === false && survey.topology === 'ReplicaSet',
       'ClientsNotVisible',
       'the user lacks the role clusterMonitor, so the cutover cannot see open transactions or name the clients that still write',
       grant(survey, [CLUSTER_MONITOR]),

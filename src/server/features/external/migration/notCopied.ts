@@ -1,8 +1,10 @@
 /** Lists the data and settings of a source that a migration does not copy. */
+
 import type { Finding, InspectionReport } from '../../../../api/external.ts';
 import { warning } from '../../../../base/findings.ts';
 import { formatCount, formatList } from '../../../../base/units.ts';
 import { isApplicationDatabase } from '../../../../collections/namespace.ts';
+import { isAtlasInternal } from '../../../../migration/catalog/databases.ts';
 import type { Role } from '../../../../migration/source/privileges.ts';
 import { MAX_ACCOUNTS, type SourceSurvey } from '../../../../migration/source/survey.ts';
 import { warnings } from '../../../../mongodb/plan/external/discovery/types.ts';
@@ -67,11 +69,21 @@ export function notCopied(
   const { searchable, sharding, adminCollections } = survey;
   const copied = new Set(survey.databases);
   const leftOut = (survey.allDatabases ?? []).filter((db) => isApplicationDatabase(db) && !copied.has(db));
+  const [internal, excluded] = [
+    leftOut.filter(isAtlasInternal),
+    leftOut.filter((db) => !isAtlasInternal(db)),
+  ];
   const others = warnings([
     [
-      leftOut.length > 0,
+      internal.length > 0,
+      'InternalDatabases',
+      `Atlas's own databases: ${formatList(internal)}`,
+      'none is needed; to copy one, name it with --include',
+    ],
+    [
+      excluded.length > 0,
       'Databases',
-      `the databases that you left out: ${formatList(leftOut)}`,
+      `the databases that you left out: ${formatList(excluded)}`,
       'keep the source for them, or migrate them separately',
     ],
     [

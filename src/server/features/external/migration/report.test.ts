@@ -36,6 +36,10 @@ const SURVEY: SourceSurvey = {
   uninspected: [],
   unreadable: [],
   unsupported: [],
+  withOldPatterns: [],
+  partialIndexes: [],
+  isAtlas: false,
+  majorityLag: 0,
   collated: [],
   collationVersions: [],
   timeseries: [],
@@ -159,4 +163,33 @@ test('the report of 50,000 collections in 10,000 databases is small, and says wh
   expect(JSON.stringify(result).length).toBeLessThan(10_000);
   expect(result.source).toMatchObject({ collections: 50_000, dataBytes: 1250 * GIB });
   expect(codes(result.findings)).toEqual(expect.arrayContaining(['SizeUnknown', 'InspectionIncomplete']));
+});
+
+test('a missing privilege is reported together with the other obstacles', () => {
+  const { findings } = report({
+    version: '6.0.16',
+    user: { user: 'app', db: 'shop', missingReadRoles: [], canMonitor: false },
+    feed: { kind: 'none', reason: 'ChangeStreamRefused', coversSystemCollections: true },
+    withOldPatterns: ['shop.users'],
+  });
+  expect(codes(findings.filter(({ level }) => level === 'blocker'))).toEqual([
+    'PrivilegeMissing',
+    'PatternRefused',
+  ]);
+  expect(findings[0]?.fix).toContain('clusterMonitor');
+});
+
+test('Atlas gets a warning about its archive, and no advice to read an oplog that it restricts', () => {
+  const { findings, notCopied } = report({
+    isAtlas: true,
+    allDatabases: ['admin', 'shop', '__mdb_internal_atlas'],
+    feed: { kind: 'changeStream', reason: 'OplogRestricted', coversSystemCollections: true },
+  });
+  expect(codes(findings)).toEqual(['OnlineArchive']);
+  expect(codes(notCopied).filter((code) => code.endsWith('Databases'))).toEqual(['InternalDatabases']);
+});
+
+test('a stalled majority and an index on some shards get warnings', () => {
+  const { findings } = report({ majorityLag: MINUTE, partialIndexes: ['a_1 of shop.orders'] });
+  expect(codes(findings)).toEqual(['IndexOnSomeShards', 'MajorityStalled']);
 });

@@ -6,7 +6,7 @@ import { validate } from '../../../../model/index.ts';
 import type { DiscoveryInput } from '../../../../mongodb/plan/external/discovery/types.ts';
 import { documentsOf, resourcesOf, type Target } from './documents.ts';
 import { estimateOf, totalOf } from './estimate.ts';
-import { accessBlockers, contentFindings, feedFindings, targetFindings } from './findings.ts';
+import { accessBlockers, contentFindings, feedFindings, hidesContents, targetFindings } from './findings.ts';
 import { notCopied } from './notCopied.ts';
 
 const LISTED_DATABASES = 20;
@@ -26,10 +26,11 @@ export function inspectionReport(
   hosts: DiscoveryInput['hosts'],
 ): InspectionReport {
   const denied = accessBlockers(survey);
-  if (denied.length > 0) return refusal(denied);
+  if (hidesContents(survey)) return refusal(denied);
   const estimate = estimateOf(survey);
   const documents = documentsOf(target, survey);
   const findings = [
+    ...denied,
     ...validate(documents.database).problems.map(({ path, message }) =>
       blocker('DocumentInvalid', `${path} ${message}`, 'choose another name, version or number of members'),
     ),
