@@ -60,12 +60,16 @@ const oplogBytes = async (db: Database): Promise<Bytes> =>
   (await db.withClient((client) => client.db('local').command({ collStats: 'oplog.rs' }), 'backup'))['size'];
 
 async function untilSaved(db: Database, time = Date.now()): Promise<void> {
-  const saved = async (): Promise<boolean> =>
-    Date.parse((await db.status()).backup?.restorable.at(-1)?.to ?? '') > time;
+  const saved = async (): Promise<boolean> => {
+    const { backup } = await db.status();
+    return (backup?.destinations ?? [backup]).every(
+      (each) => Date.parse(each?.restorable.at(-1)?.to ?? '') > time,
+    );
+  };
   await until('the saved oplog', saved, 10 * MINUTE, 250);
 }
 
-async function measure(
+export async function measure(
   stack: Stack,
   database: string,
   policy: Fields,

@@ -6,7 +6,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import type { BelayError } from '../src/base/error.ts';
-import type { Informer } from '../src/engine/informer.ts';
 import type { StoredObject } from '../src/engine/store.ts';
 import {
   healthUntil,
@@ -400,7 +399,7 @@ const SUBJECTS: readonly Subject[] = [
     spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
     effect: (restore: StoredObject<'Restore'>) => [
       databaseKeyOf(restore),
-      observeRestores({ get: () => null } as unknown as Informer, restore, {} as State, [restore]),
+      observeRestores({ informer: { get: () => null } } as never, restore, {} as State, [restore]),
     ],
   },
   {

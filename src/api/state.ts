@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { DAY, MINUTE } from '../base/units.ts';
+import { MAX_COPIES } from '../model/kinds/recoveryWindow.ts';
 import { durationWithin, nameText, wholeNumber } from '../model/schema/fields.ts';
 import { routes } from './route.ts';
 import { flag, integer, named, object, text, timestamp } from './schema.ts';
@@ -9,6 +10,13 @@ import { flag, integer, named, object, text, timestamp } from './schema.ts';
 const settings = z.strictObject({
   namespace: nameText('default').describe('Namespace of the BackupStorage.'),
   storage: nameText('s3').describe('Name of the BackupStorage.'),
+  copies: z
+    .array(nameText('offsite'))
+    .max(MAX_COPIES)
+    .optional()
+    .describe(
+      'More BackupStorages of that namespace that get their own backups. Defaults to the current ones.',
+    ),
   every: durationWithin({ least: MINUTE, most: DAY, text: 'must be between 1m and 1d' })
     .optional()
     .describe('Time between backups. Defaults to the current value, or 1h.'),
@@ -18,16 +26,21 @@ const settings = z.strictObject({
 });
 export type StateScheduleRequest = z.output<typeof settings>;
 
-const schedule = named('StateSchedule', {
+const destination = {
   namespace: text,
   storage: text,
-  every: text,
-  keepDays: integer,
   pending: flag.describe('No attempt has ended since the schedule was set.'),
   last: object({ name: text, at: timestamp, sizeBytes: integer })
     .optional()
     .describe('The last backup that was read back from the storage.'),
   failure: object({ message: text, at: timestamp }).optional().describe('The last attempt, if it failed.'),
+};
+
+const schedule = named('StateSchedule', {
+  ...destination,
+  every: text,
+  keepDays: integer,
+  copies: z.array(object(destination)).optional().describe('The other storages, each with its own result.'),
 });
 export type StateSchedule = z.output<typeof schedule>;
 

@@ -33,3 +33,24 @@ export const archiveFacts = object({
   backlogShare: number.exactOptional(),
 });
 export type ArchiveFacts = z.output<typeof archiveFacts>;
+
+/** A list of archives, as goals and facts hold it. Agents of 0.4.0 know only the first field, and those of 0.5.0 the first two. */
+export interface ArchiveFields<Archive> {
+  readonly archive?: Archive;
+  readonly previousArchive?: Archive;
+  readonly moreArchives?: readonly Archive[];
+}
+
+export const archivesIn = <Archive>(fields: ArchiveFields<Archive> | undefined): readonly Archive[] =>
+  [fields?.archive, fields?.previousArchive, ...(fields?.moreArchives ?? [])].filter(
+    (each) => each !== undefined,
+  );
+
+export function archiveFields<Archive>(archives: readonly Archive[]): ArchiveFields<Archive> {
+  const [archive, previousArchive, ...moreArchives] = archives;
+  return {
+    ...(archive && { archive }),
+    ...(previousArchive && { previousArchive }),
+    ...(moreArchives.length > 0 && { moreArchives }),
+  };
+}

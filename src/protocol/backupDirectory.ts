@@ -37,3 +37,6 @@ export function nextDirectory(directory: string, now: Millis, kind?: HistoryKind
   const time = Math.max(Math.trunc(now), since + 1, EARLIEST);
   return [first, time.toString(36), ...(kind ? [kind] : [])].join('-');
 }
+
+/** The folder of a storage that has the control plane's state backups. No namespace can have this name. */
+export const STATE_FOLDER = '_control-plane';

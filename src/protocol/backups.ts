@@ -26,9 +26,10 @@ export const backupGoal = object({
   run: flag,
   /** Of the filesystem storages. */
   storageMarkers: list(storageMarker).exactOptional(),
+  /** These three are one list: see `ArchiveFields`. */
   archive: archiveGoal.exactOptional(),
-  /** A second archive, in the storage that the database is leaving. */
   previousArchive: archiveGoal.exactOptional(),
+  moreArchives: list(archiveGoal).exactOptional(),
   ...pbmGoalFields,
 });
 export type BackupGoal = z.output<typeof backupGoal>;
@@ -101,6 +102,7 @@ export const backupFacts = object({
   resharding: flag.exactOptional(),
   archive: archiveFacts.exactOptional(),
   previousArchive: archiveFacts.exactOptional(),
+  moreArchives: list(archiveFacts).exactOptional(),
   /** Of a primary with an archive. Absent for older agents. */
   comparison: comparisonFacts.exactOptional(),
   ...pbmFactsFields,

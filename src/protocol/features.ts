@@ -63,8 +63,10 @@ const LIMITATIONS = {
   sftpConnections: 'keep to spec.maxConnections',
   /** Includes taking snapshots without PBM. */
   oplogArchive: 'use the oplog archive',
+  /** Includes testing and extending a bucket's Object Lock, and reading a bucket as of an earlier time. */
   databaseRecords: "keep a database's record on a storage, or use a read-only storage",
   previousArchive: 'archive the oplog to two storages at once',
+  moreArchives: 'archive the oplog to more than two storages',
   lastPosition: 'restore to the position after the last archived entry',
   migration: 'run a migration',
   /** Includes ignoring the writes to some collections, and keeping the copy when other databases are selected. */

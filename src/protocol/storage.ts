@@ -27,6 +27,8 @@ export const storage = union('type', {
     /** Absent: the identity of the host. */
     credentials: object({ accessKeyId: secretText, secretAccessKey: secretText }).exactOptional(),
     serverSideEncryption: object({ algorithm: text, kmsKeyId: text.exactOptional() }).exactOptional(),
+    /** Only the versions of this time are read. */
+    asOf: text.exactOptional(),
     readOnly,
   },
   /** `bucket` is the container. */
@@ -44,10 +46,14 @@ export const storage = union('type', {
 });
 export type StorageTarget = z.output<typeof storage>;
 
-/** The types that Belay reaches through rclone. */
-export type RcloneStorage = Exclude<StorageTarget, { type: 'filesystem' | 's3' }>;
+export type S3Storage = Extract<StorageTarget, { type: 's3' }>;
+
+/** The storages that Belay reaches through rclone. restic's own S3 client cannot read earlier versions. */
+export type RcloneStorage =
+  | Exclude<StorageTarget, { type: 'filesystem' | 's3' }>
+  | (S3Storage & { readonly asOf: string });
 export const usesRclone = (one: StorageTarget): one is RcloneStorage =>
-  one.type !== 'filesystem' && one.type !== 's3';
+  one.type === 's3' ? one.asOf !== undefined : one.type !== 'filesystem';
 
 export const storageMarker = object({
   /** The database's directory in the storage. */
@@ -72,7 +78,8 @@ export function storageLocation(
 ): string {
   if ('path' in storage) return storage.path;
   if (storage.type === 'sftp') return `sftp://${storage.host}:${storage.port}/${storage.prefix}`;
-  const { endpointUrl, bucket, prefix } = storage;
+  const { endpointUrl, prefix } = storage;
+  const bucket = 'asOf' in storage ? `${storage.bucket}@${storage.asOf}` : storage.bucket;
   const service =
     storage.type === 'azure' ? `azure://${storage.account}` : storage.type === 'gcs' ? 'gs:/' : 's3:/';
   return [endpointUrl ? endpointUrl.replace(/\/+$/, '') : service, bucket, prefix].filter(Boolean).join('/');

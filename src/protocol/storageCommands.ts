@@ -1,5 +1,7 @@
 /** The commands with which an agent reads and changes a backup storage, and their results. */
+
 import { z } from 'zod';
+import { bucketProtectionSchema } from '../model/kinds/backupStorage.ts';
 import { restoreCauseSchema } from '../model/kinds/restoreCause.ts';
 import { backupInfo } from './backupInfo.ts';
 import { checkedRanges } from './oplogRanges.ts';
@@ -27,6 +29,10 @@ const withoutSnapshots = { snapshots: unchecked<never>() };
 export const storageCommand = union('kind', {
   /** Lists the storage and, unless it is read-only, writes, reads and deletes a small file. `withRestic` also tries restic, if that has its own client for the storage. */
   check: { storage, withRestic: flag.exactOptional(), ...withoutSnapshots },
+  /** Tests whether the keys can destroy a new file in an S3 bucket. */
+  protection: { storage, ...withoutSnapshots },
+  /** Extends the Object Lock of all files in these folders of an S3 bucket. It continues in the background. */
+  extendLocks: { storage, folders: list(text.min(1), Number.POSITIVE_INFINITY), ...withoutSnapshots },
   /** Reads the marker file at the top of a storage, after writing or removing it. */
   marker: {
     storage,
@@ -103,6 +109,9 @@ const succeeded = {
   record: text.exactOptional(),
   /** For `check`. */
   restic: resticTrial.exactOptional(),
+  protection: bucketProtectionSchema.exactOptional(),
+  /** For `extendLocks`: the end of the new locks. */
+  lockedUntil: number.exactOptional(),
   /** For `marker`. `mounted`: it is on another file system than the root directory. */
   marker: object({ present: flag, mounted: flag }).exactOptional(),
 };
@@ -116,7 +125,7 @@ const failed = {
     'BackupIncomplete',
     'OplogMissing',
   ]),
-  /** A `verify`, or the deletion of a snapshot, is still running. Send it again. */
+  /** A `verify`, an `extendLocks` or the deletion of a snapshot, is still running. Send it again. */
   pending: flag.exactOptional(),
   /** The storage's mount does not respond on this host. Another host may reach it. */
   hanging: flag.exactOptional(),

@@ -7,6 +7,7 @@ import { asBelayError } from '../base/error.ts';
 import { CLOCK_TOLERANCE } from '../base/uncertainTimes.ts';
 import type { Millis } from '../base/units.ts';
 import type { Engine } from '../engine/engine.ts';
+import { keyOf } from '../engine/informer.ts';
 import type { Reconciler } from '../engine/provider.ts';
 import { keyId } from '../security/seal.ts';
 import type { ApiDeps } from './deps.ts';
@@ -31,7 +32,8 @@ export const stateScheduler = (deps: Deps): Reconciler => ({
 async function reconcile(deps: Deps, uid: string): Promise<Millis | null> {
   const { engine, store, clock, log, signal } = deps;
   const fence = engine.leases.fence(uid);
-  const schedule = await store.get(SCHEDULE_KEY);
+  const known = engine.informer.byUid(uid, SCHEDULE_KIND);
+  const schedule = known && (await store.get(keyOf(known)));
   if (fence === null || schedule?.metadata.uid !== uid) return null;
   const attempt = { request: schedule.spec.request, keyId: keyId(deps.masterKey) };
   const due = dueAt(schedule, attempt.keyId);
@@ -48,17 +50,20 @@ async function reconcile(deps: Deps, uid: string): Promise<Millis | null> {
     log.warn('state backup failed', { error: message });
     value = { ...schedule.status, ...attempt, failure: { message, at: new Date(clock.now()).toISOString() } };
   }
-  await store.commit({ fence, status: [{ key: SCHEDULE_KEY, uid, value }] });
+  await store.commit({ fence, status: [{ key: keyOf(schedule), uid, value }] });
   return clock.now();
 }
 
-async function backUp(deps: Deps, { spec }: StoredSchedule): Promise<StateSchedule['last']> {
+async function backUp(deps: Deps, { metadata, spec }: StoredSchedule): Promise<StateSchedule['last']> {
   const { masterKey: key, signal } = deps;
   const { backupName, uploadBackup } = await import('./features/state/files.ts');
   const folder = await stateFolder(deps, spec);
   const at = deps.clock.now();
   const name = backupName(deps.installation, at, key);
-  const scratch = resolve(deps.dataDir, '.state-upload');
+  const scratch = resolve(
+    deps.dataDir,
+    `.state-upload${metadata.name === SCHEDULE_KEY.name ? '' : `-${metadata.name}`}`,
+  );
   // A crash leaves its copy behind.
   await rm(scratch, { recursive: true, force: true });
   const sizeBytes = await withTemporaryFile(scratch, async (file) => {

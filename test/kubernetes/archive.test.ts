@@ -3,13 +3,14 @@
 /** A recovery window in pods, with a real S3 service on the node. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { s3Files } from '../../src/backup/storage/s3.ts';
 import type { MongoDBStatus } from '../../src/model/index.ts';
 import { documentOf } from '../support/backups.ts';
 import { nextSecond } from '../support/bank.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
-import { snapshotStorage } from '../support/kubernetes/recovery.ts';
+import { s3Storage, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { startS3, type TestS3 } from '../support/s3.ts';
 
 const NODE_ADDRESS = '10.244.0.1';
@@ -121,6 +122,31 @@ describe.skipIf(ownCluster() === undefined)('a recovery window in pods', () => {
     await belay.apply(mongodb('orders', { ...SPEC, dataSource: { storage: 'main' } }));
     await belay.phase('mdb/orders', 'Running');
     await belay.phase('mdbu/orders-app', 'Updated');
+    expect(await (await items()).distinct('_id')).toEqual([1, 2, 4]);
+  });
+
+  test('a Restore reads the copy after the files of the main storage were damaged', async () => {
+    const storage = { prefix: 'offsite', encryption: { passwordSecretKeyRef: { name: 'snapshots' } } };
+    await belay.apply(s3Storage(s3, storage, 'offsite'));
+    await belay.patch('mdb/orders', { spec: { backup: { copies: [{ storage: 'offsite' }] } } });
+    const reach = (time: string) =>
+      until('both storages', async () => {
+        const { destinations = [] } = (await status()).backup ?? {};
+        const reaching = destinations.filter(({ restorable }) => (restorable.at(-1)?.to ?? '') > time);
+        return reaching.length === 2 && reaching[0];
+      });
+    await reach(await nextSecond());
+    const pointInTime = await nextSecond();
+    await (await items()).insertOne({ _id: 9 });
+    const backup = (await reach(await nextSecond())).lastSuccessful?.name;
+    const files = s3Files(s3.storage(), AbortSignal.timeout(60_000));
+    for (const key of (await s3.keys()).filter((each) => /^(?!offsite).*\/restic\/data\//.test(each)))
+      await files.write(key, (await files.read(key))!.fill(0, 40, 80));
+    await belay.apply(
+      documentOf('Restore', 'copy', { mongodbResourceRef: { name: 'orders' }, backup, pointInTime }),
+    );
+    await belay.phase('restores.belay.dev/copy', 'Succeeded');
+    expect((await belay.get('restores.belay.dev/copy')).status).toMatchObject({ storage: 'offsite' });
     expect(await (await items()).distinct('_id')).toEqual([1, 2, 4]);
   });
 

@@ -89,7 +89,7 @@ export const stepText = (step: Step, separator = '+'): string => step.map(({ nam
 
 /** The arguments of `npm run life` that repeat the script. */
 export const argumentsOf = ({ seed, shape, steps }: Script): string =>
-  `--seed ${seed} ${hasOwner(shape) ? `--owner-members ${shape.ownerMembers}` : `--shards ${shape.shards}`} --storage ${shape.storage} --series ${shape.series}${shape.drawnOptions ? ' --drawn-options' : ''} --events ${steps.map((step) => stepText(step)).join(',')}`;
+  `--seed ${seed} ${hasOwner(shape) ? `--owner-members ${shape.ownerMembers}` : `--shards ${shape.shards}`} --storage ${shape.storage} --series ${shape.series}${shape.offsite ? ` --offsite ${shape.offsite}` : ''}${shape.drawnOptions ? ' --drawn-options' : ''} --events ${steps.map((step) => stepText(step)).join(',')}`;
 
 const SEEDS_TO_SEARCH = 2_000;
 

@@ -9,6 +9,8 @@ export interface Shape {
   readonly series: '6.0' | '7.0' | '8.0';
   /** The members of a replica set that its owner runs, and that Belay only backs up. Absent if Belay manages the database. */
   readonly ownerMembers?: number;
+  /** The database has a second destination that no fault touches. This says whether that one is the copy or the main storage. */
+  readonly offsite?: 'copy' | 'main';
   /** A managed database gets the server options that its seed draws. */
   readonly drawnOptions?: true;
 }

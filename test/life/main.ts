@@ -28,13 +28,14 @@ const { values } = parseArgs({
     shards: { type: 'string' },
     storage: { type: 'string' },
     series: { type: 'string' },
+    offsite: { type: 'string' },
     release: { type: 'string' },
     list: { type: 'boolean' },
   },
 });
 
 function selectScripts(): readonly Script[] {
-  const { events, shards, storage, series, 'owner-members': ownerMembers } = values;
+  const { events, shards, storage, series, offsite, 'owner-members': ownerMembers } = values;
   const [seed, steps] = [Number(values.seed), Number(values.steps)];
   if (values.cover) return coveringScripts(steps);
   if (events === undefined)
@@ -46,6 +47,7 @@ function selectScripts(): readonly Script[] {
     ...(ownerMembers && { ownerMembers: Number(ownerMembers) }),
     ...(storage && { storage }),
     ...(series && { series }),
+    ...(offsite && { offsite }),
     ...(values['drawn-options'] && { drawnOptions: true }),
   };
   return [parseSteps(seed, events, shape as Partial<Shape>)];

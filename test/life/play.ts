@@ -1,8 +1,10 @@
 /** Plays one script, and checks the promises after each step. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SECOND } from '../../src/base/units.ts';
 import { argumentsOf, type Script, type Step, stepText } from './draw.ts';
 import { type Change, type Event, isFault, NoEffect } from './event.ts';
+import { checkEitherAlone } from './judge/eitherAlone.ts';
 import { checkLatest, checkLiveData, checkPosition, checkTime } from './judge/exact.ts';
 import { checkHealth, followLimitRemedies } from './judge/healthy.ts';
 import { checkDeletion, checkOwnerInCharge } from './judge/ownerInCharge.ts';
@@ -86,6 +88,7 @@ export async function play(script: Script, options: ScenarioOptions): Promise<Re
     await followLimitRemedies(scenario);
     await untilAlertsResolve(scenario);
     await checkDeletion(scenario);
+    await checkEitherAlone(scenario);
     const acknowledgedWrites = scenario.shop.ledger.acknowledged().length;
     return { acknowledgedWrites, comparedRestores: scenario.comparedRestores, steps };
   } catch (error) {

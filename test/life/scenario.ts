@@ -30,9 +30,15 @@ export interface ScenarioOptions {
 const ARCHIVE_INTERVAL = '2s';
 
 function specOf(
-  { shards, series, storage }: Pick<Shape, 'shards' | 'series'> & { storage: string },
+  {
+    shards,
+    series,
+    storage: faulty,
+    offsite,
+  }: Pick<Shape, 'shards' | 'series' | 'offsite'> & { storage: string },
   members: number,
 ): Fields {
+  const [storage, copy] = offsite === 'main' ? ['offsite', faulty] : [faulty, offsite && 'offsite'];
   const topology =
     shards === 0
       ? { type: 'ReplicaSet', members }
@@ -47,7 +53,12 @@ function specOf(
     ...topology,
     version: VERSIONS[series],
     ...((shards > 0 || members === 1) && { maintenance: { interruption: 'Allowed' } }),
-    backup: { storage, recoveryWindow: '14d', archiveInterval: ARCHIVE_INTERVAL },
+    backup: {
+      storage,
+      recoveryWindow: '14d',
+      archiveInterval: ARCHIVE_INTERVAL,
+      ...(copy && { copies: [{ storage: copy }] }),
+    },
   };
 }
 
@@ -96,7 +107,11 @@ export class Scenario {
     const options = shape.drawnOptions ? drawOptions(seed) : {};
     this.say(`shop has ${describeOptions(options)}`);
     this.shop = new Subject(site.stack, 'shop', withOptions(spec, options), owner);
-    this.other = new Subject(site.stack, 'other', specOf({ ...shape, shards: 0, storage: 'spare' }, 1));
+    this.other = new Subject(
+      site.stack,
+      'other',
+      specOf({ series: shape.series, shards: 0, storage: 'spare' }, 1),
+    );
   }
 
   static async start(script: Script, options: ScenarioOptions): Promise<Scenario> {
@@ -144,7 +159,11 @@ export class Scenario {
   }
 
   beginStep(step: Step): Period {
-    const faults = step.flatMap(({ allows }) => allows ?? []);
+    // With a second destination, a fault of one storage excuses nothing.
+    const excuses = step.filter(
+      ({ group }) => !(this.shape.offsite && ['storage', 'damage'].includes(group)),
+    );
+    const faults = excuses.flatMap(({ allows }) => allows ?? []);
     this.periods.push({
       from: Date.now(),
       until: Number.POSITIVE_INFINITY,

@@ -18,7 +18,7 @@ import { cacheDirectory } from '../../src/install/settings.ts';
 import type { Source } from '../../src/install/source.ts';
 import { backupStorageSchema } from '../../src/model/kinds/backupStorage.ts';
 import { folderOf } from '../../src/mongodb/effects/protection/backup/storage/storages.ts';
-import type { RcloneStorage } from '../../src/protocol/storage.ts';
+import type { StorageTarget } from '../../src/protocol/storage.ts';
 import { endingWithParent } from '../../src/system/environment.ts';
 import { documentOf } from './backups.ts';
 import type { Fields } from './database.ts';
@@ -26,6 +26,8 @@ import { freePort } from './engine/freePort.ts';
 import { ENCRYPTION } from './snapshots.ts';
 
 const run = promisify(execFile);
+
+type RemoteStorage = Exclude<StorageTarget, { type: 'filesystem' | 's3' }>;
 
 export const REMOTE_TYPES = ['Azure', 'GCS', 'SFTP'] as const;
 export type RemoteType = (typeof REMOTE_TYPES)[number];
@@ -42,7 +44,7 @@ interface Service {
 export interface TestRemote extends Service {
   /** The name of the BackupStorage and of its Secret. */
   readonly name: string;
-  storage(folder: string): RcloneStorage;
+  storage(folder: string): RemoteStorage;
 }
 
 /** Lets this process use rclone, and returns the variables with which an agent finds it. */
@@ -208,8 +210,8 @@ export async function startRemote(type: RemoteType): Promise<TestRemote> {
   const service = await { Azure: startAzure, GCS: startGcs, SFTP: startSftp }[type](directory);
   const spec = { type, ...service.spec, credentialsSecretRef: { name }, ...ENCRYPTION };
   const parsed = backupStorageSchema.parse(documentOf('BackupStorage', name, spec)).spec;
-  const storage = (folder: string): RcloneStorage => ({
-    ...(folderOf(parsed, folder) as RcloneStorage),
+  const storage = (folder: string): RemoteStorage => ({
+    ...(folderOf(parsed, folder) as RemoteStorage),
     credential: secret(service.credential),
   });
   if (type === 'Azure')

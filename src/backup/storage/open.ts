@@ -1,7 +1,7 @@
 /** Opens a storage of any type. The clients of buckets and servers are imported on demand. */
 
 import { MINUTE, type Millis } from '../../base/units.ts';
-import type { StorageTarget } from '../../protocol/storage.ts';
+import { type StorageTarget, usesRclone } from '../../protocol/storage.ts';
 import { whileProgressing } from '../../system/progress.ts';
 import { directoryFiles, type StorageFiles, withReadProgress } from './files.ts';
 import { requireMarker } from './marker.ts';
@@ -27,9 +27,8 @@ async function openFiles(
   signal: AbortSignal,
   sftpConnections: number,
 ): Promise<StorageFiles> {
+  if (usesRclone(storage)) return (await import('./rclone.ts')).rcloneFiles(storage, signal, sftpConnections);
   if (storage.type === 's3') return (await import('./s3.ts')).s3Files(storage, signal);
-  if (storage.type !== 'filesystem')
-    return (await import('./rclone.ts')).rcloneFiles(storage, signal, sftpConnections);
   await requireMarker(storage);
   return whileMounted(storage, directoryFiles(storage.path, signal, mountOf(storage).calls));
 }

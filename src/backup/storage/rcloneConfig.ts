@@ -43,7 +43,41 @@ async function hostKeyOptions(
   return { known_hosts_file: join(directory, name), host_key_algorithms: algorithms.join(' ') };
 }
 
+function s3Options({
+  endpointUrl,
+  region,
+  forcePathStyle,
+  credentials,
+  asOf,
+}: Extract<RcloneStorage, { type: 's3' }>): Options {
+  const keys = credentials && {
+    access_key_id: credentials.accessKeyId.reveal(),
+    secret_access_key: credentials.secretAccessKey.reveal(),
+  };
+  return {
+    type: 's3',
+    ...(endpointUrl ? { provider: 'Other', endpoint: endpointUrl } : { provider: 'AWS' }),
+    ...(keys ?? { env_auth: true }),
+    region,
+    force_path_style: forcePathStyle,
+    no_check_bucket: true,
+    version_at: asOf,
+  };
+}
+
+/** rclone has these only as global options. */
+async function tlsOptions(storage: RcloneStorage, directory: string): Promise<Options> {
+  if (storage.type !== 's3') return {};
+  const { caPem, insecureSkipTLSVerify = false } = storage;
+  if (caPem) await directoryFiles(directory, new AbortController().signal).write('ca.pem', caPem);
+  return {
+    no_check_certificate: insecureSkipTLSVerify,
+    ...(caPem && { ca_cert: join(directory, 'ca.pem') }),
+  };
+}
+
 async function backendOptions(storage: RcloneStorage, directory: string): Promise<Options> {
+  if (storage.type === 's3') return s3Options(storage);
   const credential = storage.credential?.reveal().trim();
   // rclone would fall back to the identity of the host.
   if (!credential) throw new Error('the value in the Secret of spec.credentialsSecretRef is empty');
@@ -90,9 +124,13 @@ export async function rcloneEnvironment(
   const alias = { type: 'alias', remote };
   // SFTP writes in place. The chunker uploads under a temporary name, and stores a file below its chunk size unchanged.
   const chunker = { type: 'chunker', remote, chunk_size: '1P', hash_type: 'none' };
+  const usesIdentity = storage.type === 's3' && storage.credentials === undefined;
+  const inherited = Object.entries(inheritedEnvironment()).filter(
+    ([name]) => usesIdentity || !/^AWS_/i.test(name),
+  );
   return {
-    ...Object.fromEntries(Object.entries(inheritedEnvironment()).filter(([name]) => !/^AWS_/i.test(name))),
-    ...variables('RCLONE', GLOBAL),
+    ...Object.fromEntries(inherited),
+    ...variables('RCLONE', { ...GLOBAL, ...(await tlsOptions(storage, directory)) }),
     ...variables('RCLONE_CONFIG_STORE', await backendOptions(storage, directory)),
     ...variables('RCLONE_CONFIG_FOLDER', alias),
     ...variables('RCLONE_CONFIG_ATOMIC', storage.type === 'sftp' ? chunker : alias),

@@ -5,13 +5,11 @@ import type { Readable } from 'node:stream';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
 import { agentProxy } from '../../net/proxy.ts';
-import type { StorageTarget } from '../../protocol/storage.ts';
+import type { S3Storage } from '../../protocol/storage.ts';
 import { isArchiveError } from './coldStorage.ts';
 import type { StorageFiles } from './files.ts';
 import { resuming } from './resuming.ts';
 import { uploadStream, withChecksum } from './s3Upload.ts';
-
-type S3Storage = Extract<StorageTarget, { type: 's3' }>;
 
 const COLD_CLASSES: readonly unknown[] = ['GLACIER', 'DEEP_ARCHIVE', 'INTELLIGENT_TIERING'];
 

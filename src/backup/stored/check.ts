@@ -6,7 +6,7 @@ import { asBelayError } from '../../base/error.ts';
 import { Redactor } from '../../base/redact.ts';
 import { secret } from '../../base/secret.ts';
 import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { type StorageTarget, storageLocation } from '../../protocol/storage.ts';
+import { type S3Storage, type StorageTarget, storageLocation } from '../../protocol/storage.ts';
 import type { ResticTrial } from '../../protocol/storageCommands.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { type Restic, runRestic } from '../snapshots/cli.ts';
@@ -14,8 +14,6 @@ import { type ResticTools, withRestic } from '../snapshots/method.ts';
 import { type Operation, OperationFailed } from '../storage/failure.ts';
 import { listFiles, type StorageFiles } from '../storage/files.ts';
 import { withStorage } from '../storage/open.ts';
-
-type S3Storage = Extract<StorageTarget, { type: 's3' }>;
 
 /** A check waits this long for restic. A later check collects the result. */
 const TRIAL_WAIT: Millis = 10 * SECOND;

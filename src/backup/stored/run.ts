@@ -38,7 +38,7 @@ const OWN_TOOLS: ResticTools = {
 };
 
 /**
- * Verifying and pruning may take longer than a command can. They continue in the background, and the same command collects
+ * Verifying, pruning and locking may take longer than a command can. They continue in the background, and the same command collects
  * the result.
  */
 export async function runStorageCommand(
@@ -47,8 +47,8 @@ export async function runStorageCommand(
   fenced?: AbortSignal,
   tools = OWN_TOOLS,
 ): Promise<StorageResult> {
-  const prunes = command.kind === 'deleteBackup' && isSnapshotName(command.backup);
-  if (command.kind !== 'verify' && !prunes) return run(command, tools, timeoutMillis, fenced);
+  const pending = pendingText(command);
+  if (pending === null) return run(command, tools, timeoutMillis, fenced);
   const key = JSON.stringify(command);
   const forget = (): unknown => background.get(key) === running && background.delete(key);
   const running: Promise<StorageResult> =
@@ -56,14 +56,14 @@ export async function runStorageCommand(
   background.set(key, running);
   const result = await bounded(systemClock, running, timeoutMillis * 0.8).catch(() => null);
   if (result !== null) forget();
-  return (
-    result ?? {
-      ok: false,
-      code: 'StorageUnavailable',
-      pending: true,
-      message: prunes ? 'restic is still pruning' : `still reading backup ${command.backup} and its oplog`,
-    }
-  );
+  return result ?? { ok: false, code: 'StorageUnavailable', pending: true, message: pending };
+}
+
+/** Null for a command that does not continue in the background. */
+function pendingText(command: StorageCommand): string | null {
+  if (command.kind === 'verify') return `still reading backup ${command.backup} and its oplog`;
+  if (command.kind === 'extendLocks') return 'still extending the locks';
+  return command.kind === 'deleteBackup' && isSnapshotName(command.backup) ? 'restic is still pruning' : null;
 }
 
 /** Without a timeout, the command continues while it makes progress. */
@@ -84,13 +84,29 @@ async function run(
         const search = await searchOplog(command, (stop, read) => withStorage(storage, stop, read));
         return { ok: true, found: [], search };
       }
+      if (command.kind === 'protection' || command.kind === 'extendLocks') {
+        if (storage.type !== 's3') throw new Error('only an S3 bucket has Object Lock');
+        const bucket = new (await import('../storage/objectLock.ts')).Bucket(storage, signal);
+        return command.kind === 'protection'
+          ? { ok: true, found: [], protection: await bucket.protection() }
+          : {
+              ok: true,
+              found: [],
+              lockedUntil: await bucket.extendLocks(command.folders, () => advance?.()),
+            };
+      }
       files = await openStorage(storage, signal, command.kind === 'deleteBackup' ? 1 : SFTP_CONNECTIONS);
       if (advance) files = withReadProgress(files, advance);
       // The mount may have gone meanwhile, and then the files only seemed to be absent.
       return dispatch(files, command, tools, { signal, onSpawn }).finally(() => requireMarker(storage));
     };
     if (timeoutMillis !== null) return await bounded(systemClock, work(), timeoutMillis);
-    const what = command.kind === 'verify' ? 'reading the backup' : 'pruning';
+    const what =
+      command.kind === 'verify'
+        ? 'reading the backup'
+        : command.kind === 'extendLocks'
+          ? 'locking'
+          : 'pruning';
     return await whileProgressing({ what, limit: STALL_LIMIT, measure }, ({ advance }) => work(advance));
   } catch (error) {
     return storageFailure(storage, error);
@@ -102,7 +118,7 @@ async function run(
 
 async function dispatch(
   files: StorageFiles,
-  command: Exclude<StorageCommand, { readonly kind: 'searchOplog' }>,
+  command: Exclude<StorageCommand, { readonly kind: 'searchOplog' | 'protection' | 'extendLocks' }>,
   tools: ResticTools,
   resticRun: ResticRun,
 ): Promise<StorageResult> {

@@ -29,6 +29,7 @@ const ALERTS = {
   ArchiveOplogRunningOut: ['critical', 'Archive', 1, 'restorable range at risk', 'the oplog is no longer about to overwrite entries that are not archived'],
   ArchiveBehind: ['warning', 'Archive', 0, 'recent writes not restorable', 'the oplog archive is no longer behind'],
   RestorableRangeEnded: ['warning', 'RestorableRangeEnded', 0, 'gap in the restorable range', 'new writes can be restored again'],
+  LocksExpiring: ['warning', 'LocksExpiring', 0, 'backups losing their locks', 'the locks of the backups were extended'],
   ClockSkew: ['warning', 'ClockSkew', 0, 'recent times not restorable', 'the timestamps in the oplog agree with the clock again'],
   DrillFailed: ['warning', 'Drill', 1, 'restore not proven', 'restore drills are no longer failing'],
   DrillOverdue: ['warning', 'Drill', 0, 'restore not proven', 'no restore drill is overdue'],

@@ -71,6 +71,13 @@ export function backupStorageRules(document: Loose): Found {
   const found: Found = { problems: [], warnings: [] };
   const spec = mapAt(document, 'spec');
   found.problems.push(...minioProblems(spec));
+  if (spec['asOf'] !== undefined && spec['readOnly'] !== true)
+    found.problems.push({
+      path: 'spec.asOf',
+      message: 'requires spec.readOnly, because the past cannot be changed; set it to true',
+    });
+  if (spec['extendLocks'] === true && spec['readOnly'] === true)
+    found.warnings.push({ path: 'spec.extendLocks', message: 'has no effect with spec.readOnly' });
   const unverified = spec['insecureSkipTLSVerify'] === true;
   const plain = /^http:/i.test(textAt(spec, 'endpointUrl') ?? '');
   if (unverified) {

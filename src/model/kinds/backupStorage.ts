@@ -137,6 +137,15 @@ const s3Schema = z.strictObject({
     })
     .optional()
     .describe('Server-side encryption.'),
+  extendLocks: z
+    .boolean()
+    .optional()
+    .describe(
+      "Keep renewing the Object Lock of all backup files, for the bucket's default retention period. A lock in compliance mode cannot be shortened.",
+    ),
+  asOf: timestampText()
+    .optional()
+    .describe('Read a versioned bucket as it was at this time. Requires readOnly.'),
   encryption,
   requireEncryptedClones,
   readOnly,
@@ -222,6 +231,34 @@ const sftpSchema = z.strictObject({
   ...alwaysEncrypted,
 });
 
+/** What an agent finds out about a bucket's protection against its own keys. */
+export const bucketProtectionSchema = z.object({
+  versioning: z
+    .enum(['Enabled', 'Disabled', 'Unknown'])
+    .describe('Unknown: the keys may not read the setting.'),
+  lock: z
+    .object({
+      mode: z.enum(['COMPLIANCE', 'GOVERNANCE']).describe('Retention mode.'),
+      days: z.number().describe('Retention period.'),
+    })
+    .optional()
+    .describe(
+      'The Object Lock that a new file gets. Absent if it gets none, or if the keys may not read it.',
+    ),
+  keysCanDelete: z.boolean().describe("Whether the storage's keys could permanently delete a new test file."),
+});
+export type BucketProtection = DeepReadonly<z.output<typeof bucketProtectionSchema>>;
+
+const protectionSchema = z.strictObject({
+  ...bucketProtectionSchema.shape,
+  checkedAt: timestampText().describe('When this was tested.'),
+  extendedAt: timestampText().optional().describe('When Belay last extended the locks.'),
+  protectedUntil: timestampText()
+    .optional()
+    .describe('Every backup file is locked at least until this time.'),
+  problem: z.string().optional().describe('Why the locks could not be extended.'),
+});
+
 const storageStatus = z.strictObject({
   ...commonStatus,
   lastChecked: timestampText().optional().describe('Time of the last access check.'),
@@ -238,6 +275,7 @@ const storageStatus = z.strictObject({
     })
     .optional()
     .describe('Identifies the storage. A host that does not see the marker file does not use the storage.'),
+  protection: protectionSchema.optional().describe('Versioning and Object Lock of an S3 bucket.'),
   keepsUnsuitablePassword: z
     .boolean()
     .optional()

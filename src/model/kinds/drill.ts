@@ -86,6 +86,7 @@ const drillSpec = z.strictObject({
   backup: nameText('orders-nightly-1')
     .optional()
     .describe('Backup to restore. Defaults to the newest one, with the oplog saved after it.'),
+  storage: nameText('offsite').optional().describe('Test the newest backup on this BackupStorage.'),
   ...settings,
 });
 
@@ -140,9 +141,7 @@ const result = {
   at: timestampText().describe('When its result was known.'),
 } as const;
 
-export const drillSummarySchema = z.strictObject({
-  cron: z.string().optional().describe('The active schedule.'),
-  next: timestampText().optional().describe('When the next scheduled drill runs.'),
+const lastResults = {
   lastProven: z
     .strictObject({
       ...result,
@@ -156,5 +155,17 @@ export const drillSummarySchema = z.strictObject({
     .strictObject({ ...result, message: z.string().describe('Why it failed.') })
     .optional()
     .describe('The last drill, if it failed.'),
+} as const;
+
+export const drillSummarySchema = z.strictObject({
+  cron: z.string().optional().describe('The active schedule.'),
+  next: timestampText().optional().describe('When the next scheduled drill runs.'),
+  ...lastResults,
+  storages: z
+    .array(z.strictObject({ storage: z.string().describe('Name of the BackupStorage.'), ...lastResults }))
+    .optional()
+    .describe(
+      'With spec.backup.copies: the results of each storage. A failure stands until that storage passes.',
+    ),
 });
 export type DrillSummary = DeepReadonly<z.output<typeof drillSummarySchema>>;

@@ -19,6 +19,7 @@ import { isTimeOfDay, WEEKDAYS } from '../schema/schedule.ts';
 import { drillPolicySchema } from './drill.ts';
 import { maxParallelShardsSchema } from './parallelShards.ts';
 import { proofPolicySchema } from './proof.ts';
+import { MAX_COPIES } from './recoveryWindow.ts';
 
 /** Kinds of backup that can be scheduled. */
 export const BACKUP_TYPES = ['logical', 'physical', 'snapshot'] as const;
@@ -156,6 +157,17 @@ const scheduleSchema = z.strictObject({
     .describe('BackupStorage for this schedule. Defaults to the main storage.'),
 });
 
+const windowLength = durationWithin({
+  least: 10 * SECOND,
+  most: 3_650 * DAY,
+  text: 'must be from 10s to 3650d',
+});
+
+const copySchema = z.strictObject({
+  storage: nameText('offsite').describe('Name of a BackupStorage with a password.'),
+  recoveryWindow: windowLength.optional().describe('Defaults to the recovery window of the main storage.'),
+});
+
 /** Scheduled backups and point-in-time recovery (A11). */
 export const backupSchema = z.strictObject({
   enabled: z
@@ -163,10 +175,17 @@ export const backupSchema = z.strictObject({
     .default(true)
     .describe('Set to false to stop all backups and oplog slicing. Existing backups stay.'),
   storage: nameText('minio').describe('Name of the main BackupStorage of this namespace.'),
-  recoveryWindow: durationWithin({ least: 10 * SECOND, most: 3_650 * DAY, text: 'must be from 10s to 3650d' })
+  recoveryWindow: windowLength
     .optional()
     .describe(
       'Any moment of this period, such as "14d", can be restored. Belay takes daily snapshots and archives the oplog, both encrypted and without PBM. The storage needs a password.',
+    ),
+  copies: z
+    .array(copySchema)
+    .max(MAX_COPIES)
+    .optional()
+    .describe(
+      'More storages that each keep a complete recovery window, with their own snapshots and oplog archive. Requires recoveryWindow.',
     ),
   archiveInterval: durationWithin({ least: SECOND, most: 10 * MINUTE, text: 'must be from 1s to 10m' })
     .optional()
@@ -209,6 +228,13 @@ export const pauseExpiryField = z
     'Keep the TTL monitor off, so that TTL indexes delete no restored documents until a ResumeExpiry operation.',
   );
 
+export const fallbackField = z
+  .boolean()
+  .optional()
+  .describe(
+    "Set to false to read only the backup's own storage. By default, a restore turns to another storage that has the same data if the first one fails.",
+  );
+
 export const oplogPositionField = positionText()
   .optional()
   .describe(
@@ -230,6 +256,7 @@ export const dataSourceSchema = z
     pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
     oplogPosition: oplogPositionField,
     pauseExpiry: pauseExpiryField,
+    fallback: fallbackField,
   })
   .check(onePoint);
 export type DataSource = DeepReadonly<z.output<typeof dataSourceSchema>>;

@@ -36,7 +36,7 @@ import {
 } from './mongodb.ts';
 import { fcvFormProblems } from './mongodbFcv.ts';
 import { checkOptions, configFields } from './mongodbOptions.ts';
-import { windowSeriesProblems, windowWarnings } from './recoveryWindow.ts';
+import { copyProblems, windowSeriesProblems, windowWarnings } from './recoveryWindow.ts';
 import { checkRoles } from './roleRules.ts';
 import { memberX509Obstacle } from './security.ts';
 import { overrideSections } from './shards.ts';
@@ -266,7 +266,7 @@ function checkWindows(spec: Loose, problems: Problem[]): void {
       problems.push({ path: `${path}.duration`, message: 'must be from 1m to 7d' });
     }
   }
-  problems.push(...backupPolicyProblems(spec), ...windowSeriesProblems(spec));
+  problems.push(...backupPolicyProblems(spec), ...windowSeriesProblems(spec), ...copyProblems(spec));
   const seen = new Set<string>();
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries()) {
     checkCron(`spec.backup.schedules[${index}].cron`, textAt(schedule, 'cron'), problems);

@@ -168,7 +168,7 @@ export const replicaSetStatusSchema = z.strictObject({
 });
 export type ReplicaSetStatus = DeepReadonly<z.output<typeof replicaSetStatusSchema>>;
 
-const backupSummarySchema = z.strictObject({
+const backupSummary = z.strictObject({
   running: z.string().optional().describe('Backup that is running.'),
   member: z.string().optional().describe('Member whose files the running snapshot copies.'),
   members: z
@@ -262,6 +262,26 @@ const backupSummarySchema = z.strictObject({
       }),
     )
     .describe('The active schedules.'),
+});
+
+const backupSummarySchema = backupSummary.extend({
+  destinations: z
+    .array(
+      z.strictObject({
+        storage: z.string().describe('Name of the BackupStorage.'),
+        recoveryWindow: z.string().describe('Length of its recovery window.'),
+        savedUntil: timestampText().optional().describe('Its archive has the writes before this time.'),
+        ...backupSummary.pick({ pitr: true, restorable: true, lastSuccessful: true, proof: true }).shape,
+        protectedUntil: timestampText()
+          .optional()
+          .describe('With extendLocks, its files are locked until this time.'),
+        problem: z.string().optional().describe('Why it does not get the latest writes.'),
+      }),
+    )
+    .optional()
+    .describe(
+      'With spec.backup.copies: what the main storage and each copy can restore alone. The other fields cover all of them together.',
+    ),
 });
 
 /** Status of a MongoDB. */

@@ -7,6 +7,44 @@ import { shardedSnapshotProblem } from './snapshotRules.ts';
 
 export const WINDOW_FIELD = 'spec.backup.recoveryWindow';
 
+/** Every member runs an archiver for each copy. */
+export const MAX_COPIES = 3;
+
+/** Each field of a MongoDB's spec that names a BackupStorage. The main storage comes first, and then the copies. */
+export function storageReferences(
+  spec: unknown,
+): readonly { readonly path: string; readonly name: string }[] {
+  const lists = ['copies', 'schedules'].flatMap((list) =>
+    listAt(spec, 'backup', list).map((owner, i) => ({ owner, path: `spec.backup.${list}[${i}].storage` })),
+  );
+  return [{ owner: mapAt(spec, 'backup'), path: 'spec.backup.storage' }, ...lists].flatMap(
+    ({ owner, path }) => {
+      const name = textAt(owner, 'storage');
+      return name === undefined ? [] : { path, name };
+    },
+  );
+}
+
+/** The main storage and the copies. */
+export const destinationStorages = (spec: unknown): readonly string[] =>
+  [mapAt(spec, 'backup'), ...listAt(spec, 'backup', 'copies')].flatMap(
+    (each) => textAt(each, 'storage') ?? [],
+  );
+
+export function copyProblems(spec: Loose): readonly Problem[] {
+  const names = destinationStorages(spec);
+  if (names.length > 1 && textAt(spec, 'backup', 'recoveryWindow') === undefined)
+    return [{ path: 'spec.backup.copies', message: `requires ${WINDOW_FIELD}; set it, such as "14d"` }];
+  return names.flatMap((name, i) =>
+    names.indexOf(name) === i
+      ? []
+      : {
+          path: `spec.backup.copies[${i - 1}].storage`,
+          message: `${name} is already the main storage or a copy; name another BackupStorage`,
+        },
+  );
+}
+
 /** Undefined without a window, and while backups are disabled. */
 export const windowOf = (spec: unknown): string | undefined =>
   booleanAt(spec, 'backup', 'enabled') === false ? undefined : textAt(spec, 'backup', 'recoveryWindow');
@@ -17,7 +55,8 @@ export function windowStorages(spec: unknown): readonly string[] {
   const schedules = listAt(spec, 'backup', 'schedules').filter(
     (schedule) => (textAt(schedule, 'type') ?? 'snapshot') === 'snapshot',
   );
-  return [...new Set([mapAt(spec, 'backup'), ...schedules].flatMap((each) => textAt(each, 'storage') ?? []))];
+  const others = schedules.flatMap((each) => textAt(each, 'storage') ?? []);
+  return [...new Set([...destinationStorages(spec), ...others])];
 }
 
 /** With a window, a schedule without a type takes snapshots. */

@@ -9,7 +9,7 @@ import {
   timestampText,
 } from '../schema/fields.ts';
 import { commonStatus, envelope } from '../schema/meta.ts';
-import { oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
+import { fallbackField, oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
 import { oplogFileSchema } from './oplogFile.ts';
 import { restoreCauseSchema } from './restoreCause.ts';
 import { omissionsSchema } from './restoreOmissions.ts';
@@ -38,6 +38,7 @@ const restoreSpec = z.strictObject({
       'Let PBM restore a backup or time that Belay would refuse, without corrections. The result may differ from the source.',
     ),
   pauseExpiry: pauseExpiryField,
+  fallback: fallbackField,
   keepFor: durationWithin({ least: 0, most: 365 * DAY, text: 'must be at most 365d' })
     .optional()
     .describe(
@@ -88,6 +89,22 @@ const restoreStatus = z.strictObject({
       'State of the restore. Unknown means that the outcome could not be determined; verify the data.',
     ),
   cause: restoreCauseSchema.optional(),
+  backup: z
+    .string()
+    .optional()
+    .describe('The Backup that it reads. It differs from spec.backup after a fallback.'),
+  storage: z.string().optional().describe('The BackupStorage that it reads.'),
+  skipped: z
+    .array(
+      z.strictObject({
+        backup: z.string().describe('Name of the Backup.'),
+        storage: z.string().describe('Name of its BackupStorage.'),
+        message: z.string().describe('Why it was given up.'),
+        cause: restoreCauseSchema.optional(),
+      }),
+    )
+    .optional()
+    .describe('The sources that it has given up for another storage. Those without a cause were not read.'),
   outageMillis: z
     .number()
     .optional()

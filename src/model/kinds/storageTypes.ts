@@ -27,3 +27,14 @@ export function storageAddress(spec: Spec): string {
       return `sftp://${spec.host}:${spec.port}${spec.path}`;
   }
 }
+
+/** Why a restore is unlikely to read the storage. */
+export function readProblemOf(
+  storage: { readonly status?: Partial<BackupStorage['status']> | null } | null,
+): string | undefined {
+  if (storage === null) return 'it does not exist';
+  const failure = storage.status?.conditions?.find(
+    ({ type, status }) => type === 'Ready' && status === 'False',
+  );
+  return failure && `its check fails: ${failure.message}`;
+}

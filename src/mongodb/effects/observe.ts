@@ -126,7 +126,7 @@ export async function observe(
     userObjects: users,
     operationObjects: wanted,
     requests: wanted.map(requestOf),
-    ...observeRestores(deps.informer, object, state, deps.backupIndex.restoresOf(object)),
+    ...observeRestores(deps, object, state, deps.backupIndex.restoresOf(object)),
     ...observeRehearsals(deps, cluster),
     handOvers: stepDownsOf(deps, cluster),
     maintenance: maintenanceOf(deps, cluster),

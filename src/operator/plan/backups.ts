@@ -1,6 +1,7 @@
 /** References to backup storages, and the outcome that the control plane reports for a backup object. */
 
 import { withoutUndo } from '../../model/display/undo.ts';
+import { storageReferences } from '../../model/kinds/recoveryWindow.ts';
 import { translateReleased } from '../../model/released/texts.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import type { Goal } from './automationConfig.ts';
@@ -12,8 +13,8 @@ import { failed, type Outcome, pending, ready } from './status.ts';
 
 /** The BackupStorages that a MongoDB or Backup names. */
 export function storageNames({ kind, spec }: KubeObject): readonly string[] {
-  const owners = kind === 'MongoDB' ? [spec?.['backup'], ...listAt(spec, 'backup', 'schedules')] : [spec];
-  return [...new Set(owners.flatMap((owner) => textAt(owner, 'storage') ?? []))];
+  if (kind === 'MongoDB') return [...new Set(storageReferences(spec).map(({ name }) => name))];
+  return [textAt(spec, 'storage') ?? []].flat();
 }
 
 export function jobOutcome(status: ResourceStatus): Outcome {

@@ -16,7 +16,7 @@ import type { Backup, BelayObject, SecretDocument, Warning } from '../../model/i
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { isBackupsOnlySpec, onlySnapshotsText } from '../../model/kinds/backupsOnly.ts';
 import { keepsBackupsByDefault, refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
-import { windowOf } from '../../model/kinds/recoveryWindow.ts';
+import { destinationStorages, storageReferences, windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { noPasswordText, notEncryptedText } from '../../model/kinds/snapshotRules.ts';
 import { flawedPasswordText } from '../../model/kinds/storagePassword.ts';
 import { booleanAt, isMap, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
@@ -173,10 +173,7 @@ export async function backupWarnings(
   const references: (readonly [path: string, kind: string, name: string | undefined])[] = [];
   if (policy?.enabled === true)
     references.push(
-      ['spec.backup.storage', 'BackupStorage', policy.storage],
-      ...policy.schedules.map(
-        ({ storage }, i) => [`spec.backup.schedules[${i}].storage`, 'BackupStorage', storage] as const,
-      ),
+      ...storageReferences(spec).map(({ path, name }) => [path, 'BackupStorage', name] as const),
     );
   if (kind === 'Backup')
     references.push(
@@ -313,7 +310,7 @@ async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Pro
   if (state !== 'Succeeded' || problem !== undefined || database === null || !isBackupOf(backup, database))
     return;
   const policy = database.spec.backup;
-  if (policy?.enabled !== true || policy.storage !== storage) return;
+  if (policy?.enabled !== true || !storage || !destinationStorages(database.spec).includes(storage)) return;
   const others = (await backupsOn(store, { namespace: backup.metadata.namespace, name: storage })).filter(
     (other) =>
       isBackupOf(other, database) &&
@@ -324,7 +321,7 @@ async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Pro
   );
   const archived = others.filter(({ status }) => status?.continuous);
   if (policy.recoveryWindow !== undefined && backup.status?.continuous)
-    return refuseArchiveBase(backup, archived);
+    return refuseArchiveBase(backup, archived, storage === policy.storage ? [] : ['--storage', storage]);
   // The previous method saves the oplog until the archive has a snapshot.
   const isBase =
     policy.recoveryWindow === undefined
@@ -341,6 +338,7 @@ async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Pro
 function refuseArchiveBase(
   { metadata, spec, status }: StoredObject<'Backup'>,
   others: readonly StoredObject<'Backup'>[],
+  storageFlag: readonly string[],
 ): void {
   const replaces = ({ status: other }: StoredObject<'Backup'>): boolean =>
     timeOf(other?.restoreTo) > timeOf(status?.restoreTo) ||
@@ -351,7 +349,7 @@ function refuseArchiveBase(
   const { name } = spec.mongodbResourceRef;
   throw refused(
     `backup ${metadata.name} is the last snapshot that the oplog archive of ${name} continues`,
-    `take another first: ${belay(metadata.namespace, 'backup', 'create', name)}`,
+    `take another first: ${belay(metadata.namespace, 'backup', 'create', name, ...storageFlag)}`,
   );
 }
 

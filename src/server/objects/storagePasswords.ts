@@ -1,8 +1,10 @@
 /** Keeps the files of `belay up --apply` and `--secrets` from replacing the password that a storage's backups are encrypted with. */
+
 import { listAll } from '../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import { readSecretDocument } from '../../model/convert/kubernetes.ts';
 import { documentId, type SourceDocument } from '../../model/index.ts';
+import { destinationStorages } from '../../model/kinds/recoveryWindow.ts';
 import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { namedSecret } from '../../mongodb/effects/core/names.ts';
 import { isBackupOf } from '../../mongodb/effects/protection/backup/catalog/objects.ts';
@@ -58,7 +60,7 @@ async function holdsOwnBackups(store: Store, { metadata }: StoredObject<'BackupS
   const backups = await backupsOn(store, metadata);
   return (await listAll(store, 'MongoDB', { namespace: metadata.namespace })).some(
     (database) =>
-      (database.spec.backup?.storage === metadata.name &&
+      (destinationStorages(database.spec).includes(metadata.name) &&
         database.status?.backup?.archive?.savedUntil !== undefined) ||
       backups.some((backup) => backup.status?.snapshot !== undefined && isBackupOf(backup, database)),
   );

@@ -1,7 +1,9 @@
 /** Checks of a database with `platform: zerops` that depend on the installation. They accept an unvalidated document. */
+
 import { asBelayError, type Problem } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { textAt } from '../../model/schema/paths.ts';
+import { storageReferences } from '../../model/kinds/recoveryWindow.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { requireRole } from '../../security/grants.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { namespaceOfDocument } from './namespaceAccess.ts';
@@ -41,14 +43,12 @@ export async function zeropsProblems(
       if (error.apiCode && [400, 401, 403, 404].includes(error.status ?? 0))
         problems.push({ path, message: asBelayError(error).message });
     });
-  const name = textAt(document, 'spec', 'backup', 'storage');
-  const storage =
-    name &&
-    (await store.get({ kind: 'BackupStorage', namespace: namespaceOfDocument(document) ?? '', name }));
-  if (storage && storage.spec.type === 'Filesystem')
-    problems.push({
-      path: 'spec.backup.storage',
-      message: 'must be an S3 storage: members on Zerops share no filesystem',
-    });
+  const namespace = namespaceOfDocument(document) ?? '';
+  for (const { path, name } of storageReferences(mapAt(document, 'spec'))) {
+    const storage = await store.get({ kind: 'BackupStorage', namespace, name });
+    // The storage of a schedule is checked when it runs.
+    if (storage?.spec.type === 'Filesystem' && !path.includes('schedules'))
+      problems.push({ path, message: 'must be an S3 storage: members on Zerops share no filesystem' });
+  }
   return problems;
 }

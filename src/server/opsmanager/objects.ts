@@ -4,7 +4,8 @@ import type { Problem } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
-import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
+import { storageReferences } from '../../model/kinds/recoveryWindow.ts';
+import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { knownStatus } from '../../mongodb/plan/status/status.ts';
 import { PROJECT_LABEL, type ProcessAddress, type Project } from '../features/projects/projects.ts';
 import { managerOf } from '../objects/managed.ts';
@@ -98,10 +99,7 @@ export async function referenceProblems(
 ): Promise<readonly Problem[]> {
   const source = hasNewSource(spec, current) ? textAt(spec, 'dataSource', 'backup') : undefined;
   const found = await Promise.all([
-    storageProblems(store, owner, 'spec.backup.storage', textAt(spec, 'backup', 'storage')),
-    ...listAt(spec, 'backup', 'schedules').map((schedule, i) =>
-      storageProblems(store, owner, `spec.backup.schedules[${i}].storage`, textAt(schedule, 'storage')),
-    ),
+    ...storageReferences(spec).map(({ path, name }) => storageProblems(store, owner, path, name)),
     sourceProblems(store, owner, 'spec.dataSource.backup', source, textAt(spec, 'dataSource', 'namespace')),
   ]);
   return found.flat();

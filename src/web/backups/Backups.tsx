@@ -128,7 +128,38 @@ function Summary({ database }: DatabaseProps): ReactNode {
           {drills?.lastProven ? formatDuration(drills.lastProven.recoveryMillis) : 'Unknown'}
         </Stat>
       </div>
+      <Destinations database={database} />
     </>
+  );
+}
+
+/** With copies, what each storage can restore alone. */
+function Destinations({ database }: DatabaseProps): ReactNode {
+  const { backup, drills } = database.status ?? {};
+  if (backup?.destinations === undefined) return null;
+  const drillsOf = (name: string) => drills?.storages?.find(({ storage }) => storage === name);
+  return (
+    <Card title="Destinations">
+      <Table
+        rows={backup.destinations}
+        rowKey={({ storage }) => storage}
+        columns={{
+          Storage: ({ storage }) => storage,
+          Window: ({ recoveryWindow }) => recoveryWindow,
+          'Restorable from': ({ restorable }) => <Ago time={restorable[0]?.from} otherwise="Not yet" />,
+          'Restorable until': ({ restorable }) => <Ago time={restorable.at(-1)?.to} otherwise="Not yet" />,
+          Proof: ({ proof }) => words(proof?.state ?? 'Pending'),
+          Drill: ({ storage }) =>
+            drillsOf(storage)?.lastFailed ? (
+              'Failed'
+            ) : (
+              <Ago time={drillsOf(storage)?.lastProven?.at} otherwise="Never" />
+            ),
+          'Locked until': ({ protectedUntil }) => <Ago time={protectedUntil} otherwise="Not locked" />,
+          Problem: ({ problem }) => problem,
+        }}
+      />
+    </Card>
   );
 }
 

@@ -5,7 +5,7 @@ import { Link } from 'wouter';
 import type { Problem } from '../../base/error.ts';
 import { windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
-import { DAILY_SCHEDULE, desiredBackup } from '../../mongodb/plan/protection/backup/desired.ts';
+import { desiredBackup, isAutomatic } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { BackupStorage } from '../api/types.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { databaseUrl } from '../ui/format.ts';
@@ -147,7 +147,10 @@ export function Schedules({ database }: DatabaseProps): ReactNode {
           Name: ({ name }) => name,
           Runs: ({ cron }) => cronText(cron) ?? <code>{cron}</code>,
           Method: ({ type }) => type,
-          Keep: ({ name, keep }) => (name === DAILY_SCHEDULE ? `For ${windowOf(spec)}` : keep),
+          Keep: ({ name, keep, storage }) =>
+            isAutomatic(name)
+              ? `For ${spec.backup?.copies?.find((copy) => copy.storage === storage)?.recoveryWindow ?? windowOf(spec)}`
+              : keep,
           Storage: ({ storage = main }) => storage,
           'Next run': ({ name }) => (
             <Ago time={status?.backup?.schedules.find((each) => each.name === name)?.next} />

@@ -106,7 +106,7 @@ export async function checkTarget(scenario: Scenario, choose: (scenario: Scenari
       return await cloneAndCompare(scenario, target);
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
-      if (scenario.damagedAt === undefined || attempt === ATTEMPTS_AFTER_DAMAGE)
+      if (scenario.damagedAt === undefined || scenario.shape.offsite || attempt === ATTEMPTS_AFTER_DAMAGE)
         throw new Violation('Exact', `an offered restore failed: ${error.message}`);
       scenario.say(error.message);
       await requireWithdrawal(scenario, target, scenario.damagedAt);

@@ -1,4 +1,4 @@
-/** An installation as its administrator has it: a control plane, one host, three storages and the command line. */
+/** An installation as its administrator has it: a control plane, one host, four storages and the command line. */
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -17,6 +17,9 @@ import { Controls } from './controls.ts';
 import { Disk } from './disk.ts';
 
 const HOST = 'local';
+
+export const directoryStorage = (name: string, path: string): Fields =>
+  documentOf('BackupStorage', name, { type: 'Filesystem', path, ...ENCRYPTION });
 
 export interface SiteOptions {
   readonly executable?: string | undefined;
@@ -52,10 +55,9 @@ export class Site {
       if (needsS3) site.bucket = await Bucket.start();
       await site.startAgent();
       await applyPassword(stack);
-      await stack.apply(
-        documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: site.disk.path, ...ENCRYPTION }),
-      );
+      await stack.apply(directoryStorage('disk', site.disk.path));
       await stack.apply(site.spareStorage);
+      await stack.apply(directoryStorage('offsite', `${stack.dir}/offsite`));
       if (needsS3) await applyS3Storage(stack, site.bucket.s3, 's3', ENCRYPTION);
       return site;
     } catch (error) {
@@ -66,11 +68,7 @@ export class Site {
 
   /** A storage that no fault touches. */
   get spareStorage(): Fields {
-    return documentOf('BackupStorage', 'spare', {
-      type: 'Filesystem',
-      path: `${this.stack.dir}/spare`,
-      ...ENCRYPTION,
-    });
+    return directoryStorage('spare', `${this.stack.dir}/spare`);
   }
 
   async startAgent(): Promise<void> {

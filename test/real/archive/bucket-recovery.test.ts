@@ -1,4 +1,5 @@
 /** Runs the commands of docs/tasks/bucket-recovery.md. The tests build on each other. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
@@ -12,12 +13,14 @@ import { keyFileOf, type Segment, segmentKey } from '../../../src/backup/archive
 import { directoryFiles, type StorageFiles } from '../../../src/backup/storage/files.ts';
 import { s3Client } from '../../../src/backup/storage/s3.ts';
 import { secret } from '../../../src/base/secret.ts';
+import { DAY } from '../../../src/base/units.ts';
 import { PACKAGE_HOME } from '../../../src/cli/features/setup/system.ts';
 import { timeOf } from '../../../src/collections/oplog/timestamp.ts';
 import { rcloneExecutable } from '../../../src/install/rclone.ts';
+import type { BackupStorage } from '../../../src/model/index.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { segmentsIn, startWithoutPbm, windowPolicy } from '../../support/archive.ts';
-import { applyS3Storage, Backups } from '../../support/backups.ts';
+import { applyS3Storage, Backups, untilStatus } from '../../support/backups.ts';
 import { nextSecond } from '../../support/bank.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
@@ -33,10 +36,11 @@ import { nextBackup } from '../../support/snapshotRestores.ts';
 import { ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
 import { commandOf, kill, LONG, ROOT, type Stack } from '../../support/stack.ts';
 
-const [COPY = '', IMPORT = '', , RESTORE = '', REWRAP = ''] = [
+const [RECOVER = '', , RESTORE = '', REWRAP = ''] = [
   ...read('docs/tasks/bucket-recovery.md').matchAll(/```sh\n(.*?)```/gs),
 ].map(([, script = '']) => script.replace(PACKAGE_HOME, ROOT));
 const Bucket = 'locked';
+const FOREIGN_LOCK = new Date(Math.floor(Date.now() / 1000) * 1000 + DAY);
 
 let s3: TestS3;
 let stack: Stack;
@@ -47,6 +51,16 @@ let files: StorageFiles;
 let time: string;
 let atTime: unknown;
 let atEnd: unknown;
+let unlocked: Protection;
+let locked: Protection;
+
+type Protection = NonNullable<NonNullable<BackupStorage['status']>['protection']>;
+
+async function protection(reached: (found: Protection) => boolean): Promise<Protection> {
+  const isReached = ({ protection }: { protection?: Protection }): boolean =>
+    protection !== undefined && reached(protection);
+  return (await untilStatus(stack, 'backupstorages', 'locked', isReached)).protection!;
+}
 
 /** Runs a script in a terminal, from which age reads passwords. */
 async function shell(
@@ -99,13 +113,6 @@ beforeAll(async () => {
   [s3, stack] = await Promise.all([startS3(), startWithoutPbm()]);
   const client = s3Client(s3.storage());
   await client.createBucket({ Bucket, ObjectLockEnabledForBucket: true });
-  await client.putObjectLockConfiguration({
-    Bucket,
-    ObjectLockConfiguration: {
-      ObjectLockEnabled: 'Enabled',
-      Rule: { DefaultRetention: { Mode: 'COMPLIANCE', Days: 37 } },
-    },
-  });
   await applyS3Storage(stack, s3, 'locked', { bucket: Bucket, ...ENCRYPTION });
   const db = await Database.create(stack, 'shop', {
     ...ONE_MEMBER,
@@ -121,6 +128,24 @@ beforeAll(async () => {
   await insert(db, 'shop.orders', [1]);
   atEnd = await db.withClient(stateOf);
   await untilSaved(db, name, await nextSecond().then(nextSecond));
+  // The files so far have no lock, like those that are older than the default retention.
+  unlocked = await protection(() => true);
+  await client.putObjectLockConfiguration({
+    Bucket,
+    ObjectLockConfiguration: {
+      ObjectLockEnabled: 'Enabled',
+      Rule: { DefaultRetention: { Mode: 'COMPLIANCE', Days: 37 } },
+    },
+  });
+  await client.putObject({
+    Bucket,
+    Key: 'foreign',
+    Body: 'not of Belay',
+    ObjectLockMode: 'GOVERNANCE',
+    ObjectLockRetainUntilDate: FOREIGN_LOCK,
+  });
+  await applyS3Storage(stack, s3, 'locked', { bucket: Bucket, extendLocks: true, ...ENCRYPTION });
+  locked = await protection(({ protectedUntil }) => protectedUntil !== undefined);
   const programs = [
     await rcloneExecutable(),
     (await resticBuild()).executable,
@@ -154,20 +179,33 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-test('a new installation recovers the database from a locked bucket that was overwritten and emptied', async () => {
-  const BEFORE = await nextSecond();
+test('the check finds what the keys can delete, and Belay locks only its own files', async () => {
+  expect(unlocked).toMatchObject({ versioning: 'Enabled', keysCanDelete: true });
+  expect(unlocked.lock).toBeUndefined();
+  expect(locked).toMatchObject({ lock: { mode: 'COMPLIANCE', days: 37 }, keysCanDelete: false });
+  expect(Math.round((Date.parse(locked.protectedUntil!) - Date.now()) / DAY)).toBe(37);
+  const foreign = await s3Client(s3.storage()).headObject({ Bucket, Key: 'foreign' });
+  expect(foreign.ObjectLockRetainUntilDate).toEqual(FOREIGN_LOCK);
+});
+
+test('a new installation recovers the database after its keys have overwritten and deleted all that they can', async () => {
+  const asOf = await nextSecond();
   await nextSecond();
   const client = s3Client(s3.storage());
-  const config = { Bucket, Key: `${backup.prefix}/restic/config` };
-  const { VersionId } = await client.headObject(config);
-  await expect(client.deleteObject({ ...config, VersionId })).rejects.toMatchObject({ name: 'AccessDenied' });
-  await client.putObject({ ...config, Body: 'overwritten' });
-  await succeed(`rclone delete s3:${Bucket}`);
-  expect((await client.listObjectsV2({ Bucket })).Contents ?? []).toEqual([]);
+  const { Versions = [], DeleteMarkers = [], IsTruncated } = await client.listObjectVersions({ Bucket });
+  expect(IsTruncated).toBe(false);
+  for (const { Key, VersionId } of [...Versions, ...DeleteMarkers]) {
+    const version = { Bucket, Key, VersionId, BypassGovernanceRetention: true };
+    const Retention = { Mode: 'GOVERNANCE', RetainUntilDate: new Date(Date.now() + 2_000) } as const;
+    await client.putObjectRetention({ ...version, Retention }).catch(() => {});
+    await client.deleteObject(version).catch(() => {});
+  }
+  const keys = [...new Set(Versions.map(({ Key }) => Key))];
+  for (const Key of keys) await client.putObject({ Bucket, Key, Body: 'overwritten' });
+  for (const Key of keys.filter((_, i) => i % 2 === 0)) await client.deleteObject({ Bucket, Key });
 
-  await succeed(COPY, { BEFORE, BUCKET: Bucket, NEW_BUCKET: s3.bucket });
-  await applyS3Storage(stack, s3, 'recovered', ENCRYPTION);
-  await succeed(IMPORT);
+  await applyS3Storage(stack, s3, 'before', { bucket: Bucket, asOf, readOnly: true, ...ENCRYPTION });
+  await succeed(RECOVER);
   expect(await new Database(stack, 'shop', {}).withClient(stateOf, 'backup')).toEqual(atEnd);
 });
 

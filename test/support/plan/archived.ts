@@ -3,7 +3,7 @@ import { archiveTargets } from '../../../src/mongodb/plan/protection/backup/arch
 import { coverageProblems } from '../../../src/mongodb/plan/protection/backup/archive/coverage.ts';
 import { restorableRanges } from '../../../src/mongodb/plan/protection/backup/catalog/ranges.ts';
 import { backupStatuses } from '../../../src/mongodb/plan/protection/backup/status.ts';
-import type { ArchiveFacts } from '../../../src/protocol/archive.ts';
+import { type ArchiveFacts, archiveFields } from '../../../src/protocol/archive.ts';
 import { BackupFixture } from './backups.ts';
 
 /** A replica set with a base snapshot on `main`, whose primary archives to the storages of its goal. */
@@ -15,7 +15,7 @@ export class Archived extends BackupFixture {
     super({ pitr: true, continuous: { window: DAY, interval: 10 * SECOND } });
     this.storage = { encrypted: true, passwordRevision: '1' };
     this.otherStorages = { second: {}, third: {} };
-    this.features = [...this.features, 'snapshots', 'oplogArchive', 'previousArchive'];
+    this.features = [...this.features, 'snapshots', 'oplogArchive', 'previousArchive', 'moreArchives'];
     this.wait();
     this.snapshot('main');
   }
@@ -39,7 +39,7 @@ export class Archived extends BackupFixture {
     const start = this.now;
     this.now += duration;
     const stopping = [...this.#reports].flatMap(([name, { state }]) => (state === 'stopped' ? [] : name));
-    const [archive, previousArchive] = [...new Set([...targets, ...stopping])].map((name) => {
+    const reports = [...new Set([...targets, ...stopping])].map((name) => {
       const [range = { start, end: start }] = this.#reports.get(name)?.ranges ?? [];
       const fails = this.failing.includes(name);
       const report: ArchiveFacts = {
@@ -50,7 +50,7 @@ export class Archived extends BackupFixture {
       this.#reports.set(name, report);
       return report;
     });
-    if (archive) this.pbm = { 'orders-0': { archive, ...(previousArchive && { previousArchive }) } };
+    if (reports.length > 0) this.pbm = { 'orders-0': archiveFields(reports) };
     this.backups = [...backupStatuses(this.scene(), this.plan())];
   }
 

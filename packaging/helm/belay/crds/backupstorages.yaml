@@ -53,6 +53,8 @@ spec:
                   properties:
                     algorithm: {description: AES256 or aws:kms., type: string, enum: [AES256, aws:kms]}
                     kmsKeyId: {description: KMS key ID for aws:kms., type: string}
+                extendLocks: {description: "Keep renewing the Object Lock of all backup files, for the bucket's default retention period. A lock in compliance mode cannot be shortened.", type: boolean}
+                asOf: {description: Read a versioned bucket as it was at this time. Requires readOnly., type: string}
                 encryption:
                   description: Encryption of snapshots and of the oplog archive, which require it. The backups and oplog of PBM are not encrypted with it.
                   type: object

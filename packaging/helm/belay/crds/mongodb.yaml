@@ -299,6 +299,7 @@ spec:
                     enabled: {description: Set to false to stop all backups and oplog slicing. Existing backups stay., x-kubernetes-preserve-unknown-fields: true}
                     storage: {description: Name of the main BackupStorage of this namespace., x-kubernetes-preserve-unknown-fields: true}
                     recoveryWindow: {description: 'Any moment of this period, such as "14d", can be restored. Belay takes daily snapshots and archives the oplog, both encrypted and without PBM. The storage needs a password.', x-kubernetes-preserve-unknown-fields: true}
+                    copies: {description: "More storages that each keep a complete recovery window, with their own snapshots and oplog archive. Requires recoveryWindow.", x-kubernetes-preserve-unknown-fields: true}
                     archiveInterval: {description: "With recoveryWindow, how often the oplog is uploaded. Defaults to 10s.", x-kubernetes-preserve-unknown-fields: true}
                     schedules: {description: Backup schedules and retention., x-kubernetes-preserve-unknown-fields: true}
                     compression: {description: Compression method for backups., x-kubernetes-preserve-unknown-fields: true}

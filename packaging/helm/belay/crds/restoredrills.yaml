@@ -36,6 +36,7 @@ spec:
                   properties:
                     name: {description: Name of the MongoDB in this namespace., type: string}
                 backup: {description: "Backup to restore. Defaults to the newest one, with the oplog saved after it.", type: string}
+                storage: {description: Test the newest backup on this BackupStorage., type: string}
                 query:
                   description: A query that the restored data must satisfy.
                   type: object

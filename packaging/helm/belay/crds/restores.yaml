@@ -41,6 +41,7 @@ spec:
                 previousData: {description: "Keep (the default) sets the current data aside, or takes a safety backup if that is not possible. Backup always takes a safety backup. Discard allows neither rollback nor undo.", type: string, enum: [Keep, Backup, Discard]}
                 skipChecks: {description: "Let PBM restore a backup or time that Belay would refuse, without corrections. The result may differ from the source.", type: boolean}
                 pauseExpiry: {description: "Keep the TTL monitor off, so that TTL indexes delete no restored documents until a ResumeExpiry operation.", type: boolean}
+                fallback: {description: "Set to false to read only the backup's own storage. By default, a restore turns to another storage that has the same data if the first one fails.", type: boolean}
                 keepFor: {description: How long the previous data is kept after the restore. Defaults to 24h., type: string}
                 startWithin: {description: The restore fails if it has not started after this time. Defaults to 30m., type: string}
                 backupNamespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}

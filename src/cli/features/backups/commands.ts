@@ -41,6 +41,8 @@ import {
   findDatabase,
   LATEST,
   listCandidates,
+  onStorage,
+  onWorkingStorage,
   unsavedOplogFix,
   withLastWrites,
 } from './restorePoint.ts';
@@ -79,6 +81,8 @@ async function targetOf(context: Context, backup: string, options: Options): Pro
   return latestTargetOf(candidateOf(object));
 }
 
+const fallbackOf = (options: Options): Loose => (options['storage'] === undefined ? {} : { fallback: false });
+
 function usersOf(options: Options): string | undefined {
   if (flag(options, 'usersOnly')) return 'Only';
   return flag(options, 'users') ? 'Include' : undefined;
@@ -88,7 +92,7 @@ async function chooseBackup(context: Context, database: string, options: Options
   const latest = options['time'] === LATEST;
   const oplogPosition = text(options, 'position');
   const point = latest ? undefined : pointOf({ pointInTime: text(options, 'time'), oplogPosition });
-  const candidates = await listCandidates(context);
+  const candidates = await onStorage(context, await listCandidates(context), text(options, 'storage'));
   const source = await findDatabase(context, database);
   // The server looks for the files of a Missing backup again.
   const missing = candidates.find(
@@ -97,18 +101,18 @@ async function chooseBackup(context: Context, database: string, options: Options
   );
   if (missing !== undefined) return missing;
   const { collection: namespaces, as: restoreAs, replace } = options;
-  const chosen = selectorFor({ namespaces, restoreAs, replace, users: usersOf(options), oplogPosition })(
-    candidates,
-    {
-      database,
-      uid: source?.metadata.uid,
-      backup: text(options, 'backup'),
-      // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
-      ...(flag(options, 'skipChecks') && options['backup'] !== undefined ? {} : point),
-      latest,
-    },
-  );
-  if (chosen.ok) return chosen.value;
+  const select = selectorFor({ namespaces, restoreAs, replace, users: usersOf(options), oplogPosition });
+  const wanted = {
+    database,
+    uid: source?.metadata.uid,
+    backup: text(options, 'backup'),
+    // With --skip-checks, a named backup may be tried beyond its range, as after a damaged file was put back.
+    ...(flag(options, 'skipChecks') && options['backup'] !== undefined ? {} : point),
+    latest,
+  };
+  const chosen = select(candidates, wanted);
+  if (chosen.ok)
+    return onWorkingStorage(context, chosen.value, candidates, (others) => select(others, wanted));
   const wait =
     options['backup'] === undefined
       ? unsavedOplogFix(source, point?.time ?? Number.NaN, context.now())
@@ -141,13 +145,13 @@ export async function deleteBackups(
 }
 
 export async function drill(context: Context, options: Options, database: string): Promise<void> {
-  const { backup, collection, filter, minCount, host: hosts, memory, timeLimit } = options;
+  const { backup, storage, collection, filter, minCount, host: hosts, memory, timeLimit } = options;
   if (collection === undefined && (filter ?? minCount) !== undefined)
     throw usage('--filter and --min-count need --collection', 'add --collection DB.COLLECTION');
   await chooseBackup(context, database, options);
   const { cron: _, ...defaults } = (await findDatabase(context, database))?.spec.backup?.drill ?? {};
   const query = collection === undefined ? undefined : { collection, filter, minCount };
-  const given = Object.entries({ backup, query, hosts, memory, timeLimit }).filter(
+  const given = Object.entries({ backup, storage, query, hosts, memory, timeLimit }).filter(
     ([, value]) => value !== undefined,
   );
   const spec = { ...defaults, ...Object.fromEntries(given) };
@@ -166,10 +170,12 @@ export async function createRestore(context: Context, options: Options, database
     );
   if (backupNamespace !== undefined && options['backup'] === undefined)
     throw usage('--backup-namespace needs --backup', 'add --backup NAME');
-  const backup = text(options, 'backup') ?? (await chooseBackup(context, database, options)).name;
+  const named = options['storage'] === undefined ? text(options, 'backup') : undefined;
+  const backup = named ?? (await chooseBackup(context, database, options)).name;
   await runRestore(context, database, options, {
     backup,
     backupNamespace,
+    ...fallbackOf(options),
     ...(await targetOf(context, backup, options)),
     namespaces,
     restoreAs,
@@ -241,6 +247,7 @@ export async function clone(context: Context, options: Options, source: string, 
     backup: backup.name,
     ...target,
     pauseExpiry: options['pauseExpiry'],
+    ...fallbackOf(options),
   };
   const spec = { ...mapAt(document, 'spec'), dataSource };
   const unencrypted = file === undefined ? null : lostEncryption(backup.status, spec);
@@ -258,7 +265,11 @@ export async function clone(context: Context, options: Options, source: string, 
   const restores = await listAll(context.client, 'restores', context.namespace);
   const result = restores.find(({ metadata }) => metadata.name === cloneRestoreName(database.metadata));
   if (result !== undefined) inform(context, result.status?.message ?? '');
-  await show(context, await read(context, 'mongodb', name), `Ready: cloned from backup ${backup.name}`);
+  await show(
+    context,
+    await read(context, 'mongodb', name),
+    `Ready: cloned from backup ${result?.status?.backup ?? backup.name}`,
+  );
 }
 
 const STORAGE = 'namespaces/{ns}/backupstorages/{name}';

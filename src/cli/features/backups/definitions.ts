@@ -76,6 +76,7 @@ export function backupCommands(program: CliCommand): void {
     .waits(FINISH, '24h')
     .option('--name <name>', 'name of the RestoreDrill (default: generated)')
     .option('--backup <name>', 'backup to test (default: the newest, with its oplog)')
+    .option('--storage <name>', 'test the newest backup on this BackupStorage')
     .option('--collection <db.collection>', 'collection to query after the restore')
     .option('--filter <json>', 'query filter in Extended JSON (default: {})')
     .option('--min-count <number>', 'fail if fewer documents match (default: 1)', numberOrText)
@@ -95,6 +96,9 @@ export function backupCommands(program: CliCommand): void {
     )
     .run(action('drill'));
 }
+
+const storage = (): Option =>
+  new Option('--storage <name>', 'read only this BackupStorage (default: whichever has the data and works)');
 
 const pauseExpiry = (): Option =>
   new Option('--pause-expiry', 'keep TTL indexes from deleting restored documents until belay resume-expiry');
@@ -137,6 +141,7 @@ export function restoreCommands(program: CliCommand): void {
   replacing(restore.subcommand('create <database>', "replace a database's data with a backup"))
     .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
     .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
+    .addOption(storage())
     .addOption(time())
     .addOption(position())
     .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', collect)
@@ -177,6 +182,7 @@ export function restoreCommands(program: CliCommand): void {
     )
     .waits(FINISH, '24h')
     .option('--backup <name>', 'backup to restore (default: the newest)')
+    .addOption(storage())
     .addOption(time())
     .addOption(position())
     .addOption(pauseExpiry())
@@ -199,7 +205,10 @@ export function restoreCommands(program: CliCommand): void {
   restore
     .subcommand('recover <database>', 'create a lost database again, with its spec, users and latest data')
     .waits(FINISH, '24h')
-    .option('--storage <name>', 'BackupStorage that has its backups (default: the one in the files)')
+    .option(
+      '--storage <name>',
+      'BackupStorage that has its backups (default: the one in the files that has the latest data)',
+    )
     .option(
       '-f, --filename <file>',
       'first apply the Secrets, BackupStorages and users in this file; a MongoDB in it replaces the recorded spec (repeatable)',

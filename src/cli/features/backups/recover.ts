@@ -2,9 +2,10 @@
 
 import type { Recovery } from '../../../api/recovery.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { ignoring, permanent, usage } from '../../../base/error.ts';
-import { MINUTE, type Millis } from '../../../base/units.ts';
+import { asBelayError, ignoring, permanent, usage } from '../../../base/error.ts';
+import { formatList, MINUTE, type Millis } from '../../../base/units.ts';
 import type { SourceDocument } from '../../../model/index.ts';
+import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { applicationChanges } from '../../../mongodb/plan/protection/recovery/applications.ts';
 import { getObject } from '../../core/connection/client.ts';
@@ -71,9 +72,9 @@ export async function recover(context: Context, options: RecoverOptions, name: s
   const read = options.filename ? await readDocuments(context, options.filename) : [];
   const given = fromNamespace ? read.map((each) => movedDocument(each, fromNamespace, namespace)) : read;
   const declared = given.find((document) => isOfKind(document, 'MongoDB') && nameOf(document) === name);
-  const storage = options.storage ?? onlyStorage(given, declared);
+  const storages = options.storage === undefined ? storagesIn(given, declared) : [options.storage];
   const needed = given.filter((document) => isNeeded(document, name, print));
-  refuseForeignStorage(given, storage, namespace);
+  for (const storage of storages) refuseForeignStorage(given, storage, namespace);
   const existing = await getObject(client, 'mongodb', namespace, name).catch(ignoring('NotFound'));
   if (existing && trial)
     throw permanent(
@@ -83,26 +84,29 @@ export async function recover(context: Context, options: RecoverOptions, name: s
     );
   // The control plane refuses an existing database, whose Secrets and users must then stay as they are.
   if (!existing) await applyAll(context, trial ? needed.map(withReadOnlyStorage) : needed);
+
+  inform(context, `looking for the latest data of ${name} in BackupStorage ${formatList(storages)}`);
+  const document = declared && mapAt(declared.value);
+  const request = (storage: string, dryRun = print): Promise<Recovery> =>
+    client.call('POST namespaces/{ns}/backupstorages/{name}/recover', {
+      params: { ns: namespace, name: storage },
+      body: {
+        database: name,
+        document,
+        backup,
+        fromNamespace,
+        members,
+        trial,
+        pauseExpiry,
+        setIsLost,
+        dryRun,
+      },
+      signal: AbortSignal.timeout(SEARCH_TIMEOUT),
+    });
+  const storage = await withLatestData(context, storages, (each) => request(each, true));
   if (trial && !(await getObject(client, 'backupstorages', namespace, storage)).spec.readOnly)
     warn(context, `BackupStorage ${storage} lacks spec.readOnly, so its checks write test files`);
-
-  inform(context, `looking for the latest data of ${name} in BackupStorage ${storage}`);
-  const document = declared && mapAt(declared.value);
-  const recovery = await client.call('POST namespaces/{ns}/backupstorages/{name}/recover', {
-    params: { ns: namespace, name: storage },
-    body: {
-      database: name,
-      document,
-      backup,
-      fromNamespace,
-      members,
-      trial,
-      pauseExpiry,
-      setIsLost,
-      dryRun: print,
-    },
-    signal: AbortSignal.timeout(SEARCH_TIMEOUT),
-  });
+  const recovery = await request(storage);
   if (declared) inform(context, `the spec is that of ${declared.file}, and not the recorded one`);
   for (const note of recovery.notes) warn(context, note);
   if (print) return terminal.out(await asText(recovery.document, 'yaml'));
@@ -131,10 +135,33 @@ export async function recover(context: Context, options: RecoverOptions, name: s
   await printResult(context, result, lines.map(inLine).join('\n'), `mongodb/${name}`);
 }
 
-function onlyStorage(given: readonly SourceDocument[], declared: SourceDocument | undefined): string {
+/** Chooses among several storages. If none has the data, it is the first, whose error the recovery then reports. */
+async function withLatestData(
+  context: Context,
+  storages: readonly string[],
+  search: (storage: string) => Promise<Recovery>,
+): Promise<string> {
+  const timeOn = (storage: string): Promise<string> =>
+    search(storage).then(
+      ({ time }) => time,
+      (failure: unknown) => {
+        warn(context, `BackupStorage ${storage} is passed over: ${asBelayError(failure).message}`);
+        return '';
+      },
+    );
+  const times = storages.length > 1 ? await Promise.all(storages.map(timeOn)) : [''];
+  const storage = storages[times.indexOf(times.toSorted().at(-1) ?? '')] ?? '';
+  if (storages.length > 1) inform(context, `using BackupStorage ${storage}`);
+  return storage;
+}
+
+function storagesIn(
+  given: readonly SourceDocument[],
+  declared: SourceDocument | undefined,
+): readonly string[] {
   const storages = given.filter((document) => isOfKind(document, 'BackupStorage')).map(nameOf);
-  const storage = storages.length === 1 ? storages[0] : textAt(declared?.value, 'spec', 'backup', 'storage');
-  if (storage !== undefined) return storage;
+  const destinations = storages.length === 1 ? [] : destinationStorages(mapAt(declared?.value, 'spec'));
+  if (destinations.length + storages.length > 0) return destinations.length > 0 ? destinations : storages;
   throw usage(
     'the storage of the backups is not known',
     'name it with --storage, or pass -f with a file that declares one BackupStorage and its Secrets',

@@ -2,10 +2,12 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError, ignoring } from '../../../base/error.ts';
-import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import type { Candidate } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
+import { type Result, valueOr } from '../../../base/result.ts';
+import { formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { readProblemOf } from '../../../model/kinds/storageTypes.ts';
+import { type Candidate, reachOf } from '../../../mongodb/plan/protection/backup/catalog/selection.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
-import type { Context } from '../../core/context.ts';
+import { type Context, inform, warn } from '../../core/context.ts';
 import { timestampOf } from '../../core/time.ts';
 
 export const LATEST = 'latest';
@@ -37,6 +39,40 @@ export async function listCandidates({ client, namespace }: Context): Promise<re
   });
 }
 
+/** Applies --storage. */
+export async function onStorage(
+  { client, namespace }: Context,
+  candidates: readonly Candidate[],
+  storage: string | undefined,
+): Promise<readonly Candidate[]> {
+  if (storage === undefined) return candidates;
+  // A mistyped name must not look like a storage without backups.
+  await getObject(client, 'backupstorages', namespace, storage);
+  return candidates.filter(({ status }) => status.storage === storage);
+}
+
+/** Replaces a backup whose storage fails its check, if another storage has a recovery window of the same history. */
+export async function onWorkingStorage(
+  context: Context,
+  first: Candidate,
+  candidates: readonly Candidate[],
+  select: (among: readonly Candidate[]) => Result<Candidate, string>,
+): Promise<Candidate> {
+  const { storage, prefix } = first.status;
+  const window = candidates.filter(({ status }) => status.continuous && status.prefix === prefix);
+  if (window.every(({ status }) => status.storage === storage)) return first;
+  const storages = await listAll(context.client, 'backupstorages', context.namespace);
+  const problemOf = ({ status }: Candidate): string | undefined =>
+    readProblemOf(storages.find(({ metadata }) => metadata.name === status.storage) ?? null);
+  const chosen = problemOf(first) ? valueOr(select(window.filter((each) => !problemOf(each))), first) : first;
+  if (chosen !== first) {
+    const reach = `it reaches ${formatMoment(reachOf(first))}, and ${chosen.status.storage} reaches ${formatMoment(reachOf(chosen))}`;
+    warn(context, `BackupStorage ${storage} is passed over, because ${problemOf(first)}; ${reach}`);
+  }
+  inform(context, `using backup ${chosen.name} on BackupStorage ${chosen.status.storage}`);
+  return chosen;
+}
+
 /** The server's limit for listing a database's directory. */
 const LISTING_LIMIT: Millis = 5 * MINUTE;
 
@@ -64,7 +100,7 @@ export function unsavedOplogFix(
   time: Millis,
   now: Millis,
 ): string | undefined {
-  const { pitr, lastSuccessful, restorable } = database?.status?.backup ?? {};
+  const { pitr, lastSuccessful, restorable, destinations } = database?.status?.backup ?? {};
   const saving = pitr === 'Starting' || pitr === 'Running';
   const base = lastSuccessful?.restoreTo ?? '';
   const last = restorable?.at(-1);
@@ -74,7 +110,11 @@ export function unsavedOplogFix(
   const { status, reason = '', message } = condition ?? {};
   // Saving the oplog counts as running while its storage fails.
   const isInterrupted = pitr === 'Starting' ? reason !== 'Starting' : reason.startsWith('Storage');
-  if (status === 'False' && isInterrupted)
+  if (
+    status === 'False' &&
+    isInterrupted &&
+    !destinations?.some((each) => each.pitr === 'Running' && !each.problem)
+  )
     return `repair the backups and run this command again, or choose an earlier time and lose the later writes; the oplog is not being saved: ${message}`;
   const policy = database?.spec.backup;
   const span = policy?.recoveryWindow

@@ -1,9 +1,11 @@
 /** `belay init`. It writes files, and changes nothing in the installation. */
+
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { commandLine } from '../../../base/commandLine.ts';
 import { ignoring, permanent, usage } from '../../../base/error.ts';
+import { definedFields } from '../../../base/records.ts';
 import { isDnsLabel, validate } from '../../../model/index.ts';
 import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/specRevision.ts';
 import { DEFAULT_SERIES } from '../../../model/mongodb/series.ts';
@@ -20,6 +22,27 @@ interface Options extends StorageOptions, SizeOptions {
   readonly recoveryWindow?: string;
   readonly storageOnly?: boolean;
   readonly dir?: string;
+  readonly copyBucket?: string;
+  readonly copyEndpointUrl?: string;
+  readonly copyRegion?: string;
+  readonly copyCredentialsFile?: string;
+  readonly copyStorage?: string;
+}
+
+/** The options of the second storage, as those of a first one. Null if none is asked for. */
+function copyOptions(options: Options): StorageOptions | null {
+  const { copyBucket: bucket, copyCredentialsFile: credentialsFile, copyStorage: storage } = options;
+  const copy = definedFields({
+    bucket,
+    credentialsFile,
+    storage,
+    endpointUrl: options.copyEndpointUrl,
+    region: options.copyRegion,
+  });
+  if (Object.keys(copy).length === 0) return null;
+  if (storage === undefined && (bucket === undefined || credentialsFile === undefined))
+    throw usage('the copy needs a bucket and its keys', 'pass --copy-bucket and --copy-credentials-file');
+  return copy;
 }
 
 const SECRETS_NOTE = 'keep a copy in a safe place, and out of version control';
@@ -36,16 +59,23 @@ export async function init(context: Context, name: string, options: Options): Pr
 
   const target = { name, kubernetes, namespace: kubernetes ? options.namespace : context.namespace };
   const size = storageOnly ? null : await chooseSize(context, options);
-  const documents = size === null ? [] : databaseAndUser(target, size, storage, options);
+  const copy = copyOptions(options);
+  const storages = new Map<string, StorageOptions>([[storage, options]]);
+  if (copy?.storage === storage)
+    throw usage('the copy is on the main storage', 'name another one with --copy-storage');
+  if (copy !== null) storages.set(copy.storage ?? `${name}-copy`, copy);
+  const documents: string[] = [];
   const secrets = kubernetes && !storageOnly ? [passwordDocument(target, `${name}-app-password`)] : [];
-  if (options.storage === undefined) {
-    const created = await newStorage(context, target, storage, options);
-    documents.unshift(created.storage);
-    secrets.push(...created.secrets);
-  } else if (!kubernetes)
-    await context.client.call('GET namespaces/{ns}/backupstorages/{name}', {
-      params: { ns: context.namespace, name: storage },
-    });
+  for (const [storageName, settings] of storages)
+    if (settings.storage === undefined) {
+      const created = await newStorage(context, target, storageName, settings);
+      documents.push(created.storage);
+      secrets.push(...created.secrets);
+    } else if (!kubernetes)
+      await context.client.call('GET namespaces/{ns}/backupstorages/{name}', {
+        params: { ns: context.namespace, name: storageName },
+      });
+  if (size !== null) documents.push(...databaseAndUser(target, size, [...storages.keys()], options));
   for (const document of [...documents, ...secrets]) await checkNewDocument(context, target, document);
 
   const files = secrets.length > 0 ? [secretsFile, file] : [file];
@@ -68,10 +98,15 @@ export async function init(context: Context, name: string, options: Options): Pr
   await printResult(context, { files, next }, lines.join('\n'), files.join('\n'));
 }
 
-function databaseAndUser(target: Target, size: Size, storage: string, options: Options): string[] {
+function databaseAndUser(
+  target: Target,
+  size: Size,
+  [storage = '', copy]: readonly string[],
+  options: Options,
+): string[] {
   const { version = DEFAULT_SERIES, disk = DEFAULT_VOLUME_SIZE, recoveryWindow = '14d' } = options;
   return [
-    databaseDocument(target, { ...size, version, disk, storage, recoveryWindow }),
+    databaseDocument(target, { ...size, version, disk, storage, copy, recoveryWindow }),
     userDocument(target),
   ];
 }

@@ -3,6 +3,8 @@ import type { CliCommand } from '../../core/command.ts';
 
 const S3_OPTIONS = ['bucket', 'endpointUrl', 'region', 'credentialsFile'];
 
+const COPY_OPTIONS = ['copyBucket', 'copyEndpointUrl', 'copyRegion', 'copyCredentialsFile'];
+
 /** Adds the options of `StorageOptions`. */
 export const withStorageOptions = (command: CliCommand): CliCommand =>
   command
@@ -39,6 +41,15 @@ export function initCommand(program: CliCommand): void {
     .option('--memory <size>', 'memory of each member (default: from the hosts, or 4Gi on Kubernetes)')
     .option('--disk <size>', 'volume of each member')
     .option('--recovery-window <duration>', 'period that can be restored (default: 14d)')
+    .option('--copy-bucket <name>', 'second S3 bucket, which gets a complete copy of the backups')
+    .option('--copy-endpoint-url <url>', 'service of the second bucket (default: Amazon S3)')
+    .option('--copy-region <name>', 'region of the second bucket (default: us-east-1)')
+    .option('--copy-credentials-file <file>', 'file with the keys of the second bucket')
+    .addOption(
+      new Option('--copy-storage <name>', 'keep the copy on an existing BackupStorage').conflicts(
+        COPY_OPTIONS,
+      ),
+    )
     .option('--kubernetes', 'write resources for kubectl; needs no control plane')
     .addOption(
       new Option('--storage-only', 'write only the BackupStorage NAME-backups').conflicts([
@@ -48,6 +59,8 @@ export function initCommand(program: CliCommand): void {
         'memory',
         'disk',
         'recoveryWindow',
+        'copyStorage',
+        ...COPY_OPTIONS,
       ]),
     )
     .option('--dir <dir>', 'directory for the files (default: the current one)')

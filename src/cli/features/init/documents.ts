@@ -21,6 +21,7 @@ interface Settings {
   readonly memory: string;
   readonly disk: string;
   readonly storage: string;
+  readonly copy?: string | undefined;
   readonly recoveryWindow: string;
 }
 
@@ -70,6 +71,9 @@ const ONE_MEMBER = `  maintenance:
 
 const onHosts = ({ members }: Settings): string => (members === 1 ? ONE_MEMBER : SPREAD);
 
+const copyFields = ({ copy }: Settings): string =>
+  copy === undefined ? '' : `    copies:  # each restores alone\n      - storage: ${scalar(copy)}\n`;
+
 const inPods = (
   name: string,
   storage: string,
@@ -107,7 +111,7 @@ spec:
   backup:
     storage: ${scalar(settings.storage)}
     recoveryWindow: ${scalar(settings.recoveryWindow)}  # any moment of this period can be restored
-    drill:
+${copyFields(settings)}    drill:
       cron: "0 4 * * sun"  # a weekly test restore, in UTC
       timeLimit: auto
 ${target.kubernetes ? inPods(target.name, settings.storage) : onHosts(settings)}`;

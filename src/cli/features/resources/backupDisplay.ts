@@ -11,6 +11,7 @@ import {
 } from '../../../base/units.ts';
 import { changeText, regressionCount } from '../../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
+import type { BucketProtection } from '../../../model/kinds/backupStorage.ts';
 import type { ProofSummary } from '../../../model/kinds/proof.ts';
 import {
   accountText,
@@ -128,7 +129,13 @@ const storageFields = (storage: ApiObject<'BackupStorage'>, now: Millis): readon
   ['Location', location(storage)],
   ['Backups', shown(storage.status?.backups)],
   ['Checked', shown(storage.status?.lastChecked, (time) => ago(time, now))],
+  ['Versioning', storage.status?.protection?.versioning],
+  ['Object Lock', shown(storage.status?.protection, lockText)],
+  ['Protected until', shown(storage.status?.protection?.protectedUntil, moment)],
 ];
+
+const lockText = ({ lock, keysCanDelete }: BucketProtection): string =>
+  `${lock ? `${lock.mode} for ${lock.days}d` : 'none'}; the keys ${keysCanDelete ? 'can' : 'cannot'} permanently delete a new file`;
 
 const progressFields = (job: ApiObject<Job>, now: Millis): readonly Field[] => [
   ['State', state(job)],
@@ -174,6 +181,7 @@ function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field
 }
 
 const restoreFields = ({ status = {} }: ApiObject<'Restore'>): readonly Field[] => [
+  ['Read from', status.storage && `${status.storage}, backup ${status.backup}`],
   ['Outage', shown(status.outageMillis, formatDuration)],
   ['Undo until', shown(status.undoUntil, moment)],
   ['Safety backup', status.safetyBackup],
@@ -258,5 +266,24 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
     ],
     ['Drill failed', failed && `${ago(failed.at, now)}: ${failed.message}`],
     ['Next drill', drills.next && moment(drills.next)],
+    ...(backup.destinations ?? []).map((each): Field => {
+      const { lastProven, lastFailed } =
+        drills.storages?.find(({ storage }) => storage === each.storage) ?? {};
+      const ranges = each.restorable.map(({ from, to }) => range(from, to)).join(' and ');
+      const parts = [
+        ranges === ''
+          ? 'nothing restorable yet'
+          : `${ranges} (${age(each.restorable.at(-1)?.to ?? '', now)} ago)`,
+        each.proof && PROOF_WORDS[each.proof.state],
+        lastFailed
+          ? 'drill failed'
+          : lastProven
+            ? `drill passed ${age(lastProven.at, now)} ago`
+            : 'no drill yet',
+        each.protectedUntil && `protected until ${moment(each.protectedUntil)}`,
+        each.problem,
+      ];
+      return [`On ${each.storage}`, parts.filter(Boolean).join('; ')];
+    }),
   ];
 }

@@ -24,6 +24,12 @@ export function stateCommands(program: CliCommand): void {
   const state = program.command('state').description('back up and restore the control plane');
   state
     .subcommand('schedule [storage]', 'back up to a BackupStorage now and regularly, or show the last result')
+    .option(
+      '--copy <storage>',
+      'also back up to this BackupStorage (repeatable; default: unchanged)',
+      collect,
+    )
+    .option('--no-copy', 'stop the backups to other storages')
     .option('--every <duration>', 'time between backups (default: unchanged, or 1h)')
     .option('--keep-days <number>', 'days whose last backup is kept (default: unchanged, or 14)', parseCount)
     .option('--off', 'stop the backups, and keep the stored ones')

@@ -7,6 +7,7 @@ import { GOAL_STEP } from '../core/stepNames.ts';
 import type { Desired } from '../core/types.ts';
 import { continuedSnapshots } from '../protection/backup/archive/coverage.ts';
 import { needsBase } from '../protection/backup/catalog/backups.ts';
+import { destinationsOf } from '../protection/backup/destinations.ts';
 import { goalSteps, plannedGoalText } from '../protection/backup/goals.ts';
 import type { PreviewDraft } from '../protection/backup/method.ts';
 import { oplogHosts } from '../protection/backup/methods.ts';
@@ -19,7 +20,7 @@ export function withBackupPreview(preview: DetailedPreview, desired: Desired, no
   if (!converges || observed.backup === undefined || desired.suspend || desired.deleting !== null)
     return preview;
   const input = withViews({ observed, desired, state, now });
-  const added = withMethodPreview(input, goalDrafts, baseDrafts).map(
+  const added = withMethodPreview(input, goalDrafts, (next) => destinationsOf(next).flatMap(baseDrafts)).map(
     (draft, i): PreviewStep => ({
       ...draft,
       number: steps.length + i + 1,

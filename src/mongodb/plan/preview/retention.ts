@@ -6,7 +6,8 @@ import { archiveStart } from '../protection/backup/archive/retention.ts';
 import { goodBackups, hasArchive, mainBackups, storedBackups } from '../protection/backup/catalog/backups.ts';
 import { rangeEndOf } from '../protection/backup/catalog/ranges.ts';
 import { timeOf } from '../protection/backup/catalog/restorePoints.ts';
-import { expiredBackups, oldestBase } from '../protection/backup/catalog/retention.ts';
+import { expiredOn, oldestBase } from '../protection/backup/catalog/retention.ts';
+import { destinationsOf } from '../protection/backup/destinations.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';
 import { listed, lostTimeText, type Span, without } from './lostTime.ts';
 
@@ -18,7 +19,7 @@ function retained(input: PlannerInput): {
   const main = mainBackups(input);
   const newest = [main.at(-1), main.findLast(({ status }) => status.problem === undefined)];
   const safeguards = { confirmed: goodBackups(input), held: input.desired.backup?.pitr ? newest : [] };
-  const expired = new Set(expiredBackups(input, safeguards));
+  const expired = new Set(expiredOn(input, safeguards));
   const archivedFrom = archiveStart(input, safeguards);
   const oplogStart = input.desired.backup?.continuous
     ? 0
@@ -37,12 +38,18 @@ function retained(input: PlannerInput): {
 
 /** Completes "This change deletes …". Undefined if it deletes nothing. */
 export function retentionLoss(input: PlannerInput, desired: Desired): string | undefined {
-  const [before, after] = [retained(input), retained({ ...input, desired })];
-  const kept = new Set(after.backups.map(({ uid }) => uid));
-  const names = before.backups.flatMap(({ uid, name }) => (kept.has(uid) ? [] : name));
+  const before = destinationsOf(input).map(retained);
+  const after = destinationsOf({ ...input, desired }).map(retained);
+  const kept = new Set(after.flatMap(({ backups }) => backups.map(({ uid }) => uid)));
+  const names = before.flatMap(({ backups }) =>
+    backups.flatMap(({ uid, name }) => (kept.has(uid) ? [] : name)),
+  );
+  // Each time counts once, also if several destinations lose it.
+  const spans: Span[] = [];
+  for (const each of before) spans.push(...spans.reduce(without, each.spans));
   const losses = [
     ...(names.length === 0 ? [] : [`${formatCount(names.length, 'backup')} (${listed(names)})`]),
-    ...lostTimeText(after.spans.reduce(without, before.spans)),
+    ...lostTimeText(after.flatMap(({ spans }) => spans).reduce(without, spans)),
   ];
   return losses.join(' and ') || undefined;
 }

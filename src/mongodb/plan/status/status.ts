@@ -135,7 +135,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...adoptionStatus(input),
     ...migrationStatus(plannerInput),
     ...shardRemovalStatus(plannerInput),
-    ...backupSummary(plannerInput, plan, proofSummary(plannerInput)),
+    ...backupSummary(plannerInput, plan, proofSummary),
   };
 }
 

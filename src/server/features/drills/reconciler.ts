@@ -10,6 +10,7 @@ import type { Reconciler } from '../../../engine/provider.ts';
 import { eventOn, type Fence, type NewEvent, type StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
 import type { DrillStatus } from '../../../model/kinds/drill.ts';
+import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
 import {
   DRILL_FAILURE_ANNOTATION,
   DRILL_FINALIZER,
@@ -133,7 +134,13 @@ async function advance(work: Work): Promise<DrillStatus> {
     await saveSummary(
       store,
       source,
-      withResult(summaryOf(source), name, input.status, restored?.status.storage),
+      withResult(
+        summaryOf(source),
+        name,
+        input.status,
+        restored?.status.storage ?? drill.spec.storage,
+        destinationStorages(source.spec),
+      ),
     );
   await markScratch(work);
   await markBackup(work);

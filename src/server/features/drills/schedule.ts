@@ -6,6 +6,7 @@ import { isChangeOf, keyOf, needsReconcile } from '../../../engine/informer.ts';
 import { eventOn, type StoredObject } from '../../../engine/store.ts';
 import type { RestoreDrill } from '../../../model/kinds/drill.ts';
 import { isBeforeCutover } from '../../../model/kinds/migration.ts';
+import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
 import { DRILL_FINALIZER } from '../../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../../mongodb/plan/protection/drill/plan.ts';
 import { advanceSchedule } from '../../../mongodb/plan/protection/drill/summary.ts';
@@ -66,7 +67,7 @@ async function reconcile(deps: DrillDeps, uid: string): Promise<Millis | null> {
   return saved ? null : clock.now() + SECOND;
 }
 
-/** The name is derived from the scheduled time, so a repeated attempt creates no second drill. */
+/** Each destination gets a drill. The names are derived from the scheduled time, so a repeated attempt creates no more. */
 async function start(
   deps: DrillDeps,
   database: StoredObject,
@@ -78,10 +79,15 @@ async function start(
   const name = `${key.name}-${due.slice(0, 16).replace(/[-:]/g, '').replace('T', '-')}`;
   const running = objectsOf(deps, 'RestoreDrill', key).find((drill) => !hasEnded(drill.status ?? {}))
     ?.metadata.name;
-  if (running === undefined || running === name) {
-    await store
-      .create({ ...key, kind: 'RestoreDrill', name, spec, finalizers: [DRILL_FINALIZER] })
-      .catch(ignoring('AlreadyExists'));
+  if (running === undefined || running.startsWith(name)) {
+    const storages = destinationStorages(database.spec);
+    for (const [i, storage] of storages.entries()) {
+      const drill =
+        storages.length > 1 ? { name: `${name}-${i + 1}`, spec: { ...spec, storage } } : { name, spec };
+      await store
+        .create({ ...key, kind: 'RestoreDrill', ...drill, finalizers: [DRILL_FINALIZER] })
+        .catch(ignoring('AlreadyExists'));
+    }
     return;
   }
   const message = `a scheduled drill was skipped because ${running} has not finished`;

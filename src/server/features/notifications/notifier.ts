@@ -17,7 +17,7 @@ import { readinessOf } from '../../core/readiness.ts';
 import { recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { batches } from '../metrics/exposition.ts';
-import { SCHEDULE_KEY } from '../state/schedule.ts';
+import { COPY_KEYS, SCHEDULE_KEY } from '../state/schedule.ts';
 import { databaseFindings, type Findings, NOTHING, serverFindings, UNKNOWN } from './conditions.ts';
 import type { StoredDestination } from './destinations.ts';
 import { DESTINATION_KIND, deliver } from './destinations.ts';
@@ -266,7 +266,8 @@ export class Notifier implements Reconciler {
         const problems = spec.lost === true ? [] : hostProblems(name, notAfter, now);
         tracker.observe(`Host//${name}`, serverFindings(problems), now);
       }
-      const own = controlPlaneProblems(ca.authority.notAfter, engine.informer.get(SCHEDULE_KEY), now);
+      const copies = COPY_KEYS.flatMap((key) => engine.informer.get(key) ?? []);
+      const own = controlPlaneProblems(ca.authority.notAfter, engine.informer.get(SCHEDULE_KEY), now, copies);
       tracker.observe('ControlPlane//belay', serverFindings(own), now);
     }
     tracker.retain((subject) => this.#covers(owned, subject));

@@ -14,7 +14,7 @@ import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
 import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.ts';
 import type { AlertRemedy } from '../../../protocol/notifications.ts';
 import { archiveGaps } from '../../core/archiveHealth.ts';
-import { type StoredSchedule, scheduleCommand, scheduleProblem } from '../state/schedule.ts';
+import { type StoredSchedule, scheduleCommand, schedulesProblem } from '../state/schedule.ts';
 import {
   backUp,
   conditionOf,
@@ -244,14 +244,15 @@ export function controlPlaneProblems(
   caNotAfter: Millis,
   schedule: StoredSchedule | null,
   now: Millis,
+  copies: readonly StoredSchedule[] = [],
 ): CheckResults {
   const problems: ServerProblem[] = [];
   if (caNotAfter - now < CERTIFICATE_RENEWAL)
     problems.push(
       expiring('the control-plane CA', caNotAfter, now, remedy('rotate it', belay(null, 'rotate', 'ca'))),
     );
-  const message = schedule && scheduleProblem(schedule, now);
-  if (schedule !== null && message !== null) {
+  const message = schedule && schedulesProblem(schedule, copies, now);
+  if (schedule !== null && message) {
     const remedies = [remedy('correct the cause, and take a backup', scheduleCommand(schedule.spec))];
     problems.push({ code: 'StateBackupFailing', message, remedies });
   }

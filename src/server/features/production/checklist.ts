@@ -7,8 +7,9 @@ import * as builds from './buildChecks.ts';
 import * as database from './databaseChecks.ts';
 import * as shared from './installationChecks.ts';
 import { memory } from './memoryCheck.ts';
-import { fullName, type Installation } from './observe.ts';
+import { type Database, fullName, type Installation } from './observe.ts';
 import * as oneMachine from './oneMachine.ts';
+import { backupCopies } from './storageChecks.ts';
 
 const MAX_FINDINGS = 20;
 
@@ -16,7 +17,7 @@ type Findings = readonly ProductionFinding[];
 type Check = (installation: Installation) => Findings | Promise<Findings>;
 
 const each =
-  (check: database.Check): Check =>
+  (check: (database: Database, installation: Installation) => Findings): Check =>
   async (installation) => {
     const findings: ProductionFinding[] = [];
     for await (const batch of batches(installation.databases))
@@ -48,6 +49,7 @@ const CHECKS = {
   passwords: ['no placeholder password', shared.userPasswords, each(database.storagePassword)],
   deletion: ['deletion protection is on', each(database.deletion)],
   'recovery-point': ['recent writes can be restored', each(database.recoveryPoint)],
+  'backup-copies': ['the backups survive the loss of a storage or its keys', each(backupCopies)],
   drill: ['a recent drill succeeded, and the next is scheduled', each(database.drill)],
   alerts: ['a tested destination gets all alerts', shared.alerts],
   'state-backup': ['the control plane has a current backup', shared.stateBackup],

@@ -8,9 +8,11 @@ import { AUTO_LIMIT, DEFAULT_LIMIT } from '../../../model/kinds/drill.ts';
 import { windowStorages } from '../../../model/kinds/recoveryWindow.ts';
 import { messagesOf, problemsIn, reasonOf } from '../../../model/kinds/statusProblem.ts';
 import { kubectlCreate } from '../../../model/remedies/kubectl.ts';
+import { mapAt } from '../../../model/schema/paths.ts';
 import { storageNamesOf } from '../../../mongodb/effects/protection/backup/catalog/objects.ts';
 import { backUpText } from '../../../mongodb/plan/core/remedyScope.ts';
 import { groupsOf } from '../../../mongodb/plan/core/topology.ts';
+import { withStorageName } from '../../../mongodb/plan/protection/recovery/spec.ts';
 import {
   change,
   describe,
@@ -167,9 +169,9 @@ export const storagePassword: Check = (database, installation) =>
       message: `the password of BackupStorage ${name} ${installation.passwordFlaws.get(storageOf(database, installation, name))}`,
       fix: 'its snapshots need that password, so continue on a new storage',
       command: withNewStorage(installation, database, (storage) => {
-        const { storage: main, schedules = [] } = database.spec.backup ?? {};
-        const moved = schedules.map((one) => (one.storage === name ? { ...one, storage } : one));
-        return patch(database, { backup: { storage: main === name ? storage : main, schedules: moved } });
+        const { backup } = withStorageName({ backup: database.spec.backup }, name ?? '', storage);
+        const { storage: main, schedules, copies } = mapAt(backup);
+        return patch(database, { backup: { storage: main, schedules, copies } });
       }),
     }));
 

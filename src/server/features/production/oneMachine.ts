@@ -2,6 +2,7 @@
 
 import type { ProductionFinding } from '../../../api/production.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
+import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
 import { groupsOf, isRouter } from '../../../mongodb/plan/core/topology.ts';
 import type { Check } from './databaseChecks.ts';
 import { change, patch, withSafeStorage } from './fixes.ts';
@@ -33,11 +34,13 @@ export const restarts: Check = (database) => {
   return [change(database, message, { maintenance: { interruption: 'Allowed' } })];
 };
 
-/** The main storage has the oplog. Schedules may keep further backups on this machine. */
+/** One destination elsewhere is enough. Other storages may keep further backups on this machine. */
 export const backupLocation: Check = (database, installation) => {
   const { backup } = database.spec;
   const storage = backup?.enabled ? storageOf(database, installation, backup.storage) : undefined;
-  if (storage === undefined || !installation.localStorages.has(storage)) return [];
+  const isLocal = (name: string): boolean =>
+    installation.localStorages.has(storageOf(database, installation, name));
+  if (storage === undefined || !destinationStorages(database.spec).every(isLocal)) return [];
   return [
     {
       message: `BackupStorage ${storage.metadata.name} is on this machine, so the backups would be lost with it`,

@@ -5,6 +5,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { notFound, permanent, refused } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { formatMoment } from '../../../base/units.ts';
+import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
 import { isBackupsOnlySpec } from '../../../model/kinds/backupsOnly.ts';
@@ -18,6 +19,7 @@ import {
   type RecoveryHost,
   recoveredSpec,
   specWithoutRecord,
+  withExistingStorages,
   withStorageName,
 } from '../../../mongodb/plan/protection/recovery/spec.ts';
 import { deletedSourceOf } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
@@ -104,11 +106,17 @@ async function requireSource(
 function lostDocument(
   { database: name, document }: RecoveryRequest,
   { backup, record }: RecoverySource,
+  writable: readonly string[],
 ): { readonly document: Loose; readonly notes: readonly string[] } {
   const notes = typeof record === 'string' ? [noRecordText(record)] : [];
   if (document !== undefined) return { document, notes };
   if (typeof record !== 'string') {
-    const spec = withStorageName(mapAt(record.database, 'spec'), record.storage, backup.status.storage ?? '');
+    const [recorded, storage = ''] = [mapAt(record.database, 'spec'), backup.status.storage];
+    // New backups cannot go to a read-only storage, such as the view of a bucket at an earlier time.
+    const renamed = writable.includes(storage)
+      ? withStorageName(recorded, record.storage, storage)
+      : recorded;
+    const { spec, notes } = withExistingStorages(renamed, writable);
     return { document: { ...record.database, spec }, notes };
   }
   const deleted = deletedSourceOf(backup.listed.existing?.metadata.annotations);
@@ -128,7 +136,9 @@ async function recoveredDocument(
   source: RecoverySource,
   record: DatabaseRecord | undefined,
 ): Promise<{ readonly document: Loose; readonly notes: readonly string[] }> {
-  const lost = lostDocument(request, source);
+  const storages = await listAll(deps.store, 'BackupStorage', { namespace: database.namespace });
+  const writable = storages.flatMap(({ metadata, spec }) => (spec.readOnly ? [] : metadata.name));
+  const lost = lostDocument(request, source, writable);
   const lostSpec = mapAt(lost.document, 'spec');
   const { members, trial, setIsLost, dryRun } = request;
   if (isBackupsOnlySpec(lostSpec) && !setIsLost && !trial && !dryRun)

@@ -12,11 +12,9 @@ import {
   markerFileOf,
   withKeys,
 } from '../../../mongodb/effects/protection/backup/storage/storages.ts';
+import { STATE_FOLDER } from '../../../protocol/backupDirectory.ts';
 import type { StorageTarget } from '../../../protocol/storage.ts';
 import type { ApiDeps } from '../../deps.ts';
-
-/** No namespace can have this name. */
-const FOLDER = '_control-plane';
 
 /** The control plane's own cloud identity is never used, because other roles can edit a storage. */
 export const needsIdentity = (spec: BackupStorage['spec']): boolean =>
@@ -35,7 +33,7 @@ async function resolve(
     if (value === null) throw refused(`Secret ${namespace}/${name} with key ${key} is missing`, fix);
     return value;
   });
-  return withKeys(folderOf(storage.spec, FOLDER), await Promise.all(keys));
+  return withKeys(folderOf(storage.spec, STATE_FOLDER), await Promise.all(keys));
 }
 
 export async function stateFolder(

@@ -4,15 +4,15 @@ import { notFound } from '../../../base/error.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Endpoint, implement } from '../../http/route.ts';
 import { stateFolder } from './folder.ts';
-import { SCHEDULE_KEY, type StoredSchedule } from './schedule.ts';
+import { COPY_KEYS, SCHEDULE_KEY, type StoredSchedule } from './schedule.ts';
 
 export const stateRoutes = (deps: ApiDeps): readonly Endpoint[] =>
   implement(STATE, {
-    readStateSchedule: async () => present(await find(deps)),
-    setStateSchedule: async ({ body }) => present(await set(deps, body)),
+    readStateSchedule: () => read(deps),
+    setStateSchedule: ({ body }) => set(deps, body).then(() => read(deps)),
     deleteStateSchedule: async () => {
       await find(deps);
-      await deps.store.update(SCHEDULE_KEY, { delete: true });
+      for (const key of [...COPY_KEYS, SCHEDULE_KEY]) await deps.store.update(key, { delete: true });
     },
   });
 
@@ -23,16 +23,34 @@ const present = ({ spec: { request, ...settings }, status }: StoredSchedule): St
   failure: status?.failure,
 });
 
+const storedCopies = async ({ store }: ApiDeps): Promise<readonly StoredSchedule[]> =>
+  (await Promise.all(COPY_KEYS.map((key) => store.get(key)))).filter((copy) => copy !== null);
+
+async function read(deps: ApiDeps): Promise<StateSchedule> {
+  const copies = (await storedCopies(deps)).map(present).map(({ every: _, keepDays: __, ...copy }) => copy);
+  return { ...present(await find(deps)), ...(copies.length > 0 && { copies }) };
+}
+
 async function find({ store }: ApiDeps): Promise<StoredSchedule> {
   const schedule = await store.get(SCHEDULE_KEY);
   if (schedule !== null) return schedule;
   throw notFound('state backups are not scheduled', 'name a BackupStorage: belay state schedule STORAGE');
 }
 
-async function set(deps: ApiDeps, given: StateScheduleRequest): Promise<StoredSchedule> {
+async function set(deps: ApiDeps, { copies: named, ...given }: StateScheduleRequest): Promise<void> {
   const { store } = deps;
-  await stateFolder(deps, given);
+  const asked = [...new Set(named)].map((storage) => ({ namespace: given.namespace, storage }));
+  for (const destination of [given, ...asked]) await stateFolder(deps, destination);
+  const wanted = named === undefined ? (await storedCopies(deps)).map(({ spec }) => spec) : asked;
+  const copies = wanted.filter(
+    ({ namespace, storage }) => namespace !== given.namespace || storage !== given.storage,
+  );
   const old = await store.get(SCHEDULE_KEY);
-  const spec = { every: '1h', keepDays: 14, ...old?.spec, ...given, request: randomUUID() };
-  return (old && (await store.update(SCHEDULE_KEY, { spec }))) ?? store.create({ ...SCHEDULE_KEY, spec });
+  const main = { every: '1h', keepDays: 14, ...old?.spec, ...given, request: randomUUID() };
+  const specs = [main, ...copies.map(({ namespace, storage }) => ({ ...main, namespace, storage }))];
+  for (const [i, key] of [SCHEDULE_KEY, ...COPY_KEYS].entries()) {
+    const spec = specs[i];
+    if (spec === undefined) await store.update(key, { delete: true });
+    else if ((await store.update(key, { spec })) === null) await store.create({ ...key, spec });
+  }
 }

@@ -3,6 +3,7 @@ import type { Change } from '../../event.ts';
 import { applyFields, backupPolicy, readPlan, usableBackups } from '../../requests.ts';
 
 export default {
+  needs: ({ offsite }) => offsite === undefined,
   leaves: (shape) => ({ ...shape, storage: shape.storage === 'disk' ? 's3' : 'disk' }),
   async run(scenario) {
     const { storage } = scenario.shape;

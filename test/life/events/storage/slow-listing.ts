@@ -6,9 +6,9 @@ import { type Fault, isOnS3 } from '../../event.ts';
 export default {
   needs: isOnS3,
   allows: 'none',
-  cause({ site, period }) {
+  cause({ site, period, shape }) {
     // Another event may replace the primary, whose successor reports its ranges only after a listing.
-    if (!period.isAlone) period.faults.push('delay');
+    if (!period.isAlone && !shape.offsite) period.faults.push('delay');
     return site.bucket.treat(80 * SECOND, ({ searchParams }) =>
       /\/oplog\/[^/]+\/$/.test(searchParams.get('prefix') ?? '') ? 100 * SECOND : 0,
     );

@@ -1,4 +1,4 @@
-/** Runs an archiver for each storage in a member's goal: one, or two while the database changes its storage. */
+/** Runs an archiver for each storage in a member's goal. They share nothing, so one storage cannot delay another. */
 
 import type { MongoClient } from 'mongodb';
 import { equalValues } from '../../../../base/equal.ts';
@@ -6,8 +6,15 @@ import { asBelayError } from '../../../../base/error.ts';
 import type { Log } from '../../../../base/log.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { reveal } from '../../../../channel/wire.ts';
-import type { ArchiveGoal } from '../../../../protocol/archive.ts';
-import type { BackupFacts, BackupGoal } from '../../../../protocol/backups.ts';
+import { MAX_COPIES } from '../../../../model/kinds/recoveryWindow.ts';
+import {
+  type ArchiveFacts,
+  type ArchiveFields,
+  type ArchiveGoal,
+  archiveFields,
+  archivesIn,
+} from '../../../../protocol/archive.ts';
+import type { BackupGoal } from '../../../../protocol/backups.ts';
 import type { MemberGoalConfig } from '../../../../protocol/goalConfig.ts';
 import { storageLocation } from '../../../../protocol/storage.ts';
 import { systemClock } from '../../../../system/clock.ts';
@@ -30,8 +37,6 @@ interface RunningArchive {
   readonly archiver: Archiver;
 }
 
-const REPORTED_ARCHIVES = 2;
-
 export class MemberArchive implements BackupMethod {
   readonly #member: BackupMember;
   /** A long upload keeps its client, so none is closed for being idle. */
@@ -43,22 +48,21 @@ export class MemberArchive implements BackupMethod {
     this.#member = member;
   }
 
-  facts(): Pick<BackupFacts, 'archive' | 'previousArchive'> {
-    const [archive, previousArchive] = this.#archives.map(({ archiver }) => archiver.facts);
-    return { ...(archive && { archive }), ...(previousArchive && { previousArchive }) };
+  facts(): ArchiveFields<ArchiveFacts> {
+    return archiveFields(this.#archives.map(({ archiver }) => archiver.facts));
   }
 
-  /** An archiver whose goal is unchanged keeps running, also when its storage becomes the previous one. */
-  follow({ archive, previousArchive }: BackupGoal): void {
+  /** An archiver whose goal is unchanged keeps running, also when its place in the list changes. */
+  follow(backupGoal: BackupGoal): void {
     const config = this.#member.config();
     if (config === null) return;
-    const goals = [archive, previousArchive].filter((goal) => goal !== undefined);
+    const goals = archivesIn(backupGoal);
     const locations = goals.map(({ storage }) => storageLocation(storage));
     const leaving = this.#archives.filter(({ archiver }) => !locations.includes(archiver.facts.location));
     for (const { archiver } of leaving) void archiver.finish();
     this.#archives = [
       ...goals.map((goal) => this.#archiveFor(goal, config)),
-      ...leaving.slice(0, REPORTED_ARCHIVES).map(({ archiver }) => ({ archiver })),
+      ...leaving.slice(0, MAX_COPIES + 2).map(({ archiver }) => ({ archiver })),
     ];
   }
 
@@ -124,7 +128,10 @@ function delaysOf({ config, uncoordinated }: MemberStop): Delays {
 
 /** Archives a member's last writes, because its volume may be deleted right after the stop. Every step has a time limit. Never rejects. */
 async function archiveLastWrites(archivers: readonly Archiver[], stop: MemberStop, log: Log): Promise<void> {
-  const waiting = archivers.filter((archiver) => archiver.expectsLastWrites(stop));
+  const expecting = archivers.filter((archiver) => archiver.expectsLastWrites(stop));
+  // A failing storage must not prolong the stop if another one gets the writes.
+  const working = expecting.filter(({ facts }) => facts.error === undefined);
+  const waiting = working.length > 0 ? working : expecting;
   if (waiting.length === 0) return;
   const client = openClient(endpointOf(stop.config), internalLogin(stop.config));
   try {

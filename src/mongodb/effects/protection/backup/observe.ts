@@ -12,6 +12,7 @@ import { storageLocation, usesRclone } from '../../../../protocol/storage.ts';
 import { awaitsClone } from '../../../plan/core/activity/restore.ts';
 import type { Desired, State } from '../../../plan/core/types.ts';
 import { timeOf } from '../../../plan/protection/backup/catalog/restorePoints.ts';
+import { destinationNames } from '../../../plan/protection/backup/destinations.ts';
 import type {
   BackupRequest,
   MemberArchives,
@@ -85,6 +86,7 @@ export async function observeBackups(
   const storages = new Map<string, ObservedStorage>();
   for (const storage of [...own, ...storagesToPrune(informer, namespace, state, names)])
     storages.set(storage.metadata.name, await observeStorage(deps, storage, state.backupPrefix));
+  refuseSharedLocations(storages, destinationNames({ desired }));
   const hosts = state.members.flatMap(({ host }) => agents.host(host ?? '')?.facts ?? []);
   return {
     restoreObjects,
@@ -104,6 +106,20 @@ export async function observeBackups(
         ) ?? null,
     },
   };
+}
+
+/** A copy in the place of another destination would mix two passwords in one directory, and protect nothing. */
+function refuseSharedLocations(
+  storages: Map<string, ObservedStorage>,
+  destinations: readonly string[],
+): void {
+  for (const name of destinations) {
+    const storage = storages.get(name);
+    const first = destinations.find((other) => storages.get(other)?.location === storage?.location);
+    const message = `it is the same place as BackupStorage ${first}; give the copy another bucket or path`;
+    if (storage && first !== name)
+      storages.set(name, { ...storage, problem: { reason: 'SameLocation', message } });
+  }
 }
 
 async function sourceRevisionOf(
@@ -217,6 +233,8 @@ async function observeStorage(
     findings,
     unchecked,
     hostsWithoutMarker,
+    ...(storage.spec.type === 'S3' &&
+      storage.spec.extendLocks && { locks: storage.status?.protection ?? {} }),
     unreported: unreportedOf(storage),
   };
 }

@@ -3,25 +3,33 @@
 import { pointOf } from '../../../../base/oplogPosition.ts';
 import { definedFields } from '../../../../base/records.ts';
 import { SECOND } from '../../../../base/units.ts';
-import { type Informer, keyOf } from '../../../../engine/informer.ts';
+import { keyOf } from '../../../../engine/informer.ts';
 import type { Report } from '../../../../engine/provider.ts';
 import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
 import type { DataSource } from '../../../../model/index.ts';
 import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/restore.ts';
+import { readProblemOf } from '../../../../model/kinds/storageTypes.ts';
 import type { Plan } from '../../../plan/core/decisions.ts';
 import { type PlannerInput, withViews } from '../../../plan/core/planner.ts';
 import type { Observed, State } from '../../../plan/core/types.ts';
 import { adviceAfter } from '../../../plan/protection/backup/catalog/failedRestores.ts';
+import { twinsOf } from '../../../plan/protection/backup/catalog/selection.ts';
 import { millisOf } from '../../../plan/protection/backup/desired.ts';
 import { collectionRequest } from '../../../plan/protection/collectionRestore/replaced.ts';
 import { collectionStatus } from '../../../plan/protection/collectionRestore/status.ts';
 import type { CollectionRequest } from '../../../plan/protection/collectionRestore/types.ts';
 import { sourceOf } from '../../../plan/protection/restore/source.ts';
 import { restoreStatus, statusWithoutUndo } from '../../../plan/protection/restore/status.ts';
-import type { RestoreRequest } from '../../../plan/protection/restore/types.ts';
+import type { RestoreRequest, SourceChoice } from '../../../plan/protection/restore/types.ts';
 import type { Named } from '../../core/objectIndex.ts';
-import { type BackupObject, type StorageObject, storageKeyOf } from '../backup/catalog/objects.ts';
+import {
+  type BackupObject,
+  databaseKeyOf,
+  type StorageObject,
+  storageKeyOf,
+} from '../backup/catalog/objects.ts';
 import { nextBase } from '../backup/catalog/restoreMarks.ts';
+import type { BackupDeps } from '../backup/observe.ts';
 
 type Spec = Restore['spec'];
 
@@ -37,12 +45,12 @@ export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey<'Backup'> 
 /** The spec of the Restore that fills a clone. */
 export const cloneSpec = (
   name: string,
-  { backup, namespace, pointInTime, oplogPosition, pauseExpiry }: DataSource,
+  { backup, namespace, pointInTime, oplogPosition, pauseExpiry, fallback }: DataSource,
 ): Spec => ({
   mongodbResourceRef: { name },
   backup,
   namespaces: [],
-  ...definedFields({ backupNamespace: namespace, pointInTime }),
+  ...definedFields({ backupNamespace: namespace, pointInTime, fallback }),
   ...(oplogPosition && { oplogPosition }),
   ...(pauseExpiry && { pauseExpiry }),
 });
@@ -98,19 +106,51 @@ const openRestores = (
       isRestoreOpen(object) && object.metadata.creationTimestamp >= cluster.metadata.creationTimestamp,
   );
 
+/** The named backup, and for each other storage a snapshot whose oplog leads to the same data. */
+function choicesOf(
+  { informer, backupIndex }: Pick<BackupDeps, 'informer' | 'backupIndex'>,
+  { metadata, spec }: StoredObject<'Restore'>,
+  named: BackupObject,
+): readonly SourceChoice[] {
+  const choiceOf = (backup: BackupObject, target: Spec): SourceChoice => {
+    const storage = informer.get(storageKeyOf(backup));
+    const { source, time, increment, sourceStorage } = restoreRequest(metadata, target, backup, storage);
+    const problem = source && 'unavailable' in source ? source.unavailable : readProblemOf(storage);
+    return {
+      backup: backup.metadata.name,
+      storage: storageKeyOf(backup).name,
+      ...(problem && { problem }),
+      fields: { source, time, increment, ...(sourceStorage && { sourceStorage }) },
+    };
+  };
+  const all = backupIndex.backupsNaming(databaseKeyOf(named));
+  const candidates = all.map(({ metadata: { name }, status }) => ({ name, status: status ?? {} }));
+  const target = pointOf(spec) ? {} : { oplogPosition: named.status?.oplogPosition };
+  const others = twinsOf(candidates, named.status ?? {}, pointOf({ ...spec, ...target })).flatMap(
+    ({ name }) => all.find((each) => each.metadata.name === name) ?? [],
+  );
+  return [
+    choiceOf(named, spec),
+    ...others.map((other) => choiceOf(other, { ...spec, ...target, backup: other.metadata.name })),
+  ];
+}
+
 export function observeRestores(
-  informer: Informer,
+  deps: Pick<BackupDeps, 'informer' | 'backupIndex'>,
   cluster: StoredObject,
   state: State,
   objects: readonly StoredObject<'Restore'>[],
 ): Pick<Observed, 'restores' | 'restoreUids' | 'collectionRestores'> {
   if (objects.length === 0) return {};
+  const { informer } = deps;
   const restores: RestoreRequest[] = [];
   const collectionRestores: CollectionRequest[] = [];
   for (const object of openRestores(cluster, objects)) {
     const { metadata, spec } = object;
     const backup = informer.get(backupKeyOf(metadata.namespace, spec));
-    const request = restoreRequest(metadata, spec, backup, backup && informer.get(storageKeyOf(backup)));
+    const named = restoreRequest(metadata, spec, backup, backup && informer.get(storageKeyOf(backup)));
+    const choices = backup && spec.fallback !== false ? choicesOf(deps, object, backup) : [];
+    const request = { ...named, ...(choices.length > 1 && { choices }) };
     const next = backup && nextBase(informer, backup, request.time ?? undefined);
     const collections = collectionRequest(state, request, spec);
     if (collections === null) restores.push({ ...request, ...(next && { nextBase: next }) });

@@ -18,28 +18,43 @@ export const keepsBackups = (
   ...(annotations[AWAIT_ARCHIVE_ANNOTATION] !== undefined && { awaitsArchive: true }),
 });
 
-/** The snapshots of a recovery window, if no schedule takes any. No user's schedule can have this name. */
+/** The snapshots of a recovery window, if no schedule takes any. No user's schedule can begin with "@". */
 export const DAILY_SCHEDULE = '@daily';
+
+/** The name of an automatic schedule on a copy, or on the main storage. */
+export const scheduleOn = (schedule: string, copy: string | undefined): string =>
+  copy === undefined ? schedule : `${schedule}/${copy}`;
+
+export const isAutomatic = (schedule: string | undefined): boolean => schedule?.startsWith('@') === true;
 
 export const millisOf = (text: string | undefined, otherwise: Millis = 0): Millis =>
   valueOr(parseDuration(text ?? ''), otherwise);
 
-/** The name spreads the databases over the first six hours of the day. */
-function withDailySnapshot(
+/** Empty if a schedule takes snapshots to that storage. The names spread the snapshots over the first six hours of the day. */
+function dailySnapshot(
   { storage: main, schedules }: BackupPolicy,
-  name: string,
+  database: string,
+  copy?: string,
 ): BackupPolicy['schedules'] {
-  if (schedules.some(({ type, storage = main }) => type === 'snapshot' && storage === main)) return schedules;
-  const minutes = hash(name) % 360;
+  if (schedules.some(({ type, storage = main }) => type === 'snapshot' && storage === (copy ?? main)))
+    return [];
+  const minutes = hash(database + (copy ?? '')) % 360;
   const cron = `${minutes % 60} ${Math.floor(minutes / 60)} * * *`;
-  return [...schedules, { name: DAILY_SCHEDULE, cron, type: 'snapshot', keep: 1 }];
+  const name = scheduleOn(DAILY_SCHEDULE, copy);
+  return [{ name, cron, type: 'snapshot', keep: 1, ...(copy && { storage: copy }) }];
 }
 
 export function desiredBackup({ backup }: MongoDBSpec, name: string): { readonly backup?: DesiredBackup } {
   if (backup?.enabled !== true) return {};
-  const { enabled: _, pitr, recoveryWindow, archiveInterval, ...policy } = backup;
+  const { enabled: _, pitr, recoveryWindow, archiveInterval, copies: listed = [], ...policy } = backup;
   const oplogSpan = millisOf(pitr.oplogSpan, 10 * MINUTE);
   const window = millisOf(recoveryWindow, 0);
+  const copies = listed.map((copy) => ({
+    storage: copy.storage,
+    window: millisOf(copy.recoveryWindow, window),
+  }));
+  const daily = [undefined, ...copies].flatMap((copy) => dailySnapshot(backup, name, copy?.storage));
+  const interval = millisOf(archiveInterval, 10 * SECOND);
   return {
     backup: {
       ...policy,
@@ -47,8 +62,8 @@ export function desiredBackup({ backup }: MongoDBSpec, name: string): { readonly
       oplogSpan,
       ...(window > 0 && {
         pitr: true,
-        schedules: withDailySnapshot(backup, name),
-        continuous: { window, interval: millisOf(archiveInterval, 10 * SECOND) },
+        schedules: [...backup.schedules, ...daily],
+        continuous: { window, interval, ...(copies.length > 0 && { copies }) },
       }),
     },
   };

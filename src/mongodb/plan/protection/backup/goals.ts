@@ -1,6 +1,7 @@
 /** Sends each member's agent its goal, which says what the methods run there. */
 
 import { hash } from '../../../../base/rng.ts';
+import { archiveFields, archivesIn } from '../../../../protocol/archive.ts';
 import { supports } from '../../../../protocol/features.ts';
 import {
   inPhysicalRestore,
@@ -138,9 +139,8 @@ export const predictGoal = (model: Model, { member, version, run, pbm, archive }
       goalVersion: version,
       acknowledged: version,
       agent: run && pbm ? 'running' : 'stopped',
-      ...(backup?.archive && !archive && { archive: { ...backup.archive, state: 'stopped' } }),
-      ...(backup?.previousArchive &&
-        !archive && { previousArchive: { ...backup.previousArchive, state: 'stopped' } }),
+      ...(!archive &&
+        archiveFields(archivesIn(backup).map((each) => ({ ...each, state: 'stopped' as const })))),
       message: '',
     },
   }));

@@ -11,11 +11,19 @@ import { FAILED_JOB, JOB_STEP } from '../../core/stepNames.ts';
 import { componentOf } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { backupLeader } from './agents.ts';
-import { backupsOf, isSnapshot, storageNameOf, storageOf, unfinishedBackups } from './catalog/backups.ts';
+import {
+  backupsOf,
+  isSnapshot,
+  storageNameOf,
+  storageObstacle,
+  storageOf,
+  unfinishedBackups,
+} from './catalog/backups.ts';
 import { searchSteps } from './catalog/missingData.ts';
 import { expiredBackups } from './catalog/retention.ts';
 import { creationSteps } from './catalog/schedules.ts';
 import { storageSearchSteps } from './catalog/uncatalogued.ts';
+import { destinationNames } from './destinations.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { goalSteps } from './goals.ts';
 import { reportOf, taskTarget } from './jobs.ts';
@@ -107,11 +115,19 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
   ]);
 }
 
-/** A snapshot to the storage that the database has left keeps failing to upload. Goals and the new base wait for its end. */
-const holdsUpNewStorage = (input: PlannerInput, { storage, snapshot }: BackupTask): boolean =>
-  snapshot?.source.continuous === true &&
-  storage !== input.desired.backup?.storage &&
-  (failingUpload(input) !== null || Boolean(storageOf(input, storage)?.problem));
+/**
+ * A snapshot keeps failing to upload, and another storage waits for its end: the successor of a storage that the database has
+ * left, or another destination with a queued backup.
+ */
+function holdsUpOtherStorage(input: PlannerInput, { storage, snapshot }: BackupTask): boolean {
+  const isFailing = failingUpload(input) !== null || Boolean(storageOf(input, storage)?.problem);
+  if (snapshot?.source.continuous !== true || !isFailing) return false;
+  const destinations = destinationNames(input);
+  const waiting = unfinishedBackups(input).map((backup) => storageNameOf(input, backup));
+  const isHeldUp = (other: string): boolean =>
+    other !== storage && waiting.includes(other) && storageObstacle(input, other) === null;
+  return !destinations.includes(storage) || destinations.some(isHeldUp);
+}
 
 function jobSteps(input: PlannerInput, job: RunningJob): readonly BackupStep[] {
   const { via, requestId, task } = job;
@@ -120,7 +136,7 @@ function jobSteps(input: PlannerInput, job: RunningJob): readonly BackupStep[] {
     const backup = backupsOf(input).find(({ uid }) => uid === task.uid);
     const failed = backupState(input.state).job?.failure !== undefined;
     const unwanted = backup === undefined || backup.cancelRequested || backup.deleting;
-    if (unwanted || failed || holdsUpNewStorage(input, task))
+    if (unwanted || failed || holdsUpOtherStorage(input, task))
       return job.cancelSent ? [] : [{ kind: 'cancelBackup', via, requestId }];
   }
   const report = reportOf(input, job);

@@ -1,5 +1,6 @@
 /** The backup problems of a database, from its storages, its catalog and each method. */
 
+import { DAY } from '../../../../base/units.ts';
 import { PROBLEM_CODES } from '../../../../model/kinds/problemTable.ts';
 import { reasonOf } from '../../../../model/kinds/statusProblem.ts';
 import { manual } from '../../../../model/remedies/remedy.ts';
@@ -7,6 +8,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import type { ConditionState, ProblemDraft, Report } from '../../core/problems.ts';
 import { goodBackups, storageObstacle } from './catalog/backups.ts';
 import { catalogProblems } from './catalog/problems.ts';
+import { timeOf } from './catalog/restorePoints.ts';
 import { conversionWarnings } from './conversion.ts';
 import { methodProblems } from './methodTables.ts';
 import { mountObstacle } from './mounts.ts';
@@ -28,6 +30,7 @@ export function backupReports(input: PlannerInput): readonly Report[] {
     ...catalogProblems(input, isRunning),
     ...methodProblems(input, isRunning),
     ...conversionWarnings(input),
+    ...lockWarnings(input),
   ].sort((a, b) => PROBLEM_CODES.indexOf(a.code) - PROBLEM_CODES.indexOf(b.code));
   return [...problems.map((each) => withLastError(input, each)), readyCondition(input)];
 }
@@ -81,4 +84,22 @@ function storageProblems(input: PlannerInput): readonly ProblemDraft[] {
       : problem;
   });
   return [...unmounted, ...failures];
+}
+
+/** The alert leaves half of the retention period for a repair. */
+function lockWarnings({ observed, now }: PlannerInput): readonly ProblemDraft[] {
+  return [...(observed.backup?.storages ?? [])].flatMap(([name, { locks, problem: outage }]) => {
+    if (locks === undefined || timeOf(locks.protectedUntil) - now > ((locks.lock?.days ?? 0) * DAY) / 2)
+      return [];
+    const state = locks.protectedUntil
+      ? `are locked only until ${locks.protectedUntil}`
+      : 'are not known to be locked';
+    const cause =
+      locks.problem ?? outage?.message ?? 'no agent of Belay 0.6.0 or later has finished extending the locks';
+    return {
+      code: 'LocksExpiring',
+      subject: name,
+      message: `the files on BackupStorage ${name} ${state}: ${cause}`,
+    };
+  });
 }

@@ -1,7 +1,7 @@
 /** The status of each Backup, and the backup part of the database's status. */
 
 import { equalValues } from '../../../../base/equal.ts';
-import { HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
+import { formatDuration, HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
 import type { ProofSummary } from '../../../../model/kinds/proof.ts';
 import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
@@ -9,7 +9,7 @@ import { JOB_PHASES } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { archiveSummary } from './archive/archive.ts';
+import { archiveObstacle, archiveSummary, failureIn } from './archive/archive.ts';
 import {
   awaitsBaseCheck,
   backupsOf,
@@ -19,12 +19,15 @@ import {
   isSnapshot,
   isUnfinished,
   lastGoodRun,
+  storageObstacle,
+  storageOf,
 } from './catalog/backups.ts';
 import { backupEncryptionWarnings } from './catalog/problems.ts';
 import { proofWarnings, unrestorable } from './catalog/proofs.ts';
 import { lostRanges, positionSummary, rangeEndOf, restorableRanges } from './catalog/ranges.ts';
 import { compareEnds, endPointOf, timeOf, timeText, withRange } from './catalog/restorePoints.ts';
 import { suspectWarnings } from './catalog/suspects.ts';
+import { copiesOf, type Destination, destinationsOf } from './destinations.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { oplogMethod } from './methods.ts';
 import { METHOD_JOBS } from './methodTables.ts';
@@ -34,6 +37,10 @@ import { stallLimitOf } from './snapshots/snapshotLock.ts';
 import { alwaysStalling } from './snapshots/snapshots.ts';
 import { backupState, isContinuous } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
+
+type BackupSummary = NonNullable<MongoDBStatus['backup']>;
+type ArchiveSummary = NonNullable<BackupSummary['archive']>;
+type DestinationSummary = NonNullable<BackupSummary['destinations']>[number];
 
 /** Adds the fields that every status has. The spec of a Backup never changes. */
 export const completeStatus = (status: Partial<BackupStatus>, deleting: boolean): BackupStatus => ({
@@ -97,7 +104,8 @@ function isMinorAdvance(input: PlannerInput, backup: BackupRequest, next: Partia
   const succeeds = (other: BackupRequest): boolean => {
     const { state, problem, restoreTo } = other.status;
     const later = timeOf(restoreTo) > timeOf(next.restoreTo) && timeOf(restoreTo) < shown - HOUR;
-    return later && hasArchive(other) && state === 'Succeeded' && problem === undefined && !other.deleting;
+    const isBeside = hasArchive(other) && other.status.storage === next.storage;
+    return later && isBeside && state === 'Succeeded' && problem === undefined && !other.deleting;
   };
   return (
     compareEnds(next, backup.status) > 0 &&
@@ -126,16 +134,14 @@ function progressOf(input: PlannerInput): { progress: string; doneBytes: number;
 export function backupSummary(
   input: PlannerInput,
   plan: Plan,
-  proof?: ProofSummary,
+  proofOf: (input: PlannerInput) => ProofSummary | undefined = () => undefined,
 ): Pick<MongoDBStatus, 'backup'> {
   const running = activeBackup(input, plan.backup?.steps ?? []);
   if (input.desired.backup === undefined && running === null) return {};
-  const excluded = unrestorable(goodBackups(input));
-  const usable = goodBackups(input).filter((backup) => !excluded.has(backup));
-  const last = usable.at(-1);
+  const usable = usableBackups(input);
   const snapshot = usable.findLast(isSnapshot)?.status.snapshot;
   const restorable = restorableRanges(input);
-  const archivedUntil = timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil);
+  const proof = proofOf(input);
   const members = snapshotMembers(input.state);
   const stallLimit = input.desired.backup?.maxWriteStall ?? impliedStallLimit(input);
   return {
@@ -143,9 +149,7 @@ export function backupSummary(
       ...(running === null ? {} : { running }),
       ...(members[0] === undefined ? {} : { member: members[0] }),
       ...(members.length > 1 && { members: [...members] }),
-      ...(last?.status.restoreTo === undefined
-        ? {}
-        : { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }),
+      ...lastSuccessfulOf(usable),
       ...(snapshot && {
         lastSnapshot: { addedBytes: snapshot.addedBytes, lockedMillis: snapshot.lockedMillis },
       }),
@@ -154,8 +158,11 @@ export function backupSummary(
       restorable,
       ...lostRanges(input, restorable),
       ...positionSummary(input),
-      pitr: pitrState(input),
-      ...(isContinuous(input) && { archive: archiveSummary(input, archivedUntil) }),
+      pitr: bestPitrState(input),
+      ...(isContinuous(input) && { archive: furthestArchive(input) }),
+      ...(copiesOf(input).length > 0 && {
+        destinations: destinationsOf(input).map((each) => destinationSummary(each, proofOf(each))),
+      }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
         const lastSuccessful = lastGoodRun(input, name)?.status.restoreTo;
         return {
@@ -170,13 +177,58 @@ export function backupSummary(
   };
 }
 
+function usableBackups(input: PlannerInput): readonly BackupRequest[] {
+  const excluded = unrestorable(goodBackups(input));
+  return goodBackups(input).filter((backup) => !excluded.has(backup));
+}
+
+function lastSuccessfulOf(usable: readonly BackupRequest[]): Pick<BackupSummary, 'lastSuccessful'> {
+  const last = usable.at(-1);
+  return last?.status.restoreTo
+    ? { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }
+    : {};
+}
+
+const archiveOf = (input: Destination): ArchiveSummary =>
+  archiveSummary(input, timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil));
+
+function furthestArchive(input: PlannerInput): ArchiveSummary {
+  const [main, ...copies] = destinationsOf(input);
+  const archives = [main, ...copies].map(archiveOf);
+  const [furthest] = archives.toSorted((a, b) => timeOf(b.savedUntil) - timeOf(a.savedUntil));
+  return { ...archiveOf(main), ...furthest };
+}
+
+function destinationSummary(input: Destination, proof: ProofSummary | undefined): DestinationSummary {
+  const { storage = '', continuous } = input.desired.backup ?? {};
+  const { savedUntil } = archiveOf(input);
+  const protectedUntil = storageOf(input, storage)?.locks?.protectedUntil;
+  const problem = storageObstacle(input, storage) ?? failureIn(archiveObstacle(input));
+  return {
+    storage,
+    recoveryWindow: formatDuration(continuous?.window ?? 0),
+    pitr: pitrState(input),
+    ...(savedUntil && { savedUntil }),
+    restorable: [...restorableRanges(input)],
+    ...lastSuccessfulOf(usableBackups(input)),
+    ...(proof && { proof }),
+    ...(protectedUntil && { protectedUntil }),
+    ...(problem && { problem: problem.message }),
+  };
+}
+
 /** `interruption` puts no limit on the stall of a replica set that always needs the member. */
 function impliedStallLimit(input: PlannerInput): string | null {
   const limit = stallLimitOf(input.desired);
   return limit === null || alwaysStalling(input) !== undefined ? null : `${limit / SECOND}s`;
 }
 
-function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['pitr'] {
+function bestPitrState(input: PlannerInput): BackupSummary['pitr'] {
+  const states = destinationsOf(input).map(pitrState);
+  return states.includes('Running') ? 'Running' : (states[0] ?? 'Disabled');
+}
+
+function pitrState(input: Destination): BackupSummary['pitr'] {
   if (input.desired.backup?.pitr !== true) return 'Disabled';
   if (!hasBase(input) || awaitsBaseCheck(input)) return 'WaitingForBase';
   return oplogMethod(input).savesOplog(input) ? 'Running' : 'Starting';

@@ -15,7 +15,7 @@ import { allStoredBackups } from './catalog/backups.ts';
 import { isDeletedWithDatabase } from './catalog/histories.ts';
 import { withSearchResult } from './catalog/missingData.ts';
 import { expiredBackups } from './catalog/retention.ts';
-import { withBackupCreated, withRenewal } from './catalog/schedules.ts';
+import { withBackupCreated } from './catalog/schedules.ts';
 import { withStorageSearched } from './catalog/uncatalogued.ts';
 import { predictGoal, withGoalSent } from './goals.ts';
 import { taskTarget } from './jobs.ts';
@@ -66,8 +66,7 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
   createBackup: {
     ...BACKGROUND_STEP,
     target: ({ schedule }) => schedule,
-    onSuccess: (state, { schedule, renewal }, _, { now }) =>
-      renewal ? withRenewal(state, now) : withBackupCreated(state, schedule, now),
+    onSuccess: (state, step, _, { now }) => withBackupCreated(state, step, now),
   },
   expireBackup: {
     ...BACKGROUND_STEP,

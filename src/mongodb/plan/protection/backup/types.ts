@@ -2,8 +2,8 @@
 import type { Millis } from '../../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/index.ts';
 import type { StoredName } from '../../../../model/kinds/backup.ts';
+import type { ArchiveFacts, ArchiveFields } from '../../../../protocol/archive.ts';
 import type { BackupInfo } from '../../../../protocol/backupInfo.ts';
-import type { BackupFacts } from '../../../../protocol/backups.ts';
 import type { SnapshotPart, SnapshotSource } from '../../../../protocol/snapshot.ts';
 import type { StorageMarker } from '../../../../protocol/storage.ts';
 import type { GOAL_STEP, JOB_STEP } from '../../core/stepNames.ts';
@@ -28,7 +28,12 @@ export interface DesiredBackup
   readonly pitr: boolean;
   readonly oplogSpan: Millis;
   /** The agents archive the oplog, instead of PBM. It implies `pitr`. */
-  readonly continuous?: { readonly window: Millis; readonly interval: Millis };
+  readonly continuous?: {
+    readonly window: Millis;
+    readonly interval: Millis;
+    /** The other storages with a recovery window. Absent if there are none. */
+    readonly copies?: readonly { readonly storage: string; readonly window: Millis }[];
+  };
 }
 
 /** A restore to a later time has failed on the oplog, so the backup's range ends here. */
@@ -83,10 +88,12 @@ export interface ObservedStorage {
   readonly unchecked?: readonly string[];
   readonly unreported?: readonly UnreportedBackup[];
   readonly hostsWithoutMarker?: readonly string[];
+  /** With `spec.extendLocks`. */
+  readonly locks?: Partial<NonNullable<BackupStorage['status']>['protection']>;
 }
 
 /** What a member reports about its archives. */
-export interface MemberArchives extends Pick<BackupFacts, 'archive' | 'previousArchive'> {
+export interface MemberArchives extends ArchiveFields<ArchiveFacts> {
   readonly member: string;
   readonly replicaSet: string;
 }
@@ -194,6 +201,13 @@ export interface BaseState {
   readonly attempts: number;
 }
 
+/** What each destination records about its base backups. */
+export interface BaseRecords {
+  readonly base: BaseState | null;
+  /** The last base backup that was taken because the restorable range had ended, and the least time until the next. */
+  readonly renewal?: { readonly at: Millis; readonly delay: Millis };
+}
+
 export interface ArchiveTarget {
   readonly storage: string;
   readonly location: string;
@@ -222,7 +236,9 @@ export interface RemovedShard {
 export interface ArchiveState {
   readonly window: Millis;
   readonly target?: ArchiveTarget;
-  /** An earlier target, which gets the oplog until `target` has a base snapshot. It also outlasts a suspension. */
+  /** The targets of `spec.backup.copies`. */
+  readonly copies?: readonly ArchiveTarget[];
+  /** An earlier destination, which gets the oplog until the new ones have a base snapshot. It also outlasts a suspension. */
   readonly previous?: ArchiveTarget;
   /** The start of the last upload before a deletion or suspension. */
   readonly stoppingSince?: Millis;
@@ -247,7 +263,7 @@ interface SentGoal {
   readonly withoutPbm?: true;
 }
 
-export interface BackupState extends PbmState {
+export interface BackupState extends PbmState, BaseRecords {
   /** The goal last sent to each member. */
   readonly goals: Readonly<Record<string, SentGoal>>;
   readonly archive?: ArchiveState;
@@ -270,14 +286,12 @@ export interface BackupState extends PbmState {
   /** When the last backup or restore ended. Queued backups time their wait from then. */
   readonly idleSince: Millis;
   readonly schedules: readonly ScheduleState[];
-  readonly base: BaseState | null;
+  /** By the storages of `spec.backup.copies`. */
+  readonly copies?: Readonly<Record<string, BaseRecords>>;
   /** The last restore that a successful backup has followed. */
   readonly coveredRestore: Millis | null;
   /** When the latest restores and undos replaced the data, oldest first. */
   readonly restores?: readonly Millis[];
-
-  /** The last base backup that was taken because the restorable range had ended, and the least time until the next. */
-  readonly renewal?: { readonly at: Millis; readonly delay: Millis };
 
   /** The storages that were searched after the state restore with this `State.restoredAtVersion`. */
   readonly searched?: { readonly restoredAtVersion: number; readonly storages: readonly string[] };
@@ -327,12 +341,10 @@ export interface OutdatedData {
 }
 
 /** What a member's agent is to run. Each method sets its own fields. */
-export interface MemberGoal {
+export interface MemberGoal extends ArchiveFields<ArchiveTarget> {
   /** The member accepts jobs. */
   readonly run: boolean;
   readonly pbm?: true;
-  readonly archive?: ArchiveTarget;
-  readonly previousArchive?: ArchiveTarget;
 }
 
 export interface GoalStep extends MemberGoal {

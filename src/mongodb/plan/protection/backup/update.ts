@@ -20,6 +20,7 @@ import {
 } from './catalog/backups.ts';
 import { leaveMixedDirectory } from './catalog/histories.ts';
 import { updateBase, updateSchedules } from './catalog/schedules.ts';
+import { baseRecordsOf, copiesOf, withBaseRecords } from './destinations.ts';
 import { followJob } from './jobs.ts';
 import { methodFor } from './methods.ts';
 import { METHOD_UPDATES } from './methodTables.ts';
@@ -67,14 +68,17 @@ function forgetOld({ state, observed, now }: PlannerInput): State {
 }
 
 /** Times from a clock that was ahead would put off the next base backup, or keep it from counting. */
-function forgetFutureTimes({ state, now }: PlannerInput): State {
-  const { idleSince, base, renewal } = backupState(state);
-  if (Math.max(idleSince, base?.since ?? 0, renewal?.at ?? 0) <= now + CLOCK_TOLERANCE) return state;
-  return withBackup(state, {
-    idleSince: Math.min(idleSince, now),
-    base: base && { ...base, since: Math.min(base.since, now) },
-    ...(renewal && { renewal: { ...renewal, at: Math.min(renewal.at, now) } }),
-  });
+function forgetFutureTimes(input: PlannerInput): State {
+  const { now } = input;
+  return [undefined, ...copiesOf(input)].reduce((state, copy) => {
+    const { idleSince } = backupState(state);
+    const { base, renewal } = baseRecordsOf(state, copy);
+    if (Math.max(idleSince, base?.since ?? 0, renewal?.at ?? 0) <= now + CLOCK_TOLERANCE) return state;
+    return withBaseRecords(withBackup(state, { idleSince: Math.min(idleSince, now) }), copy, {
+      base: base && { ...base, since: Math.min(base.since, now) },
+      ...(renewal && { renewal: { ...renewal, at: Math.min(renewal.at, now) } }),
+    });
+  }, input.state);
 }
 
 function updateGoalInputs({ state, observed, now }: PlannerInput): State {

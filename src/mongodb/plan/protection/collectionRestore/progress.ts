@@ -17,7 +17,7 @@ import type { State } from '../../core/types.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { DELETED } from '../restore/queue.ts';
 import { withMemoryRemedy } from '../restore/snapshots/jobMemory.ts';
-import { describeSource } from '../restore/source.ts';
+import { describeSource, sourceStatusOf } from '../restore/source.ts';
 import type { RestoreOutcome } from '../restore/types.ts';
 import {
   chooseMember,
@@ -110,7 +110,11 @@ function follow(
 ): ActiveCollectionRestore | Outcome {
   const { all, state, desired } = input;
   const done = all.map((view) => reportOf(view, active.uid)).find((each) => each?.state === 'succeeded');
-  if (done !== undefined) return withOmissions(input, request, done.omissions, success(input, request, done));
+  if (done !== undefined)
+    return {
+      ...withOmissions(input, request, done.omissions, success(input, request, done)),
+      ...sourceStatusOf(request),
+    };
   if (desired.deleting !== null) return failed(DELETED);
   const full = state.restore?.active;
   if (full?.exclusive) return failed(`restore ${full.name} is replacing the data`);
@@ -129,7 +133,10 @@ function follow(
   const report = reportOf(view, active.uid);
   const withFallbacks = (reason: string): string => [reason, ...fallbackNotes(report)].join('; ');
   if (job.kind === 'failed' && job.fault !== 'member')
-    return withOmissions(input, request, report?.omissions, failed(withFallbacks(job.reason), report?.cause));
+    return {
+      ...withOmissions(input, request, report?.omissions, failed(withFallbacks(job.reason), report?.cause)),
+      ...sourceStatusOf(request),
+    };
   const { name } = view.member;
   // The agent finds the primary through its own member.
   const stranded = report?.fault === 'transient' && !isHealthy(view, all);

@@ -5,6 +5,7 @@ import type { Restore } from '../../../../model/kinds/restore.ts';
 import { copiesCollections, OLD_NAMES } from '../../../../model/kinds/restoreNames.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
+import { withChosenSource } from '../restore/fallback.ts';
 import type { RestoreRequest } from '../restore/types.ts';
 import type { CollectionRequest, EndedCollectionRestore, ReplacedCollections } from './types.ts';
 
@@ -52,7 +53,7 @@ const dropRequest = ({ uid, name, namespaces, dropAt }: ReplacedCollections): Co
 
 /** The users' requests, followed by the drops that are due. */
 export const requestsOf = ({ state, observed, now }: PlannerInput): readonly CollectionRequest[] => [
-  ...(observed.collectionRestores ?? []),
+  ...(observed.collectionRestores ?? []).map((request) => withChosenSource(state, request)),
   ...(state.replacedCollections ?? [])
     .filter(({ dropAt }) => dropAt !== undefined && dropAt <= now)
     .map(dropRequest),

@@ -167,13 +167,12 @@ function begin(input: DrillInput): DrillAction {
       message: `drill ${ahead} is ahead in the queue`,
     });
   const database = spec.mongodbResourceRef.name;
-  const chosen = selectBackup(input.backups, {
-    database,
-    uid: source?.uid,
-    backup: spec.backup,
-    retest: true,
-  });
-  if (!chosen.ok) return fail(input, chosen.error);
+  const backups = input.backups.filter(({ status }) => status.storage === (spec.storage ?? status.storage));
+  const chosen = selectBackup(backups, { database, uid: source?.uid, backup: spec.backup, retest: true });
+  if (!chosen.ok) {
+    const error = spec.storage ? `${chosen.error} on BackupStorage ${spec.storage}` : chosen.error;
+    return fail(input, error);
+  }
   const { name, status } = chosen.value;
   return report(input, {
     state: 'Running',
@@ -242,7 +241,12 @@ function scratchSpec(
     ...(source && { platform: source.spec.platform, storage: source.spec.storage }),
     ...(sharded ? { shard: { resources, ...shardStorage } } : { resources }),
     ...(hosts && { placement: { hosts } }),
-    dataSource: { backup: backup.name, ...(status.pointInTime && { pointInTime: status.pointInTime }) },
+    dataSource: {
+      backup: backup.name,
+      ...(status.pointInTime && { pointInTime: status.pointInTime }),
+      // Another storage must not pass the test for this one.
+      ...(backups.some((other) => other.status.storage !== backup.status.storage) && { fallback: false }),
+    },
   });
 }
 

@@ -19,19 +19,33 @@ export function drillSummary(annotations: Readonly<Record<string, string>>): {
   return text === undefined ? {} : { drills: JSON.parse(text) };
 }
 
-/** `storage` is that of the restored backup. */
+type Results = Pick<DrillSummary, 'lastProven' | 'lastFailed'>;
+
+/** `storage` is that of the restored backup. With several `destinations`, the success of one hides no failure of another. */
 export function withResult(
-  summary: DrillSummary,
+  { storages: earlier = [], ...summary }: DrillSummary,
   name: string,
   status: DrillStatus,
   storage?: string,
+  destinations: readonly string[] = [],
 ): DrillSummary {
+  const results = resultsOf(name, status, storage);
+  if (destinations.length < 2) return { ...summary, ...results };
+  const storages = destinations.map((each) => ({
+    storage: each,
+    ...earlier.find((known) => known.storage === each),
+    ...(each === storage && results),
+  }));
+  const { lastFailed = storages.find((each) => each.lastFailed)?.lastFailed } = { ...summary, ...results };
+  return { ...summary, ...results, lastFailed, storages };
+}
+
+function resultsOf(name: string, status: DrillStatus, storage: string | undefined): Results {
   const { checkedAt: at, failure, backup, recoveryMillis } = status;
-  if (at === undefined) return summary;
-  if (failure !== undefined) return { ...summary, lastFailed: { name, at, message: failure } };
-  if (backup === undefined || recoveryMillis === undefined) return summary;
+  if (at === undefined) return {};
+  if (failure !== undefined) return { lastFailed: { name, at, message: failure } };
+  if (backup === undefined || recoveryMillis === undefined) return {};
   return {
-    ...summary,
     lastFailed: undefined,
     lastProven: { name, at, backup, ...(storage && { storage }), recoveryMillis },
   };

@@ -10,6 +10,7 @@ import { goodBackups, storageOf } from '../backup/catalog/backups.ts';
 import { areProofsOff, hasFailedProof, isProven } from '../backup/catalog/proofs.ts';
 import { endPointOf, startPointOf, timeOf } from '../backup/catalog/restorePoints.ts';
 import { hasOplog } from '../backup/catalog/selection.ts';
+import { destinationNames } from '../backup/destinations.ts';
 import type { BackupRequest } from '../backup/types.ts';
 
 /** How much of the oplog after a snapshot is replayed. */
@@ -46,8 +47,9 @@ export function targetOf(backup: BackupRequest): RestorePoint | null {
 }
 
 export function awaitsOplog({ desired, now }: PlannerInput, backup: BackupRequest): boolean {
-  const { storage, rangeEndReason, finishedAt } = backup.status;
-  const isSaved = desired.backup?.pitr === true && storage === desired.backup.storage && !rangeEndReason;
+  const { storage = '', rangeEndReason, finishedAt } = backup.status;
+  const isDestination = destinationNames({ desired }).includes(storage);
+  const isSaved = desired.backup?.pitr === true && isDestination && !rangeEndReason;
   return isSaved && !hasOplog(backup) && Math.abs(now - timeOf(finishedAt)) < OPLOG_WAIT;
 }
 

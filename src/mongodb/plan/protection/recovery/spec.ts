@@ -2,6 +2,7 @@
 
 import { formatList } from '../../../../base/units.ts';
 import { isBackupsOnlySpec } from '../../../../model/kinds/backupsOnly.ts';
+import { destinationStorages } from '../../../../model/kinds/recoveryWindow.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../../../model/schema/paths.ts';
 import { type Candidate, cloneShape } from '../backup/catalog/selection.ts';
 import { specForBackup, specOfLost } from '../restore/cloneSpec.ts';
@@ -51,7 +52,29 @@ export function withStorageName(spec: Loose, recorded: string, current: string):
   const renamed = (user: unknown): Loose =>
     textAt(user, 'storage') === recorded ? { ...mapAt(user), storage: current } : mapAt(user);
   const schedules = listAt(spec, 'backup', 'schedules').map(renamed);
-  return { ...spec, backup: { ...renamed(spec['backup']), schedules } };
+  const copies = listAt(spec, 'backup', 'copies').map(renamed);
+  return { ...spec, backup: { ...renamed(spec['backup']), schedules, ...(copies.length > 0 && { copies }) } };
+}
+
+/** Leaves out the destinations that are lost, if another one is among the `writable` storages. The first of those is the main one. */
+export function withExistingStorages(spec: Loose, writable: readonly string[]): Adapted {
+  const [main, ...others] = [...new Set(destinationStorages(spec))].filter((name) => writable.includes(name));
+  const lost = destinationStorages(spec).filter((name) => !writable.includes(name));
+  if (main === undefined) return { spec, notes: [] };
+  const copies = others.flatMap(
+    (name) => listAt(spec, 'backup', 'copies').find((copy) => textAt(copy, 'storage') === name) ?? [],
+  );
+  const schedules = listAt(spec, 'backup', 'schedules').filter(
+    (each) => !lost.includes(textAt(each, 'storage') ?? ''),
+  );
+  // A copy that becomes the main storage keeps its window, because a shorter one would delete its backups.
+  const promoted = listAt(spec, 'backup', 'copies').find((copy) => textAt(copy, 'storage') === main);
+  const backup = { ...without(mapAt(spec, 'backup'), 'copies'), ...mapAt(promoted), schedules };
+  const note = `this installation lacks BackupStorage ${formatList(lost)}, so the backups go only to ${formatList([main, ...others])}; add another to spec.backup.copies`;
+  return {
+    spec: { ...spec, backup: { ...backup, ...(copies.length > 0 && { copies }) } },
+    notes: lost.length > 0 ? [note] : [],
+  };
 }
 
 /** A trial has no backups, so that it writes to no storage. It is not public, leaves the database's port free, and can be deleted. */

@@ -8,7 +8,7 @@ import { isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { withNewHistory } from '../backup/catalog/histories.ts';
 import { contentNotes } from './contents.ts';
-import { describeSource, formatTime, selects } from './source.ts';
+import { describeSource, formatTime, selects, sourceStatusOf } from './source.ts';
 import { keptBy, keptFor, withActive, withExpiry, withRestore } from './state.ts';
 import type {
   ActiveRestore,
@@ -187,6 +187,7 @@ export function finish(before: State, restore: ActiveRestore, outcome: RestoreOu
   return withEnded(next, {
     uid,
     startedAt,
+    ...(restore.failure === undefined && sourceStatusOf(restore)),
     ...(restore.outageSince !== undefined &&
       (succeeded || outcome.rolledBack) && { outageMillis: Math.max(0, outcome.at - restore.outageSince) }),
     ...(succeeded && restore.oplogFile && { oplogFile: restore.oplogFile }),

@@ -18,6 +18,7 @@ import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { endBackup } from '../backup/jobs.ts';
 import { withBackup } from '../backup/state.ts';
 import { acceptRestore } from './accept.ts';
+import { withChosenSource } from './fallback.ts';
 import { hasPrimaries, isUnreachable } from './members.ts';
 import { withEnded, withHold } from './outcome.ts';
 import { membersWithRoom } from './snapshots/method.ts';
@@ -31,7 +32,8 @@ import {
   preparationPending,
   startPreparation,
 } from './snapshots/preparation.ts';
-import type { AcceptedRestore, RestoreFailure, RestoreRequest } from './types.ts';
+import { sourceStatusOf } from './source.ts';
+import type { AcceptedRestore, Preparation, RestoreFailure, RestoreRequest } from './types.ts';
 
 export const DELETED = 'the database is being deleted';
 
@@ -43,11 +45,13 @@ const DISCONNECT_LIMIT: Millis = MINUTE;
 /** The requests that have neither begun nor ended, oldest first. */
 export const queuedRestores = ({
   observed,
-  state: { restore },
+  state,
 }: Pick<PlannerInput, 'observed' | 'state'>): readonly RestoreRequest[] =>
-  (observed.restores ?? []).filter(
-    ({ uid }) => uid !== restore?.active?.uid && !restore?.ended?.some((e) => e.uid === uid),
-  );
+  (observed.restores ?? [])
+    .filter(
+      ({ uid }) => uid !== state.restore?.active?.uid && !state.restore?.ended?.some((e) => e.uid === uid),
+    )
+    .map((request) => withChosenSource(state, request));
 
 /** Starts the preparation for the first restore in the queue, follows it, and ends one that is no longer needed. */
 export function trackPreparation(input: PlannerInput): State {
@@ -61,15 +65,31 @@ export function trackPreparation(input: PlannerInput): State {
       active.outcome === undefined &&
       (active.failure === undefined || active.stage === 'loadSnapshot');
     if (!running && !queue.some((request) => request.uid === uid)) return endPreparation(state);
-    return desired.paused ? state : checkInstead({ ...input, state: followPreparation(input, preparation) });
+    if (desired.paused) return state;
+    const followed = { ...input, state: followPreparation(input, preparation) };
+    return turnToOtherStorage(followed, preparation) ?? checkInstead(followed);
   }
-  const accepted = queue[0] && acceptRestore(input, queue[0]);
+  return prepare(input, queue[0]);
+}
+
+function prepare(input: PlannerInput, request: RestoreRequest | undefined): State {
+  const { state, desired } = input;
+  const accepted = request && acceptRestore(input, request);
   if (!accepted?.ok || desired.deleting !== null || databaseObstacle(input) !== null) return state;
   const { source, time, before = 'nothing' } = accepted.value;
   if (source === null || before === 'nothing') return state;
   const members =
     before === 'check' ? input.all.filter(canPrepare) : membersWithRoom(input, { source, time });
   return startPreparation(input, accepted.value, members, before === 'check');
+}
+
+/** Begins the preparation again if the request now has another source. Null if it has not, or if that cannot be prepared. */
+function turnToOtherStorage(input: PlannerInput, { request: earlier }: Preparation): State | null {
+  const [request] = queuedRestores(input);
+  if (request?.uid !== earlier.uid || sourceStatusOf(request).storage === earlier.source?.storage)
+    return null;
+  const state = prepare({ ...input, state: endPreparation(input.state) }, request);
+  return state.restore?.preparation === undefined ? null : state;
 }
 
 /** The oplog does not fit beside the current data, and the request allows deleting that data first. */
@@ -99,7 +119,11 @@ export function rejectRequests(input: PlannerInput): State {
     const outcome = { ...cause, state: 'Failed', message, at: input.now } as const;
     const held =
       awaitsClone(state) && state.restore?.hold === undefined ? withHold(state, request, outcome) : state;
-    return withEnded(held, { uid: request.uid, ...outcome });
+    return withEnded(held, {
+      uid: request.uid,
+      ...sourceStatusOf(preparationOf(state, request.uid)?.request ?? request),
+      ...outcome,
+    });
   }, input.state);
 }
 

@@ -10,7 +10,7 @@ import { type ComponentKey, groupsOf } from '../../core/topology.ts';
 import type { Desired } from '../../core/types.ts';
 import { endPointOf, startPointOf, uncertainPeriodsOf } from '../backup/catalog/restorePoints.ts';
 import type { BackupRequest } from '../backup/types.ts';
-import type { ActiveRestore, RestoreRequest, RestoreSource } from './types.ts';
+import type { ActiveRestore, RestoreRequest, RestoreSource, SourceStatus } from './types.ts';
 
 export type SourceSet = RestoreSource['replicaSets'][number];
 
@@ -121,14 +121,20 @@ export const formatTime = (time: Millis): string => new Date(time).toISOString()
 
 export function describeSource(
   source: RestoreSource,
-  { time, increment }: Pick<RestoreRequest, 'time' | 'increment'>,
+  { time, increment, skipped }: Pick<RestoreRequest, 'time' | 'increment' | 'skipped'>,
 ): string {
-  const backup = `backup ${source.name} of ${source.database}`;
+  const backup = `backup ${source.name} of ${source.database}${skipped ? ` on ${source.storage}` : ''}`;
   if (time === null) return `${backup} as of ${formatTime(source.restoreTo)}`;
   return increment !== undefined && periodAround(source.uncertain ?? [], time)
     ? `${backup} before position ${time / SECOND}:${increment}`
     : `${backup} as of ${formatPoint({ time, increment })}`;
 }
+
+/** What the status of a Restore says about the storages that it reads and has given up. */
+export const sourceStatusOf = ({ source, skipped = [] }: RestoreRequest): SourceStatus => ({
+  ...(source && 'storage' in source && { backup: source.name, storage: source.storage }),
+  ...(skipped.length > 0 && { skipped }),
+});
 
 /** Whether a restore of `selection` includes the namespace. An empty selection includes all. */
 export const selects = (selection: readonly string[], namespace: string): boolean =>

@@ -1,13 +1,14 @@
 /** What each stage of a restore does. `methods.ts` orders them, `progress.ts` moves through them, and `planner.ts` plans their steps. */
 
 import { MINUTE, SECOND } from '../../../../base/units.ts';
+import { archivesIn } from '../../../../protocol/archive.ts';
 import type { BackupJobReport } from '../../../../protocol/backups.ts';
 import { planUsers } from '../../changes/users/users.ts';
 import { runningBackup } from '../../core/activity/backup.ts';
 import { findView } from '../../core/cluster.ts';
 import { hasEnded, isHealthy, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { isArchiving, lastUploaders } from '../backup/archive/archive.ts';
+import { failingLocations, lastUploaders } from '../backup/archive/archive.ts';
 import { backupsOf } from '../backup/catalog/backups.ts';
 import { withKeptData } from './kept.ts';
 import { reopeningPending, switchPending } from './members.ts';
@@ -58,10 +59,14 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     limit: 40 * SECOND,
     optional: true,
     awaits: (input) => {
-      const late = lastUploaders(input).find(
-        (view) => isArchiving(view) || view.facts?.backup?.archive?.error,
+      const failing = failingLocations(input);
+      const late = lastUploaders(input).flatMap(({ member, facts }) =>
+        archivesIn(facts?.backup)
+          .filter(({ location }) => !failing.includes(location))
+          .filter(({ state, error }, i) => state !== 'stopped' || (i === 0 && error))
+          .map(({ error = 'uploading' }) => `${member.name}: ${error}`),
       );
-      return late ? `${late.member.name}: ${late.facts?.backup?.archive?.error ?? 'uploading'}` : null;
+      return late[0] ?? null;
     },
   },
   switchData: {

@@ -19,7 +19,7 @@ import {
   preparationOf,
   preparationProgress,
 } from './snapshots/preparation.ts';
-import { formatTime } from './source.ts';
+import { formatTime, sourceStatusOf } from './source.ts';
 import { keptBy } from './state.ts';
 import type { ActiveRestore, EndedRestore, KeptData } from './types.ts';
 
@@ -31,12 +31,18 @@ export function statusOf(
   restore: Partial<EndedRestore>,
 ): Status {
   const { startedAt, at, rolledBack, outageMillis, oplogFile, omissions, cause = UNRELATED } = restore;
+  const { backup, storage, skipped } = restore;
+  const warnings = (skipped ?? []).map(
+    (each) => `BackupStorage ${each.storage} was given up: ${each.message}`,
+  );
   return {
     state,
     phase: JOB_PHASES[state],
     message,
     conditions: [],
-    warnings: [],
+    warnings,
+    ...(backup && { backup, storage }),
+    ...(skipped?.length && { skipped }),
     ...(state === 'Failed' && { cause }),
     ...(rolledBack ? { rolledBack } : {}),
     ...withStoredName(storedNameOf(restore)),
@@ -66,7 +72,11 @@ export function restoreStatus(uid: string, input: PlannerInput, plan: Plan): Sta
     preparation.readyAt === undefined
       ? `${describePreparation(preparation.checkOnly)} (${progress?.message ?? reason})`
       : `the snapshot is ${preparation.checkOnly ? 'checked' : 'prepared'}; next: replace the data (${reason})`;
-  return { ...statusOf('Running', message, preparation), stage: PREPARING, ...progressStatus(input, uid) };
+  return {
+    ...statusOf('Running', message, { ...preparation, ...sourceStatusOf(preparation.request) }),
+    stage: PREPARING,
+    ...progressStatus(input, uid),
+  };
 }
 
 function progressStatus(input: PlannerInput, uid: string): Partial<Status> {
@@ -112,7 +122,7 @@ function activeStatus(input: PlannerInput, restore: ActiveRestore): Status {
   const message = input.desired.paused ? 'the database is paused' : describeProgress(input, restore);
   const safetyBackup = keptBy(input.state, restore.uid)?.backup;
   return {
-    ...statusOf('Running', message, restore),
+    ...statusOf('Running', message, { ...restore, ...sourceStatusOf(restore) }),
     stage: restore.stage,
     ...progressStatus(input, restore.uid),
     ...(safetyBackup && { safetyBackup }),

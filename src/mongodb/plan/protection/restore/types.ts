@@ -56,10 +56,25 @@ export interface RestoreSource extends StoredName {
   readonly settings?: DatabaseSettings;
 }
 
+/** One of several ways to restore the same data. */
+export interface SourceChoice {
+  readonly backup: string;
+  readonly storage: string;
+  /** Why it is unlikely to work. */
+  readonly problem?: string;
+  readonly fields: Pick<RestoreRequest, 'source' | 'time' | 'increment' | 'sourceStorage'>;
+}
+
+export type SkippedSource = NonNullable<NonNullable<Restore['status']>['skipped']>[number];
+
 /** A Restore object that has not ended. */
 export interface RestoreRequest {
   /** The backup to suggest if this one's contents make the restore fail. */
   readonly nextBase?: string;
+  /** As observed, if other storages have the same data. The named backup comes first. */
+  readonly choices?: readonly SourceChoice[];
+  /** Replaces `choices` once `withChosenSource` has chosen. */
+  readonly skipped?: readonly SkippedSource[];
   readonly uid: string;
   readonly name: string;
   /** Null for an undo, unless `resolveUndo` finds a safety backup. */
@@ -284,12 +299,14 @@ export interface ActiveRestore extends AcceptedRestore, StoredName {
   readonly outcome?: RestoreOutcome;
 }
 
-export interface EndedRestore extends RestoreOutcome, StoredName {
+export interface EndedRestore extends RestoreOutcome, StoredName, SourceStatus {
   readonly uid: string;
   readonly startedAt?: Millis;
   readonly outageMillis?: Millis;
   readonly oplogFile?: OplogFileUse;
 }
+
+export type SourceStatus = Pick<NonNullable<Restore['status']>, 'backup' | 'storage' | 'skipped'>;
 
 /** The data cannot be trusted, however healthy the members are. */
 export interface RestoreHold {

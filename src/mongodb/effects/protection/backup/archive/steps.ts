@@ -1,6 +1,10 @@
 /** The archive's part of a member's goal, and the deletion of its old oplog. */
-import type { ArchiveGoal } from '../../../../../protocol/archive.ts';
-import type { BackupGoal } from '../../../../../protocol/backups.ts';
+import {
+  type ArchiveFields,
+  type ArchiveGoal,
+  archiveFields,
+  archivesIn,
+} from '../../../../../protocol/archive.ts';
 import type { StepOf } from '../../../../plan/core/decisions.ts';
 import type { ArchiveTarget, MemberGoal } from '../../../../plan/protection/backup/types.ts';
 import type { Effect } from '../../../core/effect.ts';
@@ -10,19 +14,13 @@ import { repositoryOf } from '../snapshots/jobs.ts';
 import { storageHosts } from '../storage/storageHosts.ts';
 import { succeeded } from '../storage/storages.ts';
 
-export async function archiveGoalFields(
-  work: Work,
-  { archive, previousArchive }: MemberGoal,
-): Promise<Pick<BackupGoal, 'archive' | 'previousArchive'>> {
+export async function archiveGoalFields(work: Work, goal: MemberGoal): Promise<ArchiveFields<ArchiveGoal>> {
   const goalOf = async ({ storage, interval, soleUploader }: ArchiveTarget): Promise<ArchiveGoal> => ({
     ...(await repositoryOf(work, storage)),
     intervalMillis: interval,
     ...(soleUploader && { soleUploader }),
   });
-  return {
-    ...(archive && { archive: await goalOf(archive) }),
-    ...(previousArchive && { previousArchive: await goalOf(previousArchive) }),
-  };
+  return archiveFields(await Promise.all(archivesIn(goal).map(goalOf)));
 }
 
 /** An attempt that runs out of time leaves less for the next one. */

@@ -3,6 +3,7 @@
 import type { Informer } from '../../../../../engine/informer.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../../../engine/store.ts';
 import { namedSource } from '../../../../../model/kinds/dataSource.ts';
+import { storageReferences } from '../../../../../model/kinds/recoveryWindow.ts';
 import { type Named, ObjectIndex, pathOf } from '../../../core/objectIndex.ts';
 
 export type BackupObject = StoredObject<'Backup'>;
@@ -52,12 +53,8 @@ export const isRehearsalOf = (rehearsal: StoredObject<'Rehearsal'>, { metadata }
   pathOf(databaseKeyOf(rehearsal)) === pathOf(metadata) &&
   rehearsal.metadata.creationTimestamp >= metadata.creationTimestamp;
 
-export function storageNamesOf(database: StoredObject<'MongoDB'>): readonly string[] {
-  const { backup } = database.spec;
-  return backup?.enabled === true
-    ? [backup.storage, ...backup.schedules.flatMap(({ storage }) => storage ?? [])]
-    : [];
-}
+export const storageNamesOf = ({ spec }: StoredObject<'MongoDB'>): readonly string[] =>
+  spec.backup?.enabled === true ? storageReferences(spec).map(({ name }) => name) : [];
 
 /** The Restore or MongoDB among `readers` that has yet to prove its restore of a backup. */
 export function dependentOf(

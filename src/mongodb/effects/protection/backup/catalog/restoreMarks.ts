@@ -62,13 +62,24 @@ function resultsOf(index: BackupIndex, backup: BackupObject): readonly RestoreRe
     .filter(
       ({ metadata }) => metadata.namespace === namespace && metadata.creationTimestamp >= creationTimestamp,
     )
-    .map(({ metadata: { name }, spec, status }) => ({
+    .flatMap(({ metadata: { name }, spec, status }) => {
+      const result = resultFor(backup.metadata.name, status ?? {});
+      return result === null ? [] : { name, spec, status: result };
+    })
+    .map(({ name, spec, status }) => ({
       name,
       spec,
       time: pointOf(spec)?.time ?? 0,
       restoreTo: marked(backup).restoreTo,
-      status: status ?? {},
+      status,
     }));
+}
+
+/** A restore that has turned to another storage tells only whether this backup had failed before that. */
+function resultFor(backup: string, status: RestoreResult['status']): RestoreResult['status'] | null {
+  if ((status.backup ?? backup) === backup) return status;
+  const { cause, message } = status.skipped?.find((each) => each.backup === backup) ?? {};
+  return cause ? { ...status, state: 'Failed', cause, message } : null;
 }
 
 /** The other backups that the same saved oplog continues. */

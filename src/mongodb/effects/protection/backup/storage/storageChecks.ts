@@ -29,6 +29,7 @@ import { flawOf, snapshotVerdict, wasPasswordInUse } from '../snapshots/storageS
 import { storageHosts } from './storageHosts.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
 import { CHECK_INTERVAL, FolderListings, type Listing } from './storageListings.ts';
+import { checkProtection } from './storageLocks.ts';
 import {
   identityOf,
   markerFileOf,
@@ -112,6 +113,7 @@ export class StorageChecks implements Reconciler {
     let listings: readonly FolderResult[] = [];
     let hanging: readonly string[] = [];
     let restic: ResticTrial | undefined;
+    let locks = { protection: object.status?.protection, isSettled: true };
     const flaw = flawOf((await storages.snapshotAccess(namespace, name)).password);
     let passwordInUse = flaw !== null && wasPasswordInUse(object);
     let ready = {
@@ -141,6 +143,7 @@ export class StorageChecks implements Reconciler {
       missing = listings.flatMap((listing) => listing.missing);
       findings = listings.flatMap((listing) => listing.findings);
       unreported = listings.flatMap((listing) => listing.unreported ?? []);
+      locks = await checkProtection({ storages, object, storage, hosts, backups, now });
     } catch (failure) {
       const { code, message } = asBelayError(failure);
       if (code === 'AgentNotConnected' && keepsResult) return until;
@@ -164,6 +167,7 @@ export class StorageChecks implements Reconciler {
         ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
         ...listingWarnings(listings),
         ...verdict.warnings,
+        ...(locks.protection?.problem ? [`the locks are not extended: ${locks.protection.problem}`] : []),
         ...this.#limitWarnings(object, users),
         ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
           ? [
@@ -174,6 +178,7 @@ export class StorageChecks implements Reconciler {
       lastChecked: timeText(now),
       backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
       ...(identity && { identity }),
+      ...(locks.protection && { protection: locks.protection }),
       keepsUnsuitablePassword: passwordInUse,
       ...(hostsWithoutMarker.length > 0 && { hostsWithoutMarker }),
       missing,
@@ -188,6 +193,7 @@ export class StorageChecks implements Reconciler {
     const settled =
       ready.status === 'True' &&
       restic?.state !== 'untested' &&
+      locks.isSettled &&
       unchecked.length + hostsWithoutMarker.length + hanging.length === 0 &&
       !doubtful.some((backup) => isUnfinished(backup.status ?? {}));
     const interval = this.#listings.get(uid)?.interval ?? CHECK_INTERVAL;

@@ -55,6 +55,7 @@ function locationOf(spec: BackupStorage['spec'], folder: string): StorageTarget 
     forcePathStyle,
     insecureSkipTLSVerify,
     ...(spec.client === 'minio' ? { client: spec.client } : {}),
+    ...(spec.asOf && { asOf: new Date(spec.asOf).toISOString() }),
     ...(caBundle === undefined ? {} : { caPem: caBundle }),
     ...(sse && {
       serverSideEncryption: {
@@ -118,9 +119,9 @@ const noMarkerText = (hosts: readonly string[], file: string): string =>
 
 export const onHost = (host: string, message: string): string => `on host ${host}, ${message}`;
 
-/** An older agent knows no records, and would write to a read-only storage. */
+/** An older agent lacks these commands, and would write to a read-only storage. */
 const needsRecords = ({ kind, storage }: StorageCommand): boolean =>
-  kind === 'record' || storage.readOnly === true;
+  ['record', 'protection', 'extendLocks'].includes(kind) || storage.readOnly === true;
 
 function noHostText(command: StorageCommand, preferred: readonly string[]): string {
   const { storage } = command;

@@ -104,8 +104,11 @@ export async function startRecovery(
     const job = await create();
     // Its agent may not have reported yet when the restore was accepted.
     const own = views(work.state, work.reading).filter((view) => view.member.name === member);
-    const needsRclone = 'source' in job && usesRclone(job.source.storage);
-    const unreachable = needsRclone ? missingFeature(own, 'rcloneStorages') : null;
+    const storage = 'source' in job && job.source.storage;
+    const needsRclone = storage && usesRclone(storage);
+    const unreachable = needsRclone
+      ? missingFeature(own, storage.type === 's3' ? 'databaseRecords' : 'rcloneStorages')
+      : null;
     const message = unreachable ?? agentProblems(own, 'increment' in job ? job : {})[0]?.message;
     if (message !== undefined) return failed('Refused', message, 'never');
     return await command(work, member, { kind: 'startRecovery', requestId, job });

@@ -3,7 +3,7 @@
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../../model/index.ts';
 import { editSpec } from '../../../../../model/remedies/remedy.ts';
-import { type ArchiveFacts, IDLE_INTERVALS } from '../../../../../protocol/archive.ts';
+import { type ArchiveFacts, archivesIn, IDLE_INTERVALS } from '../../../../../protocol/archive.ts';
 import { missingFeature, supports } from '../../../../../protocol/features.ts';
 import type { CheckedRanges } from '../../../../../protocol/oplogRanges.ts';
 import { restoreStopsBackups } from '../../../core/activity/restore.ts';
@@ -11,6 +11,7 @@ import { viewsOfSet } from '../../../core/cluster.ts';
 import { type MemberView, primaryOf } from '../../../core/interpret.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
+import { copiesOf, destinationNames, destinationsOf } from '../destinations.ts';
 import { mountObstacle } from '../mounts.ts';
 import { backedUpSets, backupState, isContinuous } from '../state.ts';
 import type { ArchiveTarget, MemberArchives } from '../types.ts';
@@ -31,11 +32,15 @@ export const lagLimit = ({ desired }: PlannerInput): Millis =>
 export const mainLocation = ({ observed, desired }: PlannerInput): string | undefined =>
   observed.backup?.storages.get(desired.backup?.storage ?? '')?.location;
 
+export const destinationLocations = (input: PlannerInput): readonly (string | undefined)[] =>
+  destinationNames(input).map((name) => input.observed.backup?.storages.get(name)?.location);
+
 /** The members archive to this directory, or will when they run and its storage works. */
 export function isArchivedTo(input: PlannerInput, location: string | undefined): boolean {
-  const { target, previous } = backupState(input.state).archive ?? {};
-  const wanted = isContinuous(input) ? mainLocation(input) : undefined;
-  return location !== undefined && [target?.location, previous?.location, wanted].includes(location);
+  const { target, previous, copies = [] } = backupState(input.state).archive ?? {};
+  const current = [target, previous, ...copies].map((each) => each?.location);
+  const wanted = isContinuous(input) ? destinationLocations(input) : [];
+  return location !== undefined && [...current, ...wanted].includes(location);
 }
 
 /** A deletion stops all backup work, except while it waits for the archive to catch up. */
@@ -48,24 +53,25 @@ function hasSecrets({ observed }: PlannerInput, { storage: name }: ArchiveTarget
   return Boolean(storage?.passwordRevision) && storage?.problem?.reason !== 'SecretMissing';
 }
 
-/** Where the member should archive, the new storage first. An agent of Belay 0.4.0 gets only one. */
+/** Where the member should archive. An older agent gets only the first one or two. */
 export function archiveTargets(input: PlannerInput, view: MemberView): readonly ArchiveTarget[] {
-  const { state } = input;
-  const { target, previous, stoppingSince } = backupState(state).archive ?? {};
+  const { state, observed } = input;
+  const { target, previous, copies = [], stoppingSince } = backupState(state).archive ?? {};
   const stopped = stoppingSince !== undefined || stopsForDeletion(input) || restoreStopsBackups(state);
   if (stopped || !supports(view.facts, 'oplogArchive')) return [];
   // The agent itself checks that a directory is mounted.
   const isReachable = ({ location, storage }: ArchiveTarget): boolean =>
     location.startsWith('/') || mountObstacle(input, storage, [view]) === null;
-  return [target, previous && hasSecrets(input, previous) ? previous : undefined]
+  // The primary compares its data with the first archive, so a failing main storage gives that place to the copies.
+  const isMainFailing = Boolean(observed.backup?.storages.get(target?.storage ?? '')?.problem);
+  const ordered = isMainFailing ? [...copies, target, previous] : [target, previous, ...copies];
+  const capacity = supports(view.facts, 'previousArchive') ? 2 : 1;
+  return ordered
     .filter((each) => each !== undefined)
+    .filter((each) => hasSecrets(input, each) || (each === target && copies.length === 0))
     .filter(isReachable)
-    .slice(0, supports(view.facts, 'previousArchive') ? 2 : 1);
+    .slice(0, supports(view.facts, 'moreArchives') ? undefined : capacity);
 }
-
-const archivesIn = (
-  facts: Pick<MemberArchives, 'archive' | 'previousArchive'> | undefined,
-): readonly ArchiveFacts[] => [facts?.archive, facts?.previousArchive].filter((each) => each !== undefined);
 
 export const isArchiving = ({ facts }: MemberView): boolean =>
   archivesIn(facts?.backup).some(({ state }) => state !== 'stopped');
@@ -80,6 +86,14 @@ export function agentWithoutArchive({ all }: Pick<PlannerInput, 'all'>): Problem
   const dataMembers = all.filter(({ member }) => member.role !== 'router');
   const message = missingFeature(dataMembers, 'oplogArchive');
   return message === null ? null : { code: 'AgentUnsupported', message };
+}
+
+/** An agent that cannot archive to all destinations. It still serves the first ones. */
+export function agentWithTooFewArchives(input: PlannerInput): ProblemDraft | null {
+  const { length } = copiesOf(input);
+  const dataMembers = input.all.filter(({ member }) => member.role !== 'router');
+  const message = length > 0 && missingFeature(dataMembers, length > 1 ? 'moreArchives' : 'previousArchive');
+  return message ? { code: 'AgentUnsupported', message } : null;
 }
 
 interface SetReport extends Partial<ArchiveFacts> {
@@ -184,7 +198,19 @@ export function archiveLag(input: PlannerInput, location: string | undefined): P
 
 /** Offers the data of a backups-only adoption's member, if the archive lacks some of it and no other member is left. */
 export const unarchivedOnlyCopy = (input: PlannerInput): ProblemDraft | null =>
-  backupMemberAhead(input, archivedUntil(currentReports(input)[0] ?? {}));
+  backupMemberAhead(
+    input,
+    Math.max(...destinationsOf(input).map((each) => archivedUntil(currentReports(each)[0] ?? {}))),
+  );
+
+/** The destinations that fail while another works. Nothing waits for their last upload. */
+export function failingLocations(input: PlannerInput): readonly (string | undefined)[] {
+  const storages = destinationNames(input).map((name) => input.observed.backup?.storages.get(name));
+  const failing = storages.filter(
+    (each) => each?.problem || archiveLag(input, each?.location)?.code === 'ArchiveUploadFailing',
+  );
+  return failing.length === storages.length ? [] : failing.map((each) => each?.location);
+}
 
 /** Ignores an archive that is only starting. */
 export const failureIn = (lag: ProblemDraft | null): ProblemDraft | null =>

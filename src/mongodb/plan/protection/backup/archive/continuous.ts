@@ -6,6 +6,7 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import type { State } from '../../../core/types.ts';
 import { backupsOf, baseBackups, hasArchive, storageObstacle, storageOf } from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
+import { copiesOf, destinationsOf } from '../destinations.ts';
 import { backupState, isContinuous, withBackup } from '../state.ts';
 import type { ArchiveState, ArchiveTarget } from '../types.ts';
 import {
@@ -31,6 +32,17 @@ function targetOf(input: PlannerInput, known: ArchiveTarget | undefined): Archiv
   return checkedTarget(input, policy.storage) ?? current;
 }
 
+/** One for each destination. A storage that changes between the main storage and a copy keeps its target. */
+function targetsOf(input: PlannerInput): readonly (ArchiveTarget | undefined)[] {
+  const { target, copies = [] } = backupState(input.state).archive ?? {};
+  const knownAs = (name: string | undefined): ArchiveTarget | undefined =>
+    [target, ...copies].find((each) => each?.storage === name);
+  const earlierMain = copiesOf(input).includes(target?.storage ?? '') ? undefined : target;
+  return destinationsOf(input).map((each) =>
+    targetOf(each, knownAs(each.desired.backup?.storage) ?? (each.copy ? undefined : earlierMain)),
+  );
+}
+
 /** Undefined unless the storage passes its check and has a password. */
 function checkedTarget(input: PlannerInput, name: string): ArchiveTarget | undefined {
   const storage = storageOf(input, name);
@@ -41,11 +53,11 @@ function checkedTarget(input: PlannerInput, name: string): ArchiveTarget | undef
   return { storage: name, location: storage.location, revision, interval };
 }
 
-/** Adds a new target, and forgets a storage that the database has left once all of its oplog has expired. */
-function prunedArchives(input: PlannerInput, target: ArchiveTarget | undefined): ArchiveState['pruned'] {
+/** Adds the new targets, and forgets a storage that the database has left once all of its oplog has expired. */
+function prunedArchives(input: PlannerInput, targets: readonly string[]): ArchiveState['pruned'] {
   const known = backupState(input.state).archive?.pruned;
   const all: ArchiveState['pruned'] = {
-    ...(target && { [target.storage]: { before: 0, done: true } }),
+    ...Object.fromEntries(targets.map((storage) => [storage, { before: 0, done: true }])),
     ...known,
   };
   const entries = Object.entries(all).flatMap(([storage, { leftAt = input.now, ...pruned }]) => {
@@ -63,24 +75,27 @@ export function updateArchive(input: PlannerInput): State {
   if (window === undefined) return state;
   const lastUpload = lastUploadFields(input);
   const isStopping = desired.deleting !== null || lastUpload.stoppingSince !== undefined;
-  const target = isStopping ? undefined : targetOf(input, archive?.target);
+  const [target, ...others] = isStopping ? [] : targetsOf(input);
+  const copies = others.filter((each) => each !== undefined);
+  const storages = [target, ...copies].flatMap((each) => each?.storage ?? []);
   const obsolete = !isContinuous(input) && target === undefined && !backupsOf(input).some(hasArchive);
   if (obsolete && archivePruning(input).length === 0) {
     const { archive: _, ...backup } = backupState(state);
     return { ...state, backup };
   }
-  const previous = isContinuous(input) || target ? previousTarget(input, target) : undefined;
+  const previous = isContinuous(input) || target ? previousTarget(input, [target, ...copies]) : undefined;
   return withBackup(state, {
     archive: {
       window,
-      pruned: prunedArchives(input, target),
+      pruned: prunedArchives(input, storages),
       ...(target && { target }),
+      ...(copies.length > 0 && { copies }),
       ...(previous && { previous: checkedTarget(input, previous.storage) ?? previous }),
       ...lastUpload,
       ...newMemberFields(input),
       ...shardRemovalFields(input),
     },
-    ...(target && !used.includes(target.storage) && { used: [...used, target.storage] }),
+    used: [...new Set([...used, ...storages])],
   });
 }
 

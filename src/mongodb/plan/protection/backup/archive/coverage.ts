@@ -6,15 +6,16 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { type ProblemDraft, problem } from '../../../core/problems.ts';
 import { goodBackups, hasArchive, storageObstacle, storageOf } from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
+import { problemsOfEach } from '../destinations.ts';
 import { oplogMethodOf } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import {
+  agentWithTooFewArchives,
   archiveLag,
   archiveObstacle,
   failureIn,
   isArchivedTo,
-  mainLocation,
   oplogRunningOut,
   unarchivedOnlyCopy,
 } from './archive.ts';
@@ -102,21 +103,24 @@ function unprotectedWrites(input: PlannerInput): ProblemDraft | null {
 export function coverageProblems(input: PlannerInput): readonly ProblemDraft[] {
   const { state } = input;
   const stopped = backupState(state).archive?.stoppingSince !== undefined || restoreStopsBackups(state);
-  const lag = stopped ? null : archiveLag(input, mainLocation(input));
-  return [failureIn(lag), unprotectedWrites(input)].filter((each) => each !== null);
+  const lags = stopped ? [] : problemsOfEach(input, (each) => [failureIn(archiveObstacle(each))]);
+  // One of several destinations has a code of its own, because the writes can be restored from another.
+  const ownLags = lags.map((lag) => (lag.subject ? { ...lag, code: 'DestinationBehind' as const } : lag));
+  return [...ownLags, unprotectedWrites(input)].filter((each) => each !== null);
 }
 
 /** The archive is only expected to start while the database `isRunning` its backups. */
 export function archiveProblems(input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] {
   // The members also archive for a while after the window was removed.
-  const backlog = oplogRunningOut(input);
-  if (!isContinuous(input)) return backlog === null ? [] : [backlog];
-  const lag = archiveObstacle(input);
+  const backlogs = problemsOfEach(input, (each) => [oplogRunningOut(each)]);
+  if (!isContinuous(input)) return backlogs;
+  const isStarting = (lag: ProblemDraft | null): boolean => isRunning && lag?.code === 'ArchiveStarting';
   return [
-    backlog,
-    missingPassword(input),
+    ...backlogs,
+    ...problemsOfEach(input, (each) => [missingPassword(each)]),
+    agentWithTooFewArchives(input),
     unarchivedOnlyCopy(input),
-    isRunning && lag?.code === 'ArchiveStarting' ? lag : null,
+    ...problemsOfEach(input, (each) => [archiveObstacle(each)].filter(isStarting)),
     ...coverageProblems(input),
   ].filter((each) => each !== null);
 }

@@ -79,7 +79,7 @@ test('a storage without its Secret is left out of the goal', () => {
 
 test('an agent of 0.4.0 moves at once, and the plan, the status and the range say so', () => {
   const db = new Archived();
-  db.features = db.features.filter((feature) => feature !== 'previousArchive');
+  db.features = db.features.filter((feature) => !['previousArchive', 'moreArchives'].includes(feature));
   db.moveTo('second');
   expect(rangeWarnings(db.scene(), [])).toMatchObject([
     { message: expect.stringContaining('upgrade the agents') },

@@ -3,13 +3,21 @@
 import { MINUTE, type Millis } from '../../../../../base/units.ts';
 import { isOnLostHost } from '../../../core/damage.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { baseBackups, goodBackups, storageOf, wasChecked } from '../catalog/backups.ts';
+import {
+  awaitsBaseCheck,
+  baseBackups,
+  goodBackups,
+  hasBase,
+  storageOf,
+  wasChecked,
+} from '../catalog/backups.ts';
 import { rangeEndOf } from '../catalog/ranges.ts';
 import { timeOf, withRange } from '../catalog/restorePoints.ts';
 import { reachOf } from '../catalog/selection.ts';
+import { destinationsOf } from '../destinations.ts';
 import { backupState } from '../state.ts';
 import type { ArchiveState, ArchiveTarget, BackupRequest, RemovedShard } from '../types.ts';
-import { archiveLag, failureIn, lagLimit, mainLocation } from './archive.ts';
+import { archiveLag, destinationLocations, failureIn, lagLimit } from './archive.ts';
 import { continuedLag, continuedSnapshots, locationOf } from './coverage.ts';
 
 /** How long a removed shard may fail to upload while the other replica sets succeed. */
@@ -31,28 +39,32 @@ function isNeeded(input: PlannerInput, { storage, location }: ArchiveTarget): bo
   const { task } = backupState(input.state).job ?? {};
   if (task?.kind === 'backup' && task.storage === storage && task.snapshot?.source.continuous) return true;
   const snapshot = continuedSnapshots(input).find((each) => locationOf(input, each) === location);
+  const isDestination = destinationLocations(input).includes(location);
   // A deletion waits for a range that has ended, because the storage's files may come back.
-  if (snapshot === undefined)
-    return input.desired.deleting?.awaitsArchive === true && location === mainLocation(input);
+  if (snapshot === undefined) return input.desired.deleting?.awaitsArchive === true && isDestination;
   const base = provenBase(input);
-  if (base === undefined || location === mainLocation(input)) return true;
+  if (base === undefined || isDestination) return true;
+  // A new copy may be this storage's successor.
+  if (destinationsOf(input).some((each) => each.copy && (!hasBase(each) || awaitsBaseCheck(each))))
+    return true;
   const end = rangeReach(input, snapshot);
   const hasStopped =
     archiveLag(input, location)?.code === 'ArchiveUploadFailing' || input.now - end > lagLimit(input);
   return end < timeOf(base.status.restoreTo) && !hasStopped;
 }
 
-/** The storage to archive to beside `target`. After a second change, that is still the one with a snapshot. */
+/** The storage to archive to beside `targets`. After a second change, that is still the one with a snapshot. */
 export function previousTarget(
   input: PlannerInput,
-  target: ArchiveTarget | undefined,
+  targets: readonly (ArchiveTarget | undefined)[],
 ): ArchiveTarget | undefined {
   const known = backupState(input.state).archive;
-  const needed = [known?.previous, known?.target]
+  const needed = [known?.previous, known?.target, ...(known?.copies ?? [])]
     .filter((each) => each !== undefined)
     .filter(
       ({ storage, location }) =>
-        location !== target?.location && storageOf(input, storage)?.location === location,
+        targets.every((each) => each?.location !== location) &&
+        storageOf(input, storage)?.location === location,
     )
     .filter((each) => isNeeded(input, each));
   return needed.find(({ storage }) => storageOf(input, storage)?.problem === null) ?? needed[0];
@@ -93,7 +105,7 @@ function hasOplogToArchive(
 export function shardRemovalFields(input: PlannerInput): Pick<ArchiveState, 'behind' | 'removedShards'> {
   const { state, now } = input;
   if (state.drainingShards === undefined) return {};
-  const othersFollow = archiveLag(input, mainLocation(input)) === null;
+  const othersFollow = destinationLocations(input).some((location) => archiveLag(input, location) === null);
   const removedShards = (backupState(state).archive?.removedShards ?? [])
     .map(({ name, othersFollowSince = now }) => ({ name, ...(othersFollow && { othersFollowSince }) }))
     .filter((shard) => hasOplogToArchive(input, shard));

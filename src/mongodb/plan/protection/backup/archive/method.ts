@@ -1,5 +1,6 @@
 /** A recovery window: snapshots, and the oplog archive that continues them. */
 import { HOUR, type Millis } from '../../../../../base/units.ts';
+import { archiveFields } from '../../../../../protocol/archive.ts';
 import { hasBackupMember, hasTakenOver, isBackupsOnly } from '../../../core/activity/adoption.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { ProblemDraft } from '../../../core/problems.ts';
@@ -9,21 +10,22 @@ import {
   isSnapshot,
   storageNameOf,
   storageObstacle,
-  storageOf,
   succeededStatus,
   unfinishedBackups,
   waitedFor,
 } from '../catalog/backups.ts';
 import { isComparing } from '../catalog/outdatedData.ts';
+import { destinationFor } from '../destinations.ts';
 import type { BackupMethod } from '../method.ts';
 import { prefersSnapshots, SNAPSHOT_PATIENCE } from '../snapshots/snapshots.ts';
-import { backupState, isContinuous, policyOf } from '../state.ts';
+import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
 import {
   agentWithoutArchive,
   archiveObstacle,
   archiveTargets,
   isArchiving,
+  mainLocation,
   reportedArchive,
 } from './archive.ts';
 import { archivedRangeEnd, archiveRange } from './archiveRange.ts';
@@ -43,8 +45,8 @@ function nextBaseType(input: PlannerInput, storage: string): 'snapshot' | null {
 /** The archive must begin before the snapshot that it is to continue. If it does not, a snapshot alone is better than none. */
 function archiveWait(input: PlannerInput, backup: BackupRequest): ProblemDraft | null {
   if (waitedFor(input, backup) > SNAPSHOT_PATIENCE) return null;
-  const begun = reportedArchive(input, storageOf(input, policyOf(input)?.storage)?.location) !== undefined;
-  if (!begun) return archiveObstacle(input);
+  const destination = destinationFor(input, storageNameOf(input, backup));
+  if (reportedArchive(input, mainLocation(destination)) === undefined) return archiveObstacle(destination);
   // A snapshot of outdated data would become the newest backup of its directory.
   return isComparing(input) ? starting('the members are being compared with the storage') : null;
 }
@@ -53,8 +55,7 @@ export const ARCHIVE: BackupMethod = {
   mayRun: (input) => isContinuous(input) && (hasTakenOver(input.state) || hasBackupMember(input.state)),
   goal(input, view) {
     const sole = isBackupsOnly(input.state) && ({ soleUploader: true } as const);
-    const [archive, previousArchive] = archiveTargets(input, view).map((target) => ({ ...target, ...sole }));
-    return { ...(archive && { archive }), ...(previousArchive && { previousArchive }) };
+    return archiveFields(archiveTargets(input, view).map((target) => ({ ...target, ...sole })));
   },
   followsGoal: (_, view, goal) => goal.archive !== undefined || !isArchiving(view),
   agentObstacle: (input) => takeoverObstacle(input) ?? primaryObstacle(input) ?? agentWithoutArchive(input),

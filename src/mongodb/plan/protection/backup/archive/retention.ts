@@ -10,6 +10,7 @@ import { backupsOf, hasArchive, isEarlier, storageOf } from '../catalog/backups.
 import { timeOf } from '../catalog/restorePoints.ts';
 import { type Safeguards, safeguardsOf } from '../catalog/retention.ts';
 import { recoveryWindow } from '../catalog/window.ts';
+import { destinationsOf } from '../destinations.ts';
 import { backupState, isContinuous, withBackup } from '../state.ts';
 import type { BackupStep } from '../types.ts';
 
@@ -22,8 +23,11 @@ export const archiveStart = (input: PlannerInput, { confirmed, held }: Safeguard
     ),
   );
 
+export const archivePruning = (input: PlannerInput): readonly BackupStep[] =>
+  destinationsOf(input).flatMap(pruningOf);
+
 /** The oplog chunks from before the archive stay as long as a backup that they continue. */
-export function archivePruning(input: PlannerInput): readonly BackupStep[] {
+function pruningOf(input: PlannerInput): readonly BackupStep[] {
   const { archive } = backupState(input.state);
   if (archive === undefined || input.desired.backup === undefined) return [];
   const before = archiveStart(input, safeguardsOf(input));

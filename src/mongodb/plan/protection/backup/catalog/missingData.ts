@@ -9,6 +9,7 @@ import type { PlannerInput } from '../../../core/planner.ts';
 import { type PlainCode, type ProblemDraft, problem } from '../../../core/problems.ts';
 import { retryOf } from '../../../core/state.ts';
 import type { State } from '../../../core/types.ts';
+import { destinationNames } from '../destinations.ts';
 import { backupState } from '../state.ts';
 import type { BackupStep, EarlierData, RecoveryPoint } from '../types.ts';
 import { storageObstacle } from './backups.ts';
@@ -20,14 +21,14 @@ const ACCEPT: Remedy = {
   description: 'if the missing data is not needed, continue without it; its backups stay',
 };
 
-/** The main storage has the oplog, so the search waits for it. */
+/** Only a destination has the oplog, so the search waits for one. */
 export function searchSteps(input: PlannerInput): readonly BackupStep[] {
   const { state, desired, observed } = input;
   if (state.earlierData === undefined || state.earlierData.missing !== undefined) return [];
   if (state.replicaSets.some(({ stage }) => stage === 'bootstrap')) return [];
   const names = [...(observed.backup?.storages.keys() ?? [])];
   const storages = names.filter((name) => storageObstacle(input, name) === null);
-  return storages.some((name) => name === (desired.backup?.storage ?? name))
+  return storages.some((name) => desired.backup === undefined || destinationNames(input).includes(name))
     ? [{ kind: 'findEarlierData', database: desired.name, storages }]
     : [];
 }

@@ -10,6 +10,7 @@ import { awaitsClone } from '../../../core/activity/restore.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import { type PlainCode, type ProblemDraft, problem, problemsOf } from '../../../core/problems.ts';
 import { isResharding } from '../agents.ts';
+import { problemsOfEach } from '../destinations.ts';
 import { oplogMethod, preferredType } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
 import type { BackupRequest } from '../types.ts';
@@ -40,13 +41,17 @@ type BackupType = BackupRequest['spec']['type'];
 
 /** New backups are only expected and advised while the database `isRunning` its backups. */
 export const catalogProblems = (input: PlannerInput, isRunning: boolean): readonly ProblemDraft[] => [
-  ...(input.desired.backup === undefined ? [] : [...unusableBackups(input, isRunning), ...noBackup(input)]),
-  ...(isRunning ? [...baseProblems(input), ...cloneOnlyBackup(input), ...failedProofs(input)] : []),
+  ...(input.desired.backup === undefined
+    ? []
+    : [...problemsOfEach(input, (each) => unusableBackups(each, isRunning)), ...noBackup(input)]),
+  ...(isRunning
+    ? [...problemsOfEach(input, baseProblems), ...cloneOnlyBackup(input), ...failedProofs(input)]
+    : []),
   ...suspectProblems(goodBackups(input)),
   ...missingDataProblems(input),
   ...searchWarnings(input),
   ...comparisonWarnings(input),
-  ...keptOplog(input),
+  ...problemsOfEach(input, keptOplog),
   ...problemsOf('DataSourceIgnored', sourceWarnings(input)),
   ...problemsOf('ClockSkew', clockWarnings(input)),
   ...problemsOf('ReplacedDataKept', historyWarnings(input)),

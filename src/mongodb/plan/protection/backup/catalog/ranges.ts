@@ -8,6 +8,7 @@ import { endFields, knownEnd } from '../../../../../model/kinds/rangeEnd.ts';
 import type { BackupInfo } from '../../../../../protocol/backupInfo.ts';
 import { memberWithOtherIcu } from '../../../core/collation.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
+import { destinationsOf } from '../destinations.ts';
 import type { ListedRanges } from '../method.ts';
 import { oplogMethodOf } from '../methods.ts';
 import { backupState, isContinuous } from '../state.ts';
@@ -16,6 +17,7 @@ import { allStoredBackups, goodBackups, hasArchive, isEarlier, storageOf } from 
 import { wasLeftByOutdatedData } from './outdatedData.ts';
 import { failedReplayAfter, hasFailedProof, unrestorable } from './proofs.ts';
 import {
+  compareEnds,
   endedBy,
   endPointOf,
   exactPeriodsOf,
@@ -170,11 +172,13 @@ function clockSkewOf(input: PlannerInput): Period | undefined {
 
 /** The fields of `status.backup` that say what can be restored whatever the clock says. */
 export function positionSummary(input: PlannerInput): Pick<BackupSummary, 'latestPosition' | 'clockSkew'> {
-  const { latest, rangeEndReason } =
-    newestRanges(input).findLast((range) => range.latest ?? range.rangeEndReason) ?? {};
+  const open = destinationsOf(input)
+    .flatMap((each) => newestRanges(each).findLast((range) => range.latest ?? range.rangeEndReason) ?? [])
+    .filter(({ rangeEndReason }) => rangeEndReason === undefined);
+  const latest = open.sort(compareEnds).at(-1)?.latest;
   const period = clockSkewOf(input);
   return {
-    ...(latest && !rangeEndReason && { latestPosition: latest.position }),
+    ...(latest && { latestPosition: latest.position }),
     ...(period && { clockSkew: periodText(period) }),
   };
 }

@@ -2,10 +2,10 @@
 
 import { DAY, type Millis } from '../../../../../base/units.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
-import { DAILY_SCHEDULE, millisOf } from '../desired.ts';
+import { isAutomatic, millisOf } from '../desired.ts';
+import { destinationsOf } from '../destinations.ts';
 import type { BackupRequest } from '../types.ts';
 import {
-  BASE_SCHEDULE,
   backupsOf,
   failedRuns,
   goodBackups,
@@ -23,7 +23,6 @@ import { recoveryWindow } from './window.ts';
 /** Failed and cancelled runs of schedules stay for diagnosis, up to this age and number. */
 const FAILED_AGE: Millis = 7 * DAY;
 const FAILED_KEPT = 10;
-const AUTOMATIC: readonly unknown[] = [BASE_SCHEDULE, DAILY_SCHEDULE];
 
 /** When `spec.expireAfter` ends; infinite if it is not set or the backup is unfinished. */
 export const expiryOf = ({ spec, status }: Pick<BackupRequest, 'spec' | 'status'>): Millis =>
@@ -70,10 +69,11 @@ export const safeguardsOf = (input: PlannerInput): Safeguards => ({
   ],
 });
 
-export function expiredBackups(
-  input: PlannerInput,
-  { confirmed, held }: Safeguards = safeguardsOf(input),
-): readonly BackupRequest[] {
+export const expiredBackups = (input: PlannerInput): readonly BackupRequest[] =>
+  destinationsOf(input).flatMap((each) => expiredOn(each, safeguardsOf(each)));
+
+/** `input` is that of one destination. */
+export function expiredOn(input: PlannerInput, { confirmed, held }: Safeguards): readonly BackupRequest[] {
   const live = backupsOf(input).filter(({ deleting }) => !deleting);
   const failed = live.filter(
     ({ spec, status }) =>
@@ -99,7 +99,7 @@ export function expiredBackups(
     ]),
     ...storedBackups(input).filter(
       (backup) =>
-        AUTOMATIC.includes(backup.spec.schedule) &&
+        isAutomatic(backup.spec.schedule) &&
         timeOf(backup.status.restoreTo) < (window && hasArchive(backup) ? window.start : start),
     ),
   ]);

@@ -5,14 +5,23 @@ import { CLOCK_TOLERANCE } from '../../../../../base/uncertainTimes.ts';
 import { DAY, formatMoment, HOUR, type Millis } from '../../../../../base/units.ts';
 import { stable } from '../../../core/configInputs.ts';
 import { hasIntactMembers } from '../../../core/damage.ts';
+import type { StepOf } from '../../../core/decisions.ts';
 import type { PlannerInput } from '../../../core/planner.ts';
 import type { Desired, State } from '../../../core/types.ts';
 import { nextCronRun } from '../../../core/windows.ts';
 import { isResharding } from '../agents.ts';
+import { scheduleOn } from '../desired.ts';
+import {
+  baseRecordsOf,
+  copiesOf,
+  type Destination,
+  destinationsOf,
+  withBaseRecords,
+} from '../destinations.ts';
 import { oplogMethod } from '../methods.ts';
 import { databaseObstacle } from '../queue.ts';
 import { backedUpSets, backupState, isContinuous, withBackup } from '../state.ts';
-import type { BackupRequest, BackupStep, ScheduleState } from '../types.ts';
+import type { BackupRequest, BackupStep, BaseRecords, BaseState, ScheduleState } from '../types.ts';
 import {
   BASE_SCHEDULE,
   backupsOf,
@@ -36,10 +45,12 @@ const scheduleSuffix = (uid: string, schedule: string): string =>
   `-${hash(`${uid}/${schedule}`).toString(36).slice(-4)}`;
 
 /** The schedule that gave a Backup of the database this name; undefined for a backup on demand. */
-export const scheduleOfName = ({ uid, backup }: Desired, name: string): string | undefined =>
-  [BASE_SCHEDULE, ...(backup?.schedules ?? []).map((schedule) => schedule.name)].find(
-    (schedule) => /-\d{8}-\d{6}-\w+$/.test(name) && name.endsWith(scheduleSuffix(uid, schedule)),
+export function scheduleOfName(desired: Desired, name: string): string | undefined {
+  const bases = [undefined, ...copiesOf({ desired })].map((copy) => scheduleOn(BASE_SCHEDULE, copy));
+  return [...bases, ...(desired.backup?.schedules ?? []).map((schedule) => schedule.name)].find(
+    (schedule) => /-\d{8}-\d{6}-\w+$/.test(name) && name.endsWith(scheduleSuffix(desired.uid, schedule)),
   );
+}
 
 /** A DNS label, the same for every attempt to create one run's Backup. */
 function backupName({ desired }: PlannerInput, schedule: string, time: Millis): string {
@@ -72,40 +83,66 @@ export function updateSchedules(input: PlannerInput): State {
   return withBackup(state, { schedules });
 }
 
-export function withBackupCreated(state: State, schedule: string, now: Millis): State {
-  const { base, schedules } = backupState(state);
-  if (schedule === BASE_SCHEDULE)
-    return withBackup(state, { base: base && { ...base, attempts: base.attempts + 1 } });
-  return withBackup(state, {
-    schedules: schedules.map((s) => (s.name === schedule ? { ...s, ...nextRun(s.cron, now) } : s)),
+export function withBackupCreated(state: State, step: StepOf<'createBackup'>, now: Millis): State {
+  const { schedule, storage } = step;
+  const copy = schedule === BASE_SCHEDULE ? undefined : storage;
+  if (schedule !== scheduleOn(BASE_SCHEDULE, copy)) {
+    const { schedules } = backupState(state);
+    return withBackup(state, {
+      schedules: schedules.map((s) => (s.name === schedule ? { ...s, ...nextRun(s.cron, now) } : s)),
+    });
+  }
+  if (step.renewal) return withRenewal(state, now, copy);
+  const { base } = baseRecordsOf(state, copy);
+  return withBaseRecords(state, copy, { base: base && { ...base, attempts: base.attempts + 1 } });
+}
+
+/** Changes with a restore, another storage, a new shard and another FCV. Each of them needs a new base. */
+const timelineOf = (input: Destination): string =>
+  stable([
+    input.state.restore?.restoredAt ?? null,
+    input.desired.backup?.pitr,
+    storageOf(input, input.desired.backup?.storage)?.location ?? null,
+    backedUpSets(input).map(({ name }) => name),
+    // A new shard reports the previous FCV for a while after it has joined.
+    input.state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv ?? null,
+    ...(isContinuous(input) ? ['continuous'] : []),
+  ]);
+
+/** `known` are the records of all destinations, so that a storage keeps its base when it becomes the main one or a copy. */
+function nextBase(input: Destination, known: readonly (BaseState | null)[]): BaseState {
+  const timeline = timelineOf(input);
+  const { base } = backupState(input.state);
+  if (base?.timeline !== timeline)
+    return known.find((each) => each?.timeline === timeline) ?? { timeline, since: input.now, attempts: 0 };
+  // The storage check may yet find the backup missing, and then it was a failed attempt. The oplog continues from it meanwhile.
+  return baseBackups(input).some((backup) => wasChecked(input, backup)) ? { ...base, attempts: 0 } : base;
+}
+
+export function updateBase(input: PlannerInput): State {
+  const { state, desired } = input;
+  const { copies: earlier = {}, ...backup } = backupState(state);
+  const known = [backup, ...Object.values(earlier)].map(({ base }) => base);
+  const [main, ...copies] = destinationsOf(input);
+  const base = desired.backup === undefined ? null : nextBase(main, known);
+  const coversRestore =
+    base?.timeline === backup.base?.timeline &&
+    baseBackups(main).some((each) => desired.backup?.pitr || wasChecked(main, each));
+  const records = copies.map((each) => [
+    each.copy,
+    { ...baseRecordsOf(state, each.copy), base: nextBase(each, known) },
+  ]);
+  return withBackup(copies.length === 0 && state.backup?.copies ? { ...state, backup } : state, {
+    base,
+    ...(coversRestore && { coveredRestore: state.restore?.restoredAt ?? null }),
+    ...(copies.length > 0 && { copies: Object.fromEntries(records) }),
   });
 }
 
-/** A restore, another main storage, a new shard and another FCV each need a new base. */
-export function updateBase(input: PlannerInput): State {
-  const { state, desired, now } = input;
-  if (desired.backup === undefined) return withBackup(state, { base: null });
-  const restoredAt = state.restore?.restoredAt ?? null;
-  const timeline = stable([
-    restoredAt,
-    desired.backup.pitr,
-    storageOf(input, desired.backup.storage)?.location ?? null,
-    backedUpSets(input).map(({ name }) => name),
-    // A new shard reports the previous FCV for a while after it has joined.
-    state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv ?? null,
-    ...(isContinuous(input) ? ['continuous'] : []),
-  ]);
-  const { base } = backupState(state);
-  if (base?.timeline !== timeline) return withBackup(state, { base: { timeline, since: now, attempts: 0 } });
-  if (!hasBase(input)) return state;
-  // The storage check may yet find the backup missing, and then it was a failed attempt. The oplog continues from it meanwhile.
-  if (!baseBackups(input).some((backup) => wasChecked(input, backup)))
-    return desired.backup.pitr ? withBackup(state, { coveredRestore: restoredAt }) : state;
+export const creationSteps = (input: PlannerInput): readonly BackupStep[] =>
+  destinationsOf(input).flatMap(creationOn);
 
-  return withBackup(state, { base: { ...base, attempts: 0 }, coveredRestore: restoredAt });
-}
-
-export function creationSteps(input: PlannerInput): readonly BackupStep[] {
+function creationOn(input: Destination): readonly BackupStep[] {
   const { state, desired, now } = input;
   const policy = desired.backup;
   if (policy === undefined) return [];
@@ -117,12 +154,12 @@ export function creationSteps(input: PlannerInput): readonly BackupStep[] {
   });
   const type = scheduled.length === 0 ? dueBaseType(input, policy.storage) : null;
   if (type === null) return scheduled;
-  const name = backupName(input, BASE_SCHEDULE, now);
+  const schedule = scheduleOn(BASE_SCHEDULE, input.copy);
   return [
     {
       kind: 'createBackup',
-      name,
-      schedule: BASE_SCHEDULE,
+      name: backupName(input, schedule, now),
+      schedule,
       type,
       storage: policy.storage,
       ...(!needsBase(input) && { renewal: true }),
@@ -171,8 +208,7 @@ function hasDamagedSnapshot(input: PlannerInput): boolean {
   return isDamaged || isSuspect || newest.state === 'Missing' || hasUnrepairedDamage(input, storage);
 }
 
-function renewalAfter(state: State, delayShare: number): Millis {
-  const { renewal } = backupState(state);
+function renewalAfter(state: State, renewal: BaseRecords['renewal'], delayShare: number): Millis {
   // The moves of a shard's removal do not recur, and a queued backup lets them go first.
   if (renewal === undefined || renewal.at < (state.lastMove?.at ?? 0)) return 0;
   return renewal.at + renewal.delay * delayShare;
@@ -183,7 +219,7 @@ export function nextRenewal(input: PlannerInput): Millis {
     baseRangeEnd(input).rangeEndCode === 'SegmentLost' ||
     goodBackups(input).at(-1)?.status.proof?.cause === 'Oplog';
   const followsDamage = hasDamagedSnapshot(input) || hasDamagedOplog;
-  return renewalAfter(input.state, followsDamage ? DAMAGE_DELAY_SHARE : 1);
+  return renewalAfter(input.state, backupState(input.state).renewal, followsDamage ? DAMAGE_DELAY_SHARE : 1);
 }
 
 /** The newest backup cannot be restored into this database, and a new one probably could. */
@@ -199,10 +235,10 @@ export const isRenewalDue = (input: PlannerInput): boolean =>
   (renewalReason(input) !== null || hasDamagedSnapshot(input) || needsReplacement(input)) &&
   input.now >= nextRenewal(input);
 
-export function withRenewal(state: State, now: Millis): State {
-  const { renewal } = backupState(state);
-  const recurring = renewal !== undefined && now - renewalAfter(state, 1) < 6 * renewal.delay;
-  return withBackup(state, {
+export function withRenewal(state: State, now: Millis, copy?: string): State {
+  const { renewal } = baseRecordsOf(state, copy);
+  const recurring = renewal !== undefined && now - renewalAfter(state, renewal, 1) < 6 * renewal.delay;
+  return withBaseRecords(state, copy, {
     renewal: { at: now, delay: recurring ? Math.min(2 * renewal.delay, MAX_DELAY) : FIRST_DELAY },
   });
 }

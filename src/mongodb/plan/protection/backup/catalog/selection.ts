@@ -166,6 +166,24 @@ export function selectBackup(
   return err(`${database} cannot be restored to ${formatMoment(second)}; ${available}`);
 }
 
+/** For each other storage, the snapshot of the same history from which that storage's oplog reaches the point. */
+export function twinsOf(
+  all: readonly Candidate[],
+  own: Status,
+  point: RestorePoint | undefined,
+): readonly Candidate[] {
+  const { source, prefix, storage, continuous } = own;
+  if (source === undefined || point === undefined || !continuous) return [];
+  const others = all.filter(
+    ({ status }) =>
+      status.continuous && status.prefix === prefix && status.storage !== storage && !status.problem,
+  );
+  return [...Map.groupBy(others, ({ status }) => status.storage).values()].flatMap((snapshots) => {
+    const chosen = selectBackup(snapshots, { database: source.name, ...point });
+    return chosen.ok ? chosen.value : [];
+  });
+}
+
 /** The topology and version fields of a clone's spec. */
 export function cloneShape(
   { source, featureCompatibilityVersion: version }: Status,

@@ -20,6 +20,7 @@ import {
   storageOf,
   storedBackups,
 } from '../catalog/backups.ts';
+import { destinationNames } from '../destinations.ts';
 import { fileLayoutOf } from '../fileLayout.ts';
 import { mountObstacle } from '../mounts.ts';
 import { backedUpSets, isContinuous } from '../state.ts';
@@ -250,7 +251,7 @@ function memberTask(
       name: desired.name,
       type: desired.type,
       fileLayout: fileLayoutOf(componentOf(desired, set)?.mongodConfig),
-      ...(isContinuous(input) && storage === desired.backup?.storage && { continuous: true }),
+      ...(isContinuous(input) && destinationNames(input).includes(storage) && { continuous: true }),
     },
     interrupts,
     ...(stallLimit !== null && { stallLimit }),

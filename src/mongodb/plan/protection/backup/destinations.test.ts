@@ -1,0 +1,135 @@
+import { expect, test } from 'vitest';
+import { Archived } from '../../../../../test/support/plan/archived.ts';
+import { DAY, HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
+import { isProblem } from '../../core/problems.ts';
+import { retentionLoss } from '../../preview/retention.ts';
+import { archivePruning } from './archive/retention.ts';
+import { creationSteps } from './catalog/schedules.ts';
+import { backupReports } from './problems.ts';
+import { backupSummary } from './status.ts';
+
+const DEAD = { problem: { reason: 'StorageUnavailable', message: 'no answer' } };
+
+function choose(db: Archived, storage: string, windows: Record<string, number>, window = DAY): void {
+  const copies = Object.entries(windows).map(([name, length]) => ({ storage: name, window: length }));
+  const continuous = { window, interval: 10 * SECOND, ...(copies.length > 0 && { copies }) };
+  db.desired = { ...db.desired, backup: { ...db.desired.backup!, storage, continuous } };
+}
+
+function withCopy(window = DAY): Archived {
+  const db = new Archived();
+  choose(db, 'main', { second: window });
+  db.wait();
+  db.snapshot('second');
+  return db;
+}
+
+const problemsOf = (db: Archived) =>
+  backupReports(db.scene())
+    .filter(isProblem)
+    .map(({ code, subject }) => `${code} ${subject}`);
+const summaryOf = (db: Archived) => backupSummary(db.scene(), db.plan()).backup!;
+const reachOf = (db: Archived) =>
+  summaryOf(db).destinations!.map(({ restorable }) => db.now - Date.parse(restorable.at(-1)!.to));
+
+test('each new copy gets an archive and a base snapshot of its own', () => {
+  const db = new Archived();
+  choose(db, 'main', { second: DAY, third: DAY });
+  db.wait();
+  expect(db.targets).toEqual(['main', 'second', 'third']);
+  expect(creationSteps(db.scene())).toMatchObject([
+    { schedule: '@base/second', storage: 'second' },
+    { schedule: '@base/third', storage: 'third' },
+  ]);
+  expect([summaryOf(db).pitr, problemsOf(db)]).toEqual([
+    'Running',
+    expect.arrayContaining(['WaitingForBase second', 'WaitingForBase third']),
+  ]);
+});
+
+test.each(['main', 'second'])('while %s fails, the other stays current, and it catches up', (storage) => {
+  const db = withCopy();
+  db.failing = [storage];
+  db.wait(HOUR);
+  expect(problemsOf(db)).toContain(`DestinationBehind ${storage}`);
+  expect(problemsOf(db).filter((text) => text.startsWith('Archive'))).toEqual([]);
+  expect(reachOf(db)).toEqual(storage === 'main' ? [HOUR, 0] : [0, HOUR]);
+  expect(summaryOf(db)).toMatchObject({
+    pitr: 'Running',
+    archive: { savedUntil: new Date(db.now).toISOString() },
+  });
+  db.failing = [];
+  db.wait();
+  expect(reachOf(db)).toEqual([0, 0]);
+});
+
+test('the writes count as unprotected only when every destination fails', () => {
+  const db = withCopy();
+  db.failing = ['main', 'second'];
+  db.wait();
+  expect(problemsOf(db)).toContain('ArchiveUploadFailing undefined');
+});
+
+test("the newest snapshot of each storage shows the archive's end, although another storage has a later one", () => {
+  const db = withCopy();
+  db.wait(2 * HOUR);
+  db.wait(MINUTE);
+  expect(db.backups.map(({ status }) => db.now - Date.parse(status.restorableUntil!))).toEqual([0, 0]);
+});
+
+test('a copy that becomes the main storage keeps its base and its range', () => {
+  const db = withCopy();
+  db.storage = { ...db.storage, ...DEAD };
+  db.failing = ['main'];
+  db.wait();
+  expect(db.targets).toEqual(['second', 'main']);
+  choose(db, 'second', {});
+  db.wait();
+  db.wait();
+  expect([db.targets, creationSteps(db.scene()), db.endReasons]).toEqual([['second'], [], [undefined]]);
+});
+
+test('a replaced copy gets the oplog until its successor has a base, and a removed one does not', () => {
+  const db = withCopy();
+  choose(db, 'main', { third: DAY });
+  db.wait(HOUR);
+  expect(db.targets).toEqual(['main', 'second', 'third']);
+  db.snapshot('third');
+  db.wait();
+  expect(db.targets).toEqual(['main', 'third']);
+  choose(db, 'main', {});
+  db.wait();
+  expect(db.targets).toEqual(['main']);
+});
+
+test('each storage keeps its own window, and a plan names what a shorter one deletes', () => {
+  const db = withCopy(4 * DAY);
+  for (let day = 0; day < 6; day++) {
+    db.wait(DAY);
+    for (const storage of ['main', 'second']) db.snapshot(storage);
+  }
+  const expired = db.expired().map((name) => db.backups.find((each) => each.name === name)!.status.storage);
+  expect(Map.groupBy(expired, String)).toEqual(
+    new Map([
+      ['main', Array(5).fill('main')],
+      ['second', Array(2).fill('second')],
+    ]),
+  );
+  const daysKept = archivePruning(db.scene()).map(
+    (step) => 'before' in step && Math.round((db.now - step.before) / DAY),
+  );
+  expect(daysKept).toEqual([1, 4]);
+  const before = db.scene();
+  choose(db, 'main', { second: DAY });
+  expect(retentionLoss(before, db.desired)).toMatch(/^3 backups .* and the restorable time from/);
+});
+
+test('locks that are not extended are reported when half of their period is left', () => {
+  const db = new Archived();
+  const protectedUntil = new Date(db.now + 30 * DAY).toISOString();
+  db.storage = { ...db.storage, locks: { lock: { mode: 'COMPLIANCE', days: 30 }, protectedUntil } };
+  db.wait(14 * DAY);
+  expect(problemsOf(db)).not.toContain('LocksExpiring main');
+  db.wait(2 * DAY);
+  expect(problemsOf(db)).toContain('LocksExpiring main');
+});

@@ -1,0 +1,115 @@
+/**
+ * A destination is a storage with a recovery window of its own: the main storage, or one of `spec.backup.copies`.
+ * The rules for bases, retention and problems are written for one storage, and are applied to each destination in turn.
+ */
+import type { PlannerInput } from '../../core/planner.ts';
+import type { ProblemDraft } from '../../core/problems.ts';
+import type { State } from '../../core/types.ts';
+import { backupState, withBackup } from './state.ts';
+import type { BackupRequest, BaseRecords, DesiredBackup } from './types.ts';
+
+/** The planner's input as it would be if this storage were the main one, and the other destinations did not exist. */
+export interface Destination extends PlannerInput {
+  /** Set for a copy. */
+  readonly copy?: string;
+}
+
+export const copiesOf = ({ desired }: Pick<PlannerInput, 'desired'>): readonly string[] =>
+  desired.backup?.continuous?.copies?.map(({ storage }) => storage) ?? [];
+
+/** The names of the main storage and of the copies. */
+export const destinationNames = (input: Pick<PlannerInput, 'desired'>): readonly string[] =>
+  input.desired.backup === undefined ? [] : [input.desired.backup.storage, ...copiesOf(input)];
+
+const cache = new WeakMap<PlannerInput, readonly [Destination, ...Destination[]]>();
+
+/** The main storage comes first. It also has the backups on storages that are no destination. */
+export function destinationsOf(input: PlannerInput): readonly [Destination, ...Destination[]] {
+  const policy = input.desired.backup;
+  const { copies, ...continuous } = policy?.continuous ?? { window: 0, interval: 0 };
+  if (policy === undefined || copies === undefined) return [input];
+  const destinations = cache.get(input) ?? [
+    destinationOf(input, { ...policy, continuous }, undefined),
+    ...copies.map(({ storage, window }) =>
+      destinationOf(input, { ...policy, storage, continuous: { ...continuous, window } }, storage),
+    ),
+  ];
+  cache.set(input, destinations);
+  return destinations;
+}
+
+/** The destination that has the backups on this storage. */
+export function destinationFor(input: PlannerInput, storage: string | undefined): Destination {
+  const [main, ...copies] = destinationsOf(input);
+  return copies.find(({ copy }) => copy === storage) ?? main;
+}
+
+function destinationOf(input: PlannerInput, policy: DesiredBackup, copy: string | undefined): Destination {
+  const { desired, observed, state } = input;
+  const copies = copiesOf(input);
+  const isOwn = (storage = ''): boolean =>
+    copy === undefined ? !copies.includes(storage) : storage === copy;
+  const hasBackup = ({ spec, status }: BackupRequest): boolean => isOwn(status.storage ?? spec.storage);
+  const schedules = policy.schedules.filter(({ storage }) => isOwn(storage));
+  return {
+    ...input,
+    ...(copy && { copy }),
+    desired: { ...desired, backup: { ...policy, schedules } },
+    observed: {
+      ...observed,
+      ...(observed.backup && {
+        backup: { ...observed.backup, backups: observed.backup.backups.filter(hasBackup) },
+      }),
+    },
+    state: stateOf(state, copy, isOwn),
+  };
+}
+
+function stateOf(state: State, copy: string | undefined, isOwn: (storage: string) => boolean): State {
+  const { base: _, renewal: __, archive, ...shared } = backupState(state);
+  const backup = { ...shared, ...baseRecordsOf(state, copy) };
+  if (archive === undefined) return { ...state, backup };
+  const { target, previous, copies, ...common } = archive;
+  const own = copy === undefined ? target : copies?.find(({ storage }) => storage === copy);
+  const pruned = Object.fromEntries(Object.entries(archive.pruned).filter(([storage]) => isOwn(storage)));
+  const targets = { ...(own && { target: own }), ...(copy === undefined && previous && { previous }) };
+  return { ...state, backup: { ...backup, archive: { ...common, ...targets, pruned } } };
+}
+
+/** Of this copy, or of the main storage. */
+export function baseRecordsOf(state: State, copy: string | undefined): BaseRecords {
+  const { base, renewal, copies } = backupState(state);
+  return copy === undefined ? { base, ...(renewal && { renewal }) } : (copies?.[copy] ?? { base: null });
+}
+
+export const withBaseRecords = (
+  state: State,
+  copy: string | undefined,
+  change: Partial<BaseRecords>,
+): State =>
+  withBackup(
+    state,
+    copy === undefined
+      ? change
+      : { copies: { ...backupState(state).copies, [copy]: { ...baseRecordsOf(state, copy), ...change } } },
+  );
+
+/** With several destinations, each problem says which one it concerns. */
+export function problemsOfEach(
+  input: PlannerInput,
+  find: (destination: Destination) => readonly (ProblemDraft | null)[],
+): readonly ProblemDraft[] {
+  return destinationsOf(input).flatMap((destination) => {
+    const problems = find(destination).filter((each) => each !== null);
+    if (destination === input) return problems;
+    const storage = destination.desired.backup?.storage ?? '';
+    return problems.map((problem) => ({
+      subject: storage,
+      ...problem,
+      message: `on BackupStorage ${storage}, ${problem.message}`,
+      remedies: (problem.remedies ?? []).map((remedy) =>
+        remedy.action === 'CreateBackup' && destination.copy ? { ...remedy, storage } : remedy,
+      ),
+    }));
+  });
+}

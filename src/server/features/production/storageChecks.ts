@@ -1,0 +1,43 @@
+/** Whether a database's backups would survive the loss of a storage, or of its keys. These findings have no command, so they only warn. */
+import type { ProductionFinding } from '../../../api/production.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import { destinationStorages } from '../../../model/kinds/recoveryWindow.ts';
+import { type Database, type Installation, storageOf } from './observe.ts';
+
+type Storage = StoredObject<'BackupStorage'>;
+
+/** Two prefixes of one bucket are lost together, and so are two directories of one server. */
+function placeOf({ spec }: Storage): string {
+  if (spec.type === 'Filesystem') return spec.path;
+  if (spec.type === 'SFTP') return spec.host;
+  return spec.type === 'Azure' ? spec.account : `${spec.type} ${spec.endpointUrl} ${spec.bucket}`;
+}
+
+/** Why the storage's keys may be able to destroy its backups; null if a test has shown that they cannot. */
+function exposureOf({ spec, status }: Storage, now: number): string | null {
+  const protection = status?.protection;
+  if (spec.type === 'Filesystem' || spec.type === 'SFTP') return 'the agents can delete its files';
+  if (protection === undefined) return 'Belay has not tested what its keys can delete';
+  if (protection.keysCanDelete) return 'its keys could permanently delete a test file';
+  const isLocked = protection.lock === undefined || Date.parse(protection.protectedUntil ?? '') > now;
+  return isLocked ? null : `the locks of its files end after ${protection.lock?.days}d, and are not extended`;
+}
+
+export function backupCopies(database: Database, installation: Installation): readonly ProductionFinding[] {
+  const names = database.spec.backup?.enabled ? destinationStorages(database.spec) : [];
+  const storages = names.flatMap((name) => storageOf(database, installation, name) ?? []);
+  if (storages.length === 0) return [];
+  const findings: ProductionFinding[] = [];
+  if (new Set(storages.map(placeOf)).size === 1)
+    findings.push({
+      message: `all of its restorable times are in one place, ${names.join(' and ')}`,
+      fix: 'add a BackupStorage in another account or region to spec.backup.copies',
+    });
+  const exposures = storages.map((each) => exposureOf(each, installation.now));
+  if (!exposures.includes(null))
+    findings.push({
+      message: `an attacker with Belay's keys may destroy all of its backups: ${storages.map(({ metadata }, i) => `on ${metadata.name}, ${exposures[i]}`).join('; ')}`,
+      fix: 'use an S3 bucket with Object Lock in compliance mode, and set spec.extendLocks of its BackupStorage',
+    });
+  return findings;
+}
