@@ -23,8 +23,8 @@ export const windowPolicy = (storage = 'disk', fields: Fields = {}): Fields => (
 });
 
 /** The BackupStorage is a directory named `disk`. */
-export async function startWithoutPbm(agents: readonly string[] = ['local']): Promise<Stack> {
-  const stack = await Stack.start({ agents, env: await resticEnvironment() });
+export async function startWithoutPbm(agents: readonly string[] = ['local'], env = {}): Promise<Stack> {
+  const stack = await Stack.start({ agents, env: { ...(await resticEnvironment()), ...env } });
   await applyPassword(stack);
   await stack.apply(
     documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: `${stack.dir}/backups`, ...ENCRYPTION }),

@@ -108,7 +108,7 @@ async function write(client: MongoClient): Promise<void> {
 }
 
 beforeAll(async () => {
-  await installRclone();
+  const rclone = await installRclone();
   const tools = await installMongoTools();
   [s3, stack] = await Promise.all([startS3(), startWithoutPbm()]);
   const client = s3Client(s3.storage());
@@ -153,7 +153,7 @@ beforeAll(async () => {
   ];
   await stack.stop();
 
-  stack = await startWithoutPbm();
+  stack = await startWithoutPbm(['local'], rclone);
   copy = join(stack.dir, 'copy', backup.prefix!);
   files = directoryFiles(copy, new AbortController().signal);
   env = {

@@ -12,7 +12,7 @@ export const stateRoutes = (deps: ApiDeps): readonly Endpoint[] =>
     setStateSchedule: ({ body }) => set(deps, body).then(() => read(deps)),
     deleteStateSchedule: async () => {
       await find(deps);
-      for (const key of [...COPY_KEYS, SCHEDULE_KEY]) await deps.store.update(key, { delete: true });
+      for (const key of [...COPY_KEYS, SCHEDULE_KEY]) await write(deps, key, undefined);
     },
   });
 
@@ -48,9 +48,16 @@ async function set(deps: ApiDeps, { copies: named, ...given }: StateScheduleRequ
   const old = await store.get(SCHEDULE_KEY);
   const main = { every: '1h', keepDays: 14, ...old?.spec, ...given, request: randomUUID() };
   const specs = [main, ...copies.map(({ namespace, storage }) => ({ ...main, namespace, storage }))];
-  for (const [i, key] of [SCHEDULE_KEY, ...COPY_KEYS].entries()) {
-    const spec = specs[i];
-    if (spec === undefined) await store.update(key, { delete: true });
-    else if ((await store.update(key, { spec })) === null) await store.create({ ...key, spec });
-  }
+  for (const [i, key] of [SCHEDULE_KEY, ...COPY_KEYS].entries()) await write(deps, key, specs[i]);
+}
+
+/** Creates or changes one schedule, or deletes it if there is no spec. */
+async function write(
+  { store }: ApiDeps,
+  key: typeof SCHEDULE_KEY,
+  spec: StoredSchedule['spec'] | undefined,
+): Promise<void> {
+  const exists = (await store.get(key)) !== null;
+  if (exists) await store.update(key, spec === undefined ? { delete: true } : { spec });
+  else if (spec !== undefined) await store.create({ ...key, spec });
 }
