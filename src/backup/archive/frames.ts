@@ -169,6 +169,9 @@ function isNotable(entry: Outline, sharded: boolean): boolean {
 const oldestOf = ([oldest]: ReadonlySet<bigint>): Millis | undefined =>
   oldest === undefined ? undefined : timeOf(oldest);
 
+/** A batch that goes to several storages is compressed once. */
+const framesByBatch = new WeakMap<Batch, Promise<Buffer>>();
+
 /** Collects oplog batches for one segment, and finds the entries that its name must mention. */
 export class SegmentDraft implements SegmentContents {
   readonly timeline: number;
@@ -195,7 +198,8 @@ export class SegmentDraft implements SegmentContents {
   }
 
   async add(batch: Batch, sharded = true): Promise<void> {
-    const compressing = frameOf(batch);
+    const compressing = framesByBatch.get(batch) ?? frameOf(batch);
+    framesByBatch.set(batch, compressing);
     this.#inspect(batch, sharded);
     const frame = await compressing;
     this.openSince = oldestOf(this.#open);

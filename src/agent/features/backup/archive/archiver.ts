@@ -25,6 +25,7 @@ import type { MemberStop } from '../method.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { appendNote, ProgressNotes } from './notes.ts';
 import { firstUnrestorable, nextAction, type RoundState } from './round.ts';
+import type { SharedReads } from './sharedReads.ts';
 import { Backlog, commitPoint, hasWritesFrom } from './source.ts';
 import type { StoppedWrites } from './stopWrites.ts';
 import { continueTimeline, fillGap, uploadOplog } from './upload.ts';
@@ -70,6 +71,8 @@ export interface ArchiveMember {
   readonly role: () => Role | null;
   /** Without an address, a client of the member itself. */
   readonly client: (peer?: string) => MongoClient;
+  /** Present while the member has several archives. */
+  readonly shared: () => SharedReads | undefined;
   readonly changed: () => void;
   readonly log: Log;
 }
@@ -219,7 +222,8 @@ export class Archiver {
       if (role === null) this.#standBy(null, startedAt);
       else await this.#round(role, startedAt).catch((error: unknown) => this.#fail(error));
       this.#startHousekeeping();
-      const due = startedAt + roundPeriod(this.#uploader, this.#goal.intervalMillis, this.#failures > 0);
+      const period = roundPeriod(this.#uploader, this.#goal.intervalMillis, this.#failures > 0);
+      const due = this.#member.shared()?.nextRound(startedAt, period) ?? startedAt + period;
       // A change of the member's role begins the next round at once.
       while (!this.#stopping && performance.now() < due && this.#member.role()?.isPrimary === role?.isPrimary)
         await sleep(Math.min(TICK, due - performance.now() + 1), undefined, { ref: false });
@@ -349,6 +353,7 @@ export class Archiver {
       member,
       peers: () => role.members.map(client),
       readConcern: 'majority',
+      shared: this.#member.shared(),
       sharded,
       until,
       uploaded,

@@ -1,4 +1,4 @@
-/** Runs an archiver for each storage in a member's goal. They share nothing, so one storage cannot delay another. */
+/** Runs an archiver for each storage in a member's goal. They share only reads of the oplog, so one storage cannot delay another. */
 
 import type { MongoClient } from 'mongodb';
 import { equalValues } from '../../../../base/equal.ts';
@@ -29,6 +29,7 @@ import {
 import { DEFAULT_QUIESCE, quiesceMillis } from '../../../core/process/quiesce.ts';
 import type { BackupMember, BackupMethod, MemberStop } from '../method.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
+import { SharedReads } from './sharedReads.ts';
 import { type Delays, stopWrites, stopWritesAtOnce } from './stopWrites.ts';
 
 interface RunningArchive {
@@ -41,6 +42,7 @@ export class MemberArchive implements BackupMethod {
   readonly #member: BackupMember;
   /** A long upload keeps its client, so none is closed for being idle. */
   readonly #clients = new ClientPool({ now: systemClock.now, at: () => () => {} });
+  readonly #shared = new SharedReads();
   /** The archives of the goal, and then those that have left it and report their last upload. */
   #archives: readonly RunningArchive[] = [];
 
@@ -87,6 +89,7 @@ export class MemberArchive implements BackupMethod {
       replicaSet: config.replicaSet,
       sharded: config.role !== 'replicaSet',
       role: () => this.#role(),
+      shared: () => (this.#archives.filter((each) => each.goal).length > 1 ? this.#shared : undefined),
       client: (peer) => this.#client(this.#member.config() ?? config, peer),
     };
     return { goal, archiver: new Archiver(member, goal) };

@@ -10,6 +10,7 @@ import { timestampAt } from '../../../../collections/oplog/timestamp.ts';
 import { RawDocument } from '../../../../collections/rawDocument.ts';
 import { OPLOG, oplogOf, STORAGE_STATS } from '../../../../driver/oplog.ts';
 import { discardedBuffers } from '../../../../internals/v8.ts';
+import type { SharedReads } from './sharedReads.ts';
 
 const BOUNDED = { timeoutMS: MINUTE, readPreference: 'primaryPreferred' } as const;
 export const LOCAL = { ...BOUNDED, readConcern: { level: 'local' } } as const;
@@ -79,34 +80,47 @@ function joinEntries(array: Buffer): { entries: Buffer; lastAt: number; count: n
   return { entries: array.subarray(0, filled), lastAt, count };
 }
 
+/** What to read from an oplog. */
+export interface Reading {
+  readonly until: Position;
+  /** `local` reads past the commit point. The caller must know that the entries up to `until` cannot be rolled back. */
+  readonly readConcern: 'majority' | 'local';
+  /** Present if the member has several archives. The entries may then end after `until`. */
+  readonly shared?: SharedReads | undefined;
+}
+
 /** The driver's cursor would need several times the memory and CPU. */
 async function* findBatches(
   client: MongoClient,
   from: Position,
-  until: Position,
-  level: 'majority' | 'local',
+  { until, readConcern: level, shared }: Reading,
 ): AsyncGenerator<Batch> {
-  for (let [start, batchSize] = [from, FIRST_BATCH]; start.ts < until.ts; ) {
-    const filter = { ts: { $gt: new Timestamp(start.ts), $lte: new Timestamp(until.ts) } };
+  let [start, batchSize] = [from, FIRST_BATCH];
+  const read = async (last: bigint): Promise<Batch | undefined> => {
+    const filter = { ts: { $gt: new Timestamp(start.ts), $lte: new Timestamp(last) } };
     const find = { find: OPLOG, filter, batchSize, singleBatch: true, readConcern: { level } };
     const { cursor } = await client.db('local').command(find, { ...BOUNDED, raw: true });
     const reply = new RawDocument(Buffer.from(cursor.buffer, cursor.byteOffset, cursor.length));
     const { entries, lastAt, count } = joinEntries(reply.rawField('firstBatch')!.value);
-    if (count === 0) return;
-    const end = positionOf(new RawDocument(entries.subarray(lastAt)));
-    yield { start, end, entries };
-    [start, batchSize] = [end, Math.min(8 * batchSize, Math.ceil((count * BATCH_BYTES) / entries.length))];
+    if (count === 0) return undefined;
+    batchSize = Math.min(8 * batchSize, Math.ceil((count * BATCH_BYTES) / entries.length));
+    return { start, end: positionOf(new RawDocument(entries.subarray(lastAt))), entries };
+  };
+  while (start.ts < until.ts) {
+    const batch = await (shared?.next(start, until.ts, read) ?? read(until.ts));
+    if (batch === undefined) return;
+    yield batch;
+    start = batch.end;
   }
 }
 
-/** The entries after `from`, up to `until`. The server reads the next batch while one is checked and used. */
+/** The entries after `from`. The server reads the next batch while one is checked and used. */
 export async function* batchesOf(
   client: MongoClient,
   from: Position,
-  until: Position,
-  level: 'majority' | 'local',
+  reading: Reading,
 ): AsyncGenerator<Batch> {
-  for await (const batch of readingAhead(findBatches(client, from, until, level))) {
+  for await (const batch of readingAhead(findBatches(client, from, reading))) {
     // mongod does not report that the beginning of a range is gone.
     if (!(await hasEntry(client, batch.start)))
       throw new Error('the oplog was overwritten before it was archived');

@@ -6,20 +6,17 @@ import type { Position, Segment } from '../../../../backup/archive/layout.ts';
 import type { ArchiveWriter } from '../../../../backup/archive/writer.ts';
 import type { StorageFiles } from '../../../../backup/storage/files.ts';
 import { type Bytes, MIB } from '../../../../base/units.ts';
-import { batchesOf, findPosition, hasEntry, openTransactions } from './source.ts';
+import { batchesOf, findPosition, hasEntry, openTransactions, type Reading } from './source.ts';
 
 /** A segment is held in memory until it is uploaded. */
 const SEGMENT_BYTES: Bytes = 4 * MIB;
 
-interface Upload {
+interface Upload extends Reading {
   readonly writer: ArchiveWriter;
   readonly files: StorageFiles;
   readonly member: MongoClient;
   readonly peers: () => readonly MongoClient[];
   readonly sharded: boolean;
-  readonly until: Position;
-  /** `local` reads past the commit point. The caller must know that the entries up to `until` cannot be rolled back. */
-  readonly readConcern: 'majority' | 'local';
   /** Called after each segment. Returns whether to continue. */
   readonly uploaded: (segment: Segment) => Promise<boolean>;
 }
@@ -67,7 +64,7 @@ export async function fillGap({ after, until }: Gap, source: Omit<Upload, 'until
 
 /** One segment is uploaded while the next is compressed, and the server reads a batch meanwhile. */
 async function copy(
-  { writer, files, sharded, until, readConcern, uploaded }: Upload,
+  { writer, files, sharded, uploaded, ...reading }: Upload,
   server: MongoClient,
   timeline: number,
   start: Position,
@@ -75,7 +72,7 @@ async function copy(
 ): Promise<void> {
   let draft = new SegmentDraft(timeline, start, open);
   let uploading = Promise.resolve(true);
-  const batches = batchesOf(server, start, until, readConcern);
+  const batches = batchesOf(server, start, reading);
   for (let next = await batches.next(); !next.done; ) {
     [next] = await Promise.all([batches.next(), draft.add(next.value, sharded)]);
     if (!next.done && draft.plainBytes < SEGMENT_BYTES) continue;
