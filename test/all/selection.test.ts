@@ -22,9 +22,9 @@ test('every real and Kubernetes file, also a new one, is in the core or in exact
   for (const file of files) expect(runs.filter((run) => run.has(file)).length, file.id).toBe(expected(file));
 });
 
-test('by the recorded costs, the slow files of any run of CI take two cores at most 18 minutes', () => {
+test('by the recorded costs, the slow files of any run of CI take two cores at most 14 minutes', () => {
   for (let share = 1; share <= SHARES; share++)
-    expect(cpuSecondsOf(ciFiles(SLOW, share)) / 2).toBeLessThan(18 * 60);
+    expect(cpuSecondsOf(ciFiles(SLOW, share)) / 2).toBeLessThan(14 * 60);
 });
 
 test('the core has a recovery window', () => {

@@ -1,6 +1,5 @@
 // @builds 7.0 8.0 8.3
 // @module-tag real-periods
-// @module-tag core
 /** Takes over two data members and an arbiter. The tests build on each other. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,5 +1,4 @@
 // @builds 7.0 8.0 8.3
-// @module-tag core
 /** A recovery window from its first snapshot to its retention, on a host that cannot install PBM. */
 import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,4 +1,3 @@
-// @module-tag core
 /** A recovery by import and clone after everything except the bucket is lost. The tests build on each other. */
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,3 @@
-// @module-tag core
 // @module-tag restore
 /** Snapshot restores that fail, are cancelled or are interrupted, on a standalone. The tests build on each other. */
 import { chmodSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
