@@ -54,10 +54,10 @@ export function authorizeDocument(
   if (textAt(document, 'kind') === 'BackupStorage') authorizeStorage(by, role, document);
 }
 
-/** A team may limit the rate of a migration that an admin has started for it, and remove it. */
+/** A team may tune a migration that an admin has started for it, and remove it. */
 function changesMigrationSource(document: unknown, current: StoredObject | null): boolean {
   const sourceOf = (object: unknown): unknown => {
-    const { maxBytesPerSecond: _, ...source } = mapAt(object, 'spec', 'migration');
+    const { maxBytesPerSecond: _, ignoreWritesTo: __, ...source } = mapAt(object, 'spec', 'migration');
     return source;
   };
   const isSet = valueAt(document, ['spec', 'migration']) != null;

@@ -141,6 +141,7 @@ function Destinations({ database }: DatabaseProps): ReactNode {
   return (
     <Card title="Destinations">
       <Table
+        empty="No storages."
         rows={backup.destinations}
         rowKey={({ storage }) => storage}
         columns={{

@@ -46,7 +46,8 @@ async function set(deps: ApiDeps, { copies: named, ...given }: StateScheduleRequ
     ({ namespace, storage }) => namespace !== given.namespace || storage !== given.storage,
   );
   const old = await store.get(SCHEDULE_KEY);
-  const main = { every: '1h', keepDays: 14, ...old?.spec, ...given, request: randomUUID() };
+  const { every = old?.spec.every ?? '1h', keepDays = old?.spec.keepDays ?? 14 } = given;
+  const main = { ...given, every, keepDays, request: randomUUID() };
   const specs = [main, ...copies.map(({ namespace, storage }) => ({ ...main, namespace, storage }))];
   for (const [i, key] of [SCHEDULE_KEY, ...COPY_KEYS].entries()) await write(deps, key, specs[i]);
 }
