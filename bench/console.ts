@@ -14,7 +14,7 @@ export const withoutMongodb = true;
 const ROUNDS = Number(process.env['BELAY_BENCH_ROUNDS'] ?? 5);
 
 async function serve(size: number): Promise<ApiRig> {
-  const spec = clusterSpec();
+  const spec = clusterSpec({});
   const api = await makeApi((deps) => {
     const informer = new Informer({ ...deps, kinds: [] });
     for (let i = 0; i < size; i++)

@@ -3,6 +3,7 @@
  * uids, so that the stored state matches the fake agents' reports. As after an upgrade from 0.1.0, the databases
  * share the control-plane CA.
  */
+
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { type MemberItem, makeSigningRequest } from '../src/channel/index.ts';
@@ -11,22 +12,27 @@ import { DEFAULT_VERSION, type MongoDBSpec, validate } from '../src/model/index.
 import { UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
 import { Credentials } from '../src/mongodb/effects/core/credentials.ts';
 import { CLUSTER_FINALIZER, USER_FINALIZER } from '../src/mongodb/effects/core/names.ts';
+import { keySecretsOf, passwordSecretOf } from '../src/mongodb/effects/protection/backup/storage/storages.ts';
 import { userHash } from '../src/mongodb/plan/changes/users/users.ts';
 import type { Desired, State } from '../src/mongodb/plan/core/types.ts';
 import { desiredFrom } from '../src/mongodb/plan/spec/desired.ts';
 import { openCertificateAuthority } from '../src/security/ca.ts';
 import { readKeyFile } from '../src/security/master-key.ts';
 import { openSecrets } from '../src/security/secrets.ts';
+import type { Secrets } from '../src/security/types.ts';
 import { masterKeyFile, storeUrlOf } from '../src/server/auth/masterKey.ts';
 import { systemClock } from '../src/server/core/clock.ts';
 import { openStore } from '../src/store/open.ts';
 import { replicaSet, user } from '../test/support/documents.ts';
 import { singleCa } from '../test/support/effects/singleCa.ts';
 import { running, seen } from '../test/support/plan/fixtures.ts';
+import { fillWindow, PER_STORAGE, STORAGE, storageOf, windowOf } from './fleetWindows.part.ts';
 
 export interface FleetSize {
   readonly hosts: number;
   readonly clusters: number;
+  /** If present, every database has a recovery window, whose stored snapshots precede this time. */
+  readonly windowsSince?: number;
 }
 
 export const MEMBERS = 3;
@@ -108,7 +114,8 @@ export const desiredOf = (uid: string, index: number, spec: unknown): Desired =>
     spec: spec as MongoDBSpec,
   });
 
-export const clusterSpec = (): unknown => admitted(replicaSet('c', { version: DEFAULT_VERSION }));
+export const clusterSpec = ({ windowsSince }: Pick<FleetSize, 'windowsSince'>, index = 0): unknown =>
+  admitted(replicaSet('c', { version: DEFAULT_VERSION, ...(windowsSince && windowOf(index)) }));
 
 // ── the store ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -123,7 +130,9 @@ export async function fillStore(
   try {
     const secrets = await openSecrets(store, await readKeyFile(masterKeyFile(dataDir)));
     const ca = await openCertificateAuthority(secrets, systemClock, { organization: 'Belay' });
-    const spec = clusterSpec();
+    const spec = clusterSpec(size);
+    for (let i = 0; size.windowsSince && i < size.clusters; i += PER_STORAGE)
+      await fillStorage(store, secrets, storageOf(i));
     const parts = {
       store,
       spec,
@@ -148,6 +157,19 @@ export async function fillStore(
   }
 }
 
+async function fillStorage(store: Store, secrets: Secrets, name: string): Promise<void> {
+  const key = { kind: 'BackupStorage', namespace: 'default', name } as const;
+  const spec = admitted({
+    apiVersion: 'belay.dev/v1',
+    kind: key.kind,
+    metadata: { name: key.name },
+    spec: STORAGE,
+  });
+  const storage = await store.create({ ...key, spec });
+  for (const secret of [...keySecretsOf(storage), passwordSecretOf(storage) ?? ''])
+    await secrets.ensure(secret, () => 'the keys of the fleet');
+}
+
 interface Parts {
   readonly store: Store;
   readonly spec: unknown;
@@ -157,7 +179,8 @@ interface Parts {
 }
 
 async function fillCluster(parts: Parts, size: FleetSize, index: number): Promise<string> {
-  const { store, spec } = parts;
+  const { store } = parts;
+  const spec = size.windowsSince ? clusterSpec(size, index) : parts.spec;
   const key = { namespace: 'default', name: clusterName(index) };
   const object = await store.create({ kind: 'MongoDB', ...key, spec, finalizers: [CLUSTER_FINALIZER] });
   const { uid } = object.metadata;
@@ -165,6 +188,14 @@ async function fillCluster(parts: Parts, size: FleetSize, index: number): Promis
   const state = recordOf(size, index, want);
   const known = await fillUser(parts, index, want, state);
   await parts.credentials.ensure(uid);
+  if (size.windowsSince)
+    await fillWindow(
+      store,
+      { uid, name: key.name, version: want.version },
+      state,
+      size.windowsSince,
+      storageOf(index),
+    );
   await store.commit({ state: { uid, version: 0, value: { ...state, users: [known] } } });
   return uid;
 }

@@ -58,7 +58,8 @@ export async function withFleet<T>(
     const started = await startServer(stack);
     agents = new FakeAgents(root, writeFleet(stack.dir, fleet));
     await converged(stack, size, started);
-    await untilIdle(stack);
+    // An archive that advances is written to the status.
+    if (!size.windowsSince) await untilIdle(stack);
     return await measure({ stack, agents, size });
   } finally {
     agents?.stop();

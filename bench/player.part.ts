@@ -16,7 +16,17 @@ import { type MonitorQuery, SAMPLE_INTERVAL, SAMPLES_KEPT } from '../src/protoco
 import { peaksOf } from '../src/protocol/peaks.ts';
 import { systemClock } from '../src/server/core/clock.ts';
 import { noisySample } from '../test/support/history.ts';
-import { clusterSpec, desiredOf, type FleetFile, hostName, hostOf, itemsOf, recordOf } from './fleet.part.ts';
+import {
+  clusterName,
+  clusterSpec,
+  desiredOf,
+  type FleetFile,
+  hostName,
+  hostOf,
+  itemsOf,
+  recordOf,
+} from './fleet.part.ts';
+import { ARCHIVE_PERIOD, WINDOW_FEATURES, Windows } from './fleetWindows.part.ts';
 
 export type ToPlayer = { readonly t: 'report'; readonly perSecond: number };
 export type FromPlayer =
@@ -45,29 +55,40 @@ const SIZES = [{ ageMillis: 0, largest: ['shop', 'config', 'admin'].map((name) =
 function main(file: string): void {
   const fleet = JSON.parse(readFileSync(file, 'utf8')) as FleetFile;
   const members = membersByHost(fleet);
+  const { windowsSince } = fleet.size;
+  const databases = fleet.uids.map((uid, i) => ({ uid, name: clusterName(i), version: fleet.version }));
+  const windows = windowsSince ? new Windows(windowsSince, databases) : undefined;
   const connected = new Set<number>();
   const connections = members.map((own, host) =>
-    connect(fleet, host, own, () => {
+    connect(fleet, host, own, windows, () => {
       connected.add(host);
       if (connected.size === fleet.size.hosts) tell({ t: 'connected', hosts: connected.size });
     }),
   );
   const all = members.flatMap((own, host) => [...own.keys()].map((serviceId) => ({ serviceId, host })));
+  const send = ({ serviceId, host }: Placed): void => connections[host]?.memberChanged(serviceId);
+  const primaries = all.filter(({ serviceId }) => serviceId.endsWith('-0'));
+  if (windows)
+    inTurn(primaries, (1_000 * primaries.length) / ARCHIVE_PERIOD, ({ serviceId, host }) => {
+      members[host]?.set(serviceId, windows.next(members[host].get(serviceId) as MemberItem));
+      send({ serviceId, host });
+    });
   let stop = (): void => {};
   process.on('message', ({ perSecond }: ToPlayer) => {
     stop();
-    stop = perSecond === 0 ? () => {} : report(connections, all, perSecond);
+    stop = perSecond === 0 ? () => {} : inTurn(all, perSecond, send);
   });
   process.on('disconnect', () => process.exit());
 }
 
 function membersByHost(fleet: FleetFile): readonly Map<string, MemberItem>[] {
   const hosts = Array.from({ length: fleet.size.hosts }, () => new Map<string, MemberItem>());
-  const spec = clusterSpec();
+  const spec = clusterSpec(fleet.size);
   fleet.uids.forEach((uid, cluster) => {
     const want = desiredOf(uid, cluster, spec);
     itemsOf(recordOf(fleet.size, cluster, want), want).forEach((item, i) => {
-      hosts[hostOf(fleet.size, cluster, i)]?.set(item.facts.serviceId, item);
+      const facts = { ...item.facts, ...(fleet.size.windowsSince && { features: WINDOW_FEATURES }) };
+      hosts[hostOf(fleet.size, cluster, i)]?.set(facts.serviceId, { ...item, facts });
     });
   });
   return hosts;
@@ -76,18 +97,24 @@ function membersByHost(fleet: FleetFile): readonly Map<string, MemberItem>[] {
 function connect(
   fleet: FleetFile,
   host: number,
-  members: ReadonlyMap<string, MemberItem>,
+  members: Map<string, MemberItem>,
+  windows: Windows | undefined,
   onConnected: () => void,
 ): AgentConnection {
   const { urls, caPem, keyPem } = fleet;
   const certificatePem = fleet.certificates[host] as string;
-  return connectAgent({
+  const connection: AgentConnection = connectAgent({
     urls,
     identity: () => ({ host: hostName(host), keyPem, certificatePem, caPem }),
     handlers: {
       publish: async () => {},
-      run: async (serviceId, { kind }) => {
-        tell({ t: 'run', serviceId, kind, at: now() });
+      ...(windows && { storage: async (command) => windows.answer(command) }),
+      run: async (serviceId, command) => {
+        tell({ t: 'run', serviceId, kind: command.kind, at: now() });
+        if (windows) {
+          members.set(serviceId, windows.next(members.get(serviceId) as MemberItem, command));
+          connection.memberChanged(serviceId);
+        }
         return { kind: 'done', result: {} };
       },
       startOperation: async () => {},
@@ -113,6 +140,7 @@ function connect(
     log: quiet,
     onConnected,
   });
+  return connection;
 }
 
 function stateOf(fleet: FleetFile, host: number, members: ReadonlyMap<string, MemberItem>): AgentState {
@@ -129,26 +157,21 @@ function stateOf(fleet: FleetFile, host: number, members: ReadonlyMap<string, Me
       fingerprint: hostName(host),
       executables: { mongod: [fleet.version] },
       labels: {},
-      features: ['history', 'metricDetails'],
+      features: fleet.size.windowsSince ? WINDOW_FEATURES : ['history', 'metricDetails'],
     }),
     members: () => [...members.values()],
     member: (serviceId) => members.get(serviceId) ?? null,
   };
 }
 
-/** Repeats the members' unchanged reports in turn. */
-function report(
-  connections: readonly AgentConnection[],
-  all: readonly { readonly serviceId: string; readonly host: number }[],
-  perSecond: number,
-): () => void {
+type Placed = { readonly serviceId: string; readonly host: number };
+
+/** Calls `visit` for one member after the other, until the returned function is called. */
+function inTurn(all: readonly Placed[], perSecond: number, visit: (member: Placed) => void): () => void {
   let next = 0;
   let owed = 0;
   const timer = setInterval(() => {
-    for (owed += perSecond / PORTIONS; owed >= 1; owed--) {
-      const { serviceId, host } = all[next++ % all.length] as (typeof all)[number];
-      connections[host]?.memberChanged(serviceId);
-    }
+    for (owed += perSecond / PORTIONS; owed >= 1; owed--) visit(all[next++ % all.length] as Placed);
   }, 1_000 / PORTIONS);
   return () => clearInterval(timer);
 }

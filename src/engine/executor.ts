@@ -194,8 +194,9 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     if (ready.length === 0) {
       const result = await this.#requeue(run, subject, observed, plan);
       const { object, state } = subject;
-      if (plan.converged && plan.retryAt === undefined && inputs !== null)
-        run.cache.idle = { object, state, inputs, until: monotonicNow(clock) + RESYNC_PERIOD };
+      const idleFor = Math.min(RESYNC_PERIOD, (plan.retryAt ?? Number.POSITIVE_INFINITY) - clock.now());
+      if (plan.converged && inputs !== null)
+        run.cache.idle = { object, state, inputs, until: monotonicNow(clock) + idleFor };
       return result;
     }
     // The object may have changed while locks were acquired.
@@ -234,7 +235,8 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     if (idle.object !== object && needsReconcile({ before: idle.object, after: object })) return null;
     cache.idle = { ...idle, object };
     const inputs = provider.cachedInputs?.(this.#subject(run)) ?? null;
-    return inputs !== null && sameReferences(inputs, idle.inputs) ? this.#routineTime(run, true, now) : null;
+    if (inputs === null || !sameReferences(inputs, idle.inputs)) return null;
+    return Math.min(this.#routineTime(run, true, now), now + idle.until - monotonicNow(clock));
   }
 
   #countConverged({ uid, cache }: Reconcile<State, Step>, converged: boolean): void {

@@ -168,6 +168,22 @@ test('a change during an observation is seen by the next reconcile, not after fi
   await engine.close();
 });
 
+test('with unchanged inputs, a plan that is due again at a time is made then, and not before', async () => {
+  const inputs = [{}];
+  const times: number[] = [];
+  const { steady, engine } = await scene({ cachedInputs: () => inputs }, (toy) => ({
+    plan: (subject, observed, now) => {
+      times.push(now);
+      return { ...toy.plan(subject, observed, now), retryAt: now + 100 * SECOND };
+    },
+  }));
+  await steady.advance(SECOND);
+  const last = times.at(-1)!;
+  for (let i = 0; i < 120; i++) await steady.advance(SECOND);
+  expect(times.filter((time) => time > last)).toEqual([last + 100 * SECOND]);
+  await engine.close();
+});
+
 test('S9 objects whose lease was lost are dropped from the cache and the converged count', async () => {
   const { steady, store, engine, metrics } = await scene({});
   expect(metrics.converged).toBe(1);

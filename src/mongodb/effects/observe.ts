@@ -44,7 +44,12 @@ import type { ReconnectGrace } from './core/reconnectGrace.ts';
 import { observeReleases, type ReleaseDeps } from './core/releases.ts';
 import { externalLocks, observeAdoption } from './external/adoption/observe.ts';
 import { observeMigration } from './external/migration/observe.ts';
-import { type BackupDeps, observeBackups, usesBackups } from './protection/backup/observe.ts';
+import {
+  type BackupDeps,
+  cachedBackupInputs,
+  observeBackups,
+  usesBackups,
+} from './protection/backup/observe.ts';
 import { observeRehearsals, openRehearsals } from './protection/rehearsal/objects.ts';
 import { observeRestores } from './protection/restore/objects.ts';
 import { isDeclaredLost } from './repair/lostHosts.ts';
@@ -151,14 +156,15 @@ export function reconnectDeadline(deps: ObserveDeps, { state }: Cluster): Millis
  */
 export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unknown[] | null {
   const { object, state } = cluster;
-  if (state.pending.length > 0 || needsServices(cluster) || usesBackups(deps, cluster)) return null;
+  if (state.pending.length > 0 || needsServices(cluster)) return null;
   if (preflightsNeeded(state, cluster.desired).length > 0 || isAdopting(state)) return null;
   if (cluster.desired.migration !== undefined || state.patch?.attempt !== undefined) return null;
   if (state.rehearsal !== undefined || openRehearsals(deps.backupIndex, object).length > 0) return null;
   const certificates = deps.certificates.cached(cluster);
   const authority = deps.credentials.cachedAuthority(state.uid);
-  if (certificates === undefined || authority === null) return null;
-  const parts: unknown[] = [certificates, deps.releases?.known];
+  const backups = usesBackups(deps, cluster) ? cachedBackupInputs(deps, cluster) : [];
+  if (certificates === undefined || authority === null || backups === null) return null;
+  const parts: unknown[] = [certificates, deps.releases?.known, ...backups];
   for (const { host, serviceId } of state.members) {
     if (host === null || serviceId === null) return null;
     const report = deps.agents.host(host);

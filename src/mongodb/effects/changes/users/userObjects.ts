@@ -161,6 +161,10 @@ export class UserSecrets {
     this.#secrets = secrets;
   }
 
+  get changes(): number {
+    return this.#changes;
+  }
+
   /** Invalidates the fingerprints of the secrets with this prefix. */
   changed(name: string): void {
     this.#changes++;

@@ -34,6 +34,7 @@ import {
   storageNamesOf,
 } from './catalog/objects.ts';
 import { failuresOf } from './catalog/restoreMarks.ts';
+import { type CheckResults, resultsFor, storageInputs } from './storage/checkResults.ts';
 import { observeDirectories } from './storage/storagePaths.ts';
 import { folderOf, type Storages, unreportedOf } from './storage/storages.ts';
 
@@ -61,6 +62,32 @@ export const usesBackups = ({ backupIndex }: BackupDeps, { object, desired, stat
   backupIndex.restoresOf(object).length > 0 ||
   backupIndex.backupsNaming(desired).some((backup) => isBackupOf(backup, object));
 
+/** The objects behind `observeBackups` for a database that only keeps its recovery window. Null if it does more. */
+export function cachedBackupInputs(
+  { informer, backupIndex, storages }: BackupDeps,
+  { object, desired, state }: Cluster,
+): readonly unknown[] | null {
+  const { restore, retired = [], backup } = state;
+  if (desired.backup?.continuous === undefined || restore?.active || awaitsClone(state) || retired.length > 0)
+    return null;
+  const restores = backupIndex.restoresOf(object);
+  if (restores.some(({ status }) => status?.finishedAt === undefined)) return null;
+  const backups = backupIndex.backupsNaming(desired);
+  const names = new Set([
+    ...storageNamesOf(object),
+    ...Object.keys(backup?.archive?.pruned ?? {}),
+    ...backups.flatMap(({ spec, status }) => status?.storage ?? spec.storage ?? []),
+  ]);
+  const { namespace } = desired;
+  const used = [...names].flatMap((name) => informer.get({ kind: 'BackupStorage', namespace, name }) ?? []);
+  return [
+    storages.secretChanges,
+    ...restores,
+    ...backups,
+    ...used.flatMap((storage) => storageInputs(storage, backups)),
+  ];
+}
+
 export async function observeBackups(
   deps: BackupDeps,
   { object, desired, state }: Cluster,
@@ -85,7 +112,10 @@ export async function observeBackups(
   const cas = [...own, ...borrowed].flatMap(({ spec }) => (spec.type === 'S3' ? (spec.caBundle ?? []) : []));
   const storages = new Map<string, ObservedStorage>();
   for (const storage of [...own, ...storagesToPrune(informer, namespace, state, names)])
-    storages.set(storage.metadata.name, await observeStorage(deps, storage, state.backupPrefix));
+    storages.set(storage.metadata.name, {
+      ...(await observeStorage(deps, storage, state.backupPrefix)),
+      ...resultsFor(storage, backups),
+    });
   refuseSharedLocations(storages, destinationNames({ desired }));
   const hosts = state.members.flatMap(({ host }) => agents.host(host ?? '')?.facts ?? []);
   return {
@@ -207,16 +237,8 @@ async function observeStorage(
   { storages }: BackupDeps,
   storage: StorageObject,
   prefix: string,
-): Promise<ObservedStorage> {
-  const {
-    observedGeneration,
-    lastChecked,
-    conditions = [],
-    missing = [],
-    findings = [],
-    unchecked = [],
-    hostsWithoutMarker = [],
-  } = storage.status ?? {};
+): Promise<Omit<ObservedStorage, keyof CheckResults>> {
+  const { observedGeneration, lastChecked, conditions = [], hostsWithoutMarker = [] } = storage.status ?? {};
   const failed = conditions.find(({ type, status }) => type === 'Ready' && status === 'False');
   return {
     location: storageLocation(folderOf(storage.spec, prefix)),
@@ -229,9 +251,6 @@ async function observeStorage(
         ? Date.parse(lastChecked)
         : null,
     problem: failed === undefined ? null : { reason: failed.reason, message: failed.message },
-    missing,
-    findings,
-    unchecked,
     hostsWithoutMarker,
     ...(storage.spec.type === 'S3' &&
       storage.spec.extendLocks && { locks: storage.status?.protection ?? {} }),

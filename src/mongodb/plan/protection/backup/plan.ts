@@ -1,5 +1,6 @@
 /** Adds backup steps to a plan. They run beside the other planners' steps, and leave the database Ready. */
 
+import type { Millis } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
 import { sentJobs } from '../../core/activity/backup.ts';
 import { awaitsTerm } from '../../core/activity/clients.ts';
@@ -11,6 +12,7 @@ import { FAILED_JOB, JOB_STEP } from '../../core/stepNames.ts';
 import { componentOf } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { backupLeader } from './agents.ts';
+import { archiveObstacle, lateAt } from './archive/archive.ts';
 import {
   backupsOf,
   isSnapshot,
@@ -23,7 +25,7 @@ import { searchSteps } from './catalog/missingData.ts';
 import { expiredBackups } from './catalog/retention.ts';
 import { creationSteps } from './catalog/schedules.ts';
 import { storageSearchSteps } from './catalog/uncatalogued.ts';
-import { destinationNames } from './destinations.ts';
+import { destinationNames, destinationsOf } from './destinations.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { goalSteps } from './goals.ts';
 import { reportOf, taskTarget } from './jobs.ts';
@@ -39,7 +41,7 @@ import {
 } from './queue.ts';
 import { requestedLock } from './snapshots/snapshotLock.ts';
 import { failingUpload, snapshotTask } from './snapshots/snapshots.ts';
-import { backedUpSets, backupState, policyOf } from './state.ts';
+import { backedUpSets, backupState, isContinuous, policyOf } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, RunningJob } from './types.ts';
 
 export function planBackups(input: QueueInput, others: Plan): Plan {
@@ -55,7 +57,7 @@ export function planBackups(input: QueueInput, others: Plan): Plan {
   const pending = job !== null || state.retries.length > 0 || unfinishedBackups(input).length > 0;
   const times = [
     plan.retryAt ?? 0,
-    pending ? soon(input) : now + timingOf(input.desired).convergedInterval,
+    pending ? soon(input) : nextCheck(input),
     ...schedules.map(({ next }) => next),
   ];
   const timed = {
@@ -66,6 +68,14 @@ export function planBackups(input: QueueInput, others: Plan): Plan {
   if (steps.length === 0) return timed;
   const act = plan.act ?? { kind: 'act', because: 'Backup', detail: 'backups', steps: [] };
   return { ...timed, act: { ...act, steps: [...act.steps, ...steps] }, converged: false };
+}
+
+/** An archive that advances causes a reconcile with each report, so only its becoming late needs a timer. */
+function nextCheck(input: PlannerInput): Millis {
+  const routine = input.now + timingOf(input.desired).convergedInterval;
+  const isSteady =
+    isContinuous(input) && destinationsOf(input).every((each) => archiveObstacle(each) === null);
+  return isSteady ? Math.max(routine, Math.min(...destinationsOf(input).map(lateAt))) : routine;
 }
 
 /** The plan as the database's status shows it. */

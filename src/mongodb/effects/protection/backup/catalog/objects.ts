@@ -141,9 +141,12 @@ export class BackupIndex extends ObjectIndex<string> {
 
   /** Oldest first. */
   #group<Relation extends keyof Relations>(relation: Relation, of: Named): readonly Relations[Relation][] {
-    const order = ({ metadata }: StoredObject): string => `${metadata.creationTimestamp} ${metadata.name}`;
+    const isOlder = ({ metadata: a }: StoredObject, { metadata: b }: StoredObject): boolean =>
+      a.creationTimestamp === b.creationTimestamp
+        ? a.name < b.name
+        : a.creationTimestamp < b.creationTimestamp;
     const group = this.group(`${relation}/${pathOf(of)}`);
-    return (group as Relations[Relation][]).sort((a, b) => (order(a) < order(b) ? -1 : 1));
+    return (group as Relations[Relation][]).sort((a, b) => (isOlder(a, b) ? -1 : 1));
   }
 }
 

@@ -26,6 +26,7 @@ import {
 import { mayHaveFinished, unreportedBackups } from '../catalog/unreportedBackups.ts';
 import type { ReconcilerDeps } from '../observe.ts';
 import { flawOf, snapshotVerdict, wasPasswordInUse } from '../snapshots/storageSnapshots.ts';
+import { resultsFor } from './checkResults.ts';
 import { storageHosts } from './storageHosts.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
 import { CHECK_INTERVAL, FolderListings, type Listing } from './storageListings.ts';
@@ -132,14 +133,14 @@ export class StorageChecks implements Reconciler {
       );
       const marker = markerFileOf(object, identity);
       const resolve = async (folder: string): Promise<StorageTarget> => {
-        const storage = await storages.resolve(namespace, name, folder);
+        const storage = await storages.resolveIn(object, folder);
         return storage.type === 'filesystem' && marker ? { ...storage, marker } : storage;
       };
       const [storage, hosts] = [await resolve(''), storageHosts({ users })];
       const withRestic = passwordSecretOf(object) !== null;
       ({ restic } = succeeded(await storages.run({ kind: 'check', storage, withRestic }, hosts)));
       if (flaw !== null) passwordInUse ||= await this.#holdsSnapshots(storage, hosts);
-      listings = await this.#list(object, backups, doubtful, resolve, now);
+      listings = await this.#list(object, users, backups, doubtful, resolve, now);
       missing = listings.flatMap((listing) => listing.missing);
       findings = listings.flatMap((listing) => listing.findings);
       unreported = listings.flatMap((listing) => listing.unreported ?? []);
@@ -245,6 +246,7 @@ export class StorageChecks implements Reconciler {
 
   async #list(
     object: StorageObject,
+    users: readonly StorageUser[],
     backups: readonly BackupObject[],
     doubtful: readonly BackupObject[],
     resolve: (folder: string) => Promise<StorageTarget>,
@@ -259,6 +261,7 @@ export class StorageChecks implements Reconciler {
     const folders = Map.groupBy([...backups, ...doubtful], folderOf);
     listings.keepOnly(new Set(folders.keys()));
     const deadline = clock.now() + LIST_WAIT;
+    const databases = users.filter(({ kind }) => kind === 'MongoDB');
     const results: FolderResult[] = [];
     for (const [folder, sought] of folders) {
       const activity = sought[0] && backupActivity(informer.get(databaseKeyOf(sought[0])));
@@ -279,7 +282,7 @@ export class StorageChecks implements Reconciler {
         wait: Math.max(deadline - clock.now(), LIST_SPACING),
         list: () =>
           resolve(folder)
-            .then((storage) => this.#listFolder(object, storage, expected, candidates))
+            .then((storage) => this.#listFolder(object, storage, databases, expected, candidates))
             .catch((failure: unknown) =>
               notListed(object, expected, `listing them failed: ${asBelayError(failure).message}`),
             ),
@@ -300,19 +303,23 @@ export class StorageChecks implements Reconciler {
   async #listFolder(
     object: StorageObject,
     storage: StorageTarget,
+    databases: readonly StorageUser[],
     expected: readonly BackupObject[],
     candidates: readonly BackupObject[],
   ): Promise<Listing> {
     const { metadata } = object;
     const { storages, backupIndex, agents } = this.#deps;
-    const users = backupIndex.usersOf(metadata);
     const awaited = this.#awaitingLastWrites(expected);
     const sought = [...expected, ...candidates];
     const snapshots = hasSnapshots(sought) && {
-      snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
+      snapshots: await storages.snapshotAccessTo(object),
     };
     const result = await storages
-      .run({ kind: 'list', storage, ...snapshots }, storageHosts({ users, backups: sought }), LIST_LIMIT)
+      .run(
+        { kind: 'list', storage, ...snapshots },
+        storageHosts({ users: databases, backups: sought }),
+        LIST_LIMIT,
+      )
       .catch(nullIfNoHost);
     const stored = folderIn(result);
     // An older agent does not look for the marker, so a directory without backups may only lack its mount.
@@ -321,7 +328,8 @@ export class StorageChecks implements Reconciler {
       'marker' in storage &&
       lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
     if (stored === null || unsure) return notListed(object, expected, NO_HOST);
-    const neighbours = backupsAmong(users).filter((user) => folderOf(user) === folderOf(sought[0]));
+    const others = candidates.length === 0 ? [] : backupsAmong(backupIndex.usersOf(metadata));
+    const neighbours = others.filter((user) => folderOf(user) === folderOf(sought[0]));
     return {
       checked: expected.map(uidOf),
       ...compare(expected, awaited, stored),
@@ -366,14 +374,11 @@ function folderIn(result: StorageResult | null): StoredBackups | null | undefine
 
 /** What the storage's status says, which outlasts the control plane's process. */
 function previousListing(storage: StorageObject, backups: readonly BackupObject[]): Listing {
-  const {
-    missing = [],
-    findings = [],
-    unchecked = [],
-    lastChecked,
-    phase,
-    observedGeneration,
-  } = storage.status ?? {};
+  const { lastChecked, phase, observedGeneration } = storage.status ?? {};
+  const { missing, findings, unchecked } = resultsFor(
+    storage,
+    backups.map(({ metadata }) => metadata),
+  );
   const until =
     phase === 'Ready' && observedGeneration === storage.metadata.generation ? timeOf(lastChecked) : 0;
   const checked = backups.filter(({ status }) => timeOf(status?.finishedAt) < until).map(uidOf);

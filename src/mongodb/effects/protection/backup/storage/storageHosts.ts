@@ -33,9 +33,19 @@ export function storageHosts(scope: StorageScope): readonly string[] {
 /** The database may have moved since its backups. A dedicated host gets a storage's credentials only if its database uses it. */
 function folderHosts(backups: readonly BackupObject[], users: readonly StorageUser[]): readonly string[] {
   const key = backups[0] && databaseKeyOf(backups[0]);
-  const databases = users.filter(({ kind }) => kind === 'MongoDB');
-  const own = databases.filter(
-    ({ metadata }) => metadata.namespace === key?.namespace && metadata.name === key.name,
+  const own = users.filter(
+    ({ kind, metadata }) =>
+      kind === 'MongoDB' && metadata.namespace === key?.namespace && metadata.name === key.name,
   );
-  return [...[...backups, ...own].flatMap(hostsOf), ...databases.flatMap(hostsOf).filter(isDedicatedHost)];
+  return [...[...backups, ...own].flatMap(hostsOf), ...dedicatedHostsOf(users)];
+}
+
+/** A check asks for these once for each database of a storage. */
+const dedicated = new WeakMap<readonly StorageUser[], readonly string[]>();
+
+function dedicatedHostsOf(users: readonly StorageUser[]): readonly string[] {
+  const databases = (): readonly StorageUser[] => users.filter(({ kind }) => kind === 'MongoDB');
+  const hosts = dedicated.get(users) ?? databases().flatMap(hostsOf).filter(isDedicatedHost);
+  dedicated.set(users, hosts);
+  return hosts;
 }

@@ -159,7 +159,11 @@ export class Storages {
 
   /** A folder of the named storage, with its credentials or its marker. Throws StorageNotFound or SecretMissing. */
   async resolve(namespace: string, name: string, folder: string): Promise<StorageTarget> {
-    const object = await this.#object(namespace, name);
+    return this.resolveIn(await this.#object(namespace, name), folder);
+  }
+
+  /** The same without reading the object again, whose status can list thousands of backups. */
+  async resolveIn(object: StorageObject, folder: string): Promise<StorageTarget> {
     const storage = folderOf(object.spec, folder);
     const marker = markerFileOf(object);
     if (storage.type === 'filesystem') return { ...storage, ...(marker && { marker }) };
@@ -179,7 +183,11 @@ export class Storages {
 
   /** The `snapshots` of a storage command. It has no password if the storage or its Secret lacks one. */
   async snapshotAccess(namespace: string, name: string): Promise<NonNullable<StorageCommand['snapshots']>> {
-    const secret = passwordSecretOf(await this.#object(namespace, name));
+    return this.snapshotAccessTo(await this.#object(namespace, name));
+  }
+
+  async snapshotAccessTo(object: StorageObject): Promise<NonNullable<StorageCommand['snapshots']>> {
+    const secret = passwordSecretOf(object);
     const password = secret === null ? null : await this.#secrets.password(secret);
     return password === null ? {} : { password };
   }
@@ -198,6 +206,11 @@ export class Storages {
       'SecretMissing',
       `Secret ${namespace}/${name} with key ${key} does not exist; apply it`,
     );
+  }
+
+  /** Changes whenever a key or a password may have. */
+  get secretChanges(): number {
+    return this.#secrets.changes;
   }
 
   /** Changes with the spec and the keys, and reveals neither. */

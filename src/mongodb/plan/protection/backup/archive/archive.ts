@@ -220,6 +220,10 @@ export const failureIn = (lag: ProblemDraft | null): ProblemDraft | null =>
 export const archiveObstacle = (input: PlannerInput): ProblemDraft | null =>
   archiveLag(input, mainLocation(input));
 
+/** When the archive on the main storage becomes late unless it advances. */
+export const lateAt = (input: PlannerInput): Millis =>
+  archivedUntil(currentReports(input)[0] ?? {}) + lagLimit(input) + 1;
+
 /** Half of an oplog is taken up by entries that are not archived. */
 export function oplogRunningOut(input: PlannerInput): ProblemDraft | null {
   const report = currentReports(input).find(({ backlogShare = 0 }) => backlogShare >= 0.5);
